@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Check prints a line for each key that had no success within the time that was asked for. It succeeds if all had one.
+// Check reports whether every key has succeeded recently, and prints a line for each one that has not.
 func Check(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) (bool, error) {
 	now, err := b.Now(ctx)
 	if err != nil {
@@ -19,11 +19,11 @@ func Check(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page)
 	}
 	all := true
 	for _, key := range cfg.Keys {
-		good, err := succeededSince(ctx, b, key, now.Add(-cfg.Within))
+		successes, err := b.History(ctx, backends.Query{Key: key, Since: now.Add(-cfg.Within), Limit: 1, Outcomes: []backends.Outcome{backends.Succeeded}})
 		if err != nil {
 			return false, err
 		}
-		if good {
+		if len(successes) > 0 {
 			continue
 		}
 		why, err := whyNot(ctx, b, key, now)
@@ -31,17 +31,12 @@ func Check(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page)
 			return false, err
 		}
 		all = false
-		p.line(fmt.Sprintf("%s has not succeeded within %s: %s", shownKey(key), ui.Duration(cfg.Within), why))
+		fmt.Fprintf(p, "%s has not succeeded within %s: %s\n", shownKey(key), ui.Duration(cfg.Within), why)
 	}
 	return all, nil
 }
 
-func succeededSince(ctx context.Context, b backends.Backend, key string, since time.Time) (bool, error) {
-	found, err := b.History(ctx, backends.Query{Key: key, Since: since, Limit: 1, Outcomes: []backends.Outcome{backends.Succeeded}})
-	return len(found) > 0, err
-}
-
-// whyNot says when the key last succeeded, what came of the runs since then, and whether one runs now.
+// whyNot describes when the key last succeeded, how later runs ended, and whether it is held or paused now.
 func whyNot(ctx context.Context, b backends.Backend, key string, now time.Time) (string, error) {
 	runs, err := b.History(ctx, backends.Query{Key: key})
 	if err != nil {
@@ -51,12 +46,12 @@ func whyNot(ctx context.Context, b backends.Backend, key string, now time.Time) 
 	if err != nil {
 		return "", err
 	}
-	said := []string{"no success is known"}
+	parts := []string{"no success is known"}
 	counts := map[backends.Outcome]int{}
 	var seen []backends.Outcome
 	for _, r := range runs { // newest first
 		if r.Outcome == backends.Succeeded {
-			said[0] = fmt.Sprintf("last success %s ago, at %s", ui.Duration(max(now.Sub(r.EndedAt), 0)), r.EndedAt.UTC().Format(time.RFC3339))
+			parts[0] = fmt.Sprintf("last success %s ago, at %s", ui.Duration(max(now.Sub(r.EndedAt), 0)), r.EndedAt.UTC().Format(time.RFC3339))
 			break
 		}
 		if counts[r.Outcome]++; counts[r.Outcome] == 1 {
@@ -64,15 +59,15 @@ func whyNot(ctx context.Context, b backends.Backend, key string, now time.Time) 
 		}
 	}
 	for _, o := range seen {
-		said = append(said, fmt.Sprintf("%d %s since", counts[o], o))
+		parts = append(parts, fmt.Sprintf("%d %s since", counts[o], o))
 	}
 	if len(counts) == 0 {
-		said = append(said, "no run has ended since")
+		parts = append(parts, "no run has ended since")
 	}
 	for _, s := range states {
 		if s.State != backends.Free {
-			said = append(said, fmt.Sprintf("%s by %s now", s.State, ui.OneLine(s.Holder)))
+			parts = append(parts, fmt.Sprintf("%s by %s now", s.State, ui.OneLine(s.Holder)))
 		}
 	}
-	return strings.Join(said, ", "), nil
+	return strings.Join(parts, ", "), nil
 }

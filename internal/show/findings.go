@@ -2,13 +2,13 @@ package show
 
 import "github.com/lockrun/lockrun/backends"
 
-// Findings prints what the doctor has found. What failed keeps jobs from running or from being protected; advice does not.
+// Findings prints the results of lockrun doctor. They are never truncated.
 func Findings(p *Page, checks []backends.Check) {
 	if p.asJSON {
-		jsonLines(p, checks)
+		JSONLines(p, checks)
 		return
 	}
-	t := &table{head: []string{"RESULT", "WHERE", "CHECK", "FINDING"}, paint: map[int]func(string) style{0: verdictStyle}}
+	t := &table{head: []string{"RESULT", "WHERE", "CHECK", "FINDING"}, colored: 0}
 	for _, k := range checks {
 		result, finding := "ok", k.Cause
 		if k.Remedy != "" {
@@ -19,9 +19,5 @@ func Findings(p *Page, checks []backends.Check) {
 		}
 		t.row(result, k.Backend, k.Check, finding)
 	}
-	t.print(p, screen{color: p.screen.color}) // a long finding goes on in the next line, and is never cut
-}
-
-func verdictStyle(v string) style {
-	return map[string]style{"ok": green, "advice": yellow, "FAILED": red}[v]
+	t.print(p)
 }

@@ -12,8 +12,8 @@ func TestFindings(t *testing.T) {
 		{Backend: "host", Check: "ntp", OK: true, Cause: "off", Remedy: strings.Repeat("long words ", 20)},
 		{Backend: "job", Check: "ttl", Cause: "wrong\x1b[2J"},
 	}
-	lines := printedLines(func(p *Page) { p.screen.width = 40; Findings(p, checks) })
-	if len(lines) != 3 || strings.Count(lines[1], "long") != 20 || lines[2] != `FAILED  job    ttl    wrong\x1b[2J` {
+	lines := strings.Split(printed(Page{width: 40}, func(p *Page) { Findings(p, checks) }), "\n")
+	if len(lines) != 4 || strings.Count(lines[1], "long") != 20 || lines[2] != `FAILED  job    ttl    wrong\x1b[2J` {
 		t.Errorf("%q", lines)
 	}
 }

@@ -2,6 +2,7 @@ package show
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
@@ -9,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Logs prints what --keep-output kept of the newest run that has some, or of the one with the token. It succeeds if there is any.
+// Logs prints the output that --keep-output saved for the newest run, or for the run with --token. It reports whether there was any.
 func Logs(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) (bool, error) {
 	runs, err := b.History(ctx, backends.Query{Key: cfg.Keys[0]})
 	if err != nil {
@@ -20,19 +21,16 @@ func Logs(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) 
 			continue
 		}
 		text := r.Output
-		if p.screen.terminal {
+		if p.terminal {
 			text = defused(text)
 		}
-		_, err := p.Write([]byte(text))
-		if p.err == nil {
-			p.err = err
-		}
+		fmt.Fprint(p, text)
 		return true, nil
 	}
 	return false, nil
 }
 
-// defused keeps lines and tabs. Everything else that a terminal would obey is shown as Go would quote it.
+// defused escapes all control characters except newlines and tabs, so that a job's output cannot control the terminal.
 func defused(text string) string {
 	lines := strings.Split(strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), "\n")
 	for i, line := range lines {

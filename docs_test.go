@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
@@ -224,10 +223,7 @@ func TestDocsTellEveryFieldOutcomeAndMetric(t *testing.T) {
 	same("the record's field", told("| field | meaning |", 0), fieldsOf(t, backends.Record{}))
 	same("the state's field", told("| field | meaning |", 1), fieldsOf(t, backends.State{}))
 	same("the outcome", told("| outcome | of a run |", 0), metrics.Outcomes[:])
-	set := metrics.NewSet()
-	set.Key("k").Add(&metrics.Run{Outcome: "succeeded", Exit: new(int), Ended: time.Unix(1, 0)})
-	set.Key("k").SetLease(metrics.Lease{Held: 1, Expires: time.Unix(1, 0), Waiters: new(int)})
-	same("the metric", told("| metric | what it tells |", 0), metricsOf(t, set))
+	same("the metric", told("| metric | what it tells |", 0), metrics.Names())
 }
 
 // fieldsOf are the names in a value's JSON.
@@ -242,19 +238,6 @@ func fieldsOf(t *testing.T, v any) (names []string) {
 		t.Fatal(err)
 	}
 	return slices.Collect(maps.Keys(fields))
-}
-
-// metricsOf are the names of a set's metrics.
-func metricsOf(t *testing.T, set *metrics.Set) (names []string) {
-	t.Helper()
-	var text strings.Builder
-	if _, err := set.WriteTo(&text); err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\w+)`).FindAllStringSubmatch(text.String(), -1) {
-		names = append(names, m[1])
-	}
-	return names
 }
 
 var update = flag.Bool("update", false, "rewrite testdata and the tables of docs/options.md")

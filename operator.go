@@ -16,7 +16,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/doctor"
-	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/show"
 	"github.com/lockrun/lockrun/internal/ui"
 	"github.com/lockrun/lockrun/internal/web"
@@ -160,8 +159,8 @@ func doMetrics(c *call) int {
 
 func (c *call) pageOptions() web.Options {
 	return web.Options{
-		Open: func(ctx context.Context) (web.Source, error) { return c.open(ctx, c.cfg) },
-		Tick: schedule.Last(), JSON: ui.JSON, Timeout: c.cfg.BackendTimeout, Zone: time.Local,
+		Open:    func(ctx context.Context) (web.Source, error) { return c.open(ctx, c.cfg) },
+		Timeout: c.cfg.BackendTimeout, Zone: time.Local,
 	}
 }
 

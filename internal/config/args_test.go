@@ -108,3 +108,11 @@ func FuzzCommandLine(f *testing.F) {
 		}
 	})
 }
+
+// BenchmarkRead measures what every run pays, with an environment of usual size.
+func BenchmarkRead(b *testing.B) {
+	env := append(slices.Repeat([]string{"SOME_VARIABLE=value"}, 40), "HOME=/nonexistent")
+	for b.Loop() {
+		Read([]string{"--key", "k", "--", "true"}, env, testCodes)
+	}
+}

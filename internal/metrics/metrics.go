@@ -1,109 +1,194 @@
-// Package metrics defines lockrun's metrics and writes them in Prometheus' text format.
+// Package metrics derives lockrun's metrics from run records and lease states, and writes them in Prometheus' text format.
 package metrics
 
-import "time"
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
 
-// Outcomes are the values of the label outcome, in the order in which they are written. All of them are written for each
-// key, most of them with 0: a counter that appears with its first loss shows no increase, and no alert sees it.
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Outcomes are the values of the outcome label. All of them are written for every key, even at 0: a counter that first appears at 1
+// shows no increase, so no alert would fire.
 var Outcomes = [...]string{
 	"succeeded", "failed", "skipped", "done", "lost", "timeout", "unavailable", "not-started", "unlocked", "crashed",
 }
 
-// Upper bounds of the histograms' buckets, in seconds.
+// families defines all metrics, in the order in which they are written.
+var families = []struct{ name, kind, help string }{
+	{"lockrun_runs_total", "counter", "Runs by outcome, including refused ones."},
+	{"lockrun_wait_duration_seconds", "histogram", "Time that runs waited for a held lease."},
+	{"lockrun_hold_duration_seconds", "histogram", "Time that leases were held, from the grant to the end of the run."},
+	{"lockrun_takeovers_total", "counter", "Leases taken after the previous holder crashed."},
+	{"lockrun_last_success_timestamp_seconds", "gauge", "When the last successful run ended, by the store's clock."},
+	{"lockrun_last_exit_code", "gauge", "Exit code of the last command that ended."},
+	{"lockrun_held", "gauge", "Slots of the key that are held now."},
+	{"lockrun_expires_timestamp_seconds", "gauge", "When the first held lease expires unless it is renewed, by the store's clock."},
+	{"lockrun_waiters", "gauge", "Runs that are waiting for the lease."},
+}
+
+// Names returns the names of all metrics.
+func Names() (names []string) {
+	for _, f := range families {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// Upper bounds of the histogram buckets, in seconds.
 var (
 	waitBounds = []float64{0, .1, 1, 5, 15, 60, 300, 900, 3600, 14400}
 	holdBounds = []float64{.1, 1, 5, 15, 60, 300, 900, 1800, 3600, 7200, 14400, 43200, 86400}
 )
 
-// Sums are what is known of one key.
-type Sums struct {
-	runs       [len(Outcomes)]uint64
+// Set holds the metrics of all keys. The zero value is ready, and safe for concurrent use.
+type Set struct {
+	mu   sync.Mutex
+	keys map[string]*series
+}
+
+// series holds the metrics of one key.
+type series struct {
+	runs       map[string]int // by outcome
 	wait, hold histogram
-	takeovers  uint64
-
-	lastSuccess float64 // Unix time; 0: none
-	lastExit    int
-	exited      bool      // lastExit says something
-	exitedAt    time.Time // what is older than this does not change it
-
-	leased        bool // the three below say something
-	held, waiters int
-	countsWaiters bool
-	expires       float64 // Unix time; 0: not held, or nobody can tell
+	values     map[string]float64 // the other metrics, by name; absent if unknown
+	exitedAt   time.Time          // when the run with the last exit code ended
+	crashed    []int64            // tokens of expired leases that nobody has taken over yet
 }
 
-// Set is the metrics of any number of keys. It is not safe for concurrent use.
-type Set struct{ keys map[string]*Sums }
-
-// NewSet returns an empty set.
-func NewSet() *Set { return &Set{keys: map[string]*Sums{}} }
-
-// Key returns the sums of a key, which appears in the set from now on.
-func (s *Set) Key(key string) *Sums {
-	k := s.keys[key]
-	if k == nil {
-		k = &Sums{}
-		k.wait.init(waitBounds)
-		k.hold.init(holdBounds)
-		s.keys[key] = k
+func (s *Set) of(key string) *series {
+	if s.keys == nil {
+		s.keys = map[string]*series{}
 	}
-	return k
+	if s.keys[key] == nil {
+		s.keys[key] = &series{runs: map[string]int{}, wait: newHistogram(waitBounds), hold: newHistogram(holdBounds),
+			values: map[string]float64{"lockrun_takeovers_total": 0}}
+	}
+	return s.keys[key]
 }
 
-// Run is one run, finished or refused.
-type Run struct {
-	Outcome string         // one of Outcomes; another is not counted
-	Wait    time.Duration  // for a held lease
-	Hold    *time.Duration // from the grant to the end; nil: there was no lease
-	Ended   time.Time
-	Exit    *int // COMMAND's own code; nil: none
-}
-
-// Add counts a run.
-func (k *Sums) Add(r *Run) {
-	k.Count(r.Outcome)
-	k.wait.observe(r.Wait.Seconds())
-	if r.Hold != nil {
-		k.hold.observe(r.Hold.Seconds())
+// Add counts a run. If r corrects a record that was already counted (crashed, then lost), only its new outcome is added.
+func (s *Set) Add(r *backends.Record, correction bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	k := s.of(r.Key)
+	k.runs[string(r.Outcome)]++
+	if correction {
+		return
 	}
-	if r.Outcome == Outcomes[0] {
-		k.lastSuccess = max(k.lastSuccess, seconds(r.Ended))
+	k.wait.observe(r.Waited)
+	if r.Token != 0 {
+		k.hold.observe(r.EndedAt.Sub(r.StartedAt))
 	}
-	if r.Exit != nil && !r.Ended.Before(k.exitedAt) {
-		k.lastExit, k.exited, k.exitedAt = *r.Exit, true, r.Ended
+	if r.ExitCode != nil && !r.EndedAt.Before(k.exitedAt) {
+		k.values["lockrun_last_exit_code"], k.exitedAt = float64(*r.ExitCode), r.EndedAt
+	}
+	switch r.Outcome {
+	case backends.Succeeded:
+		const name = "lockrun_last_success_timestamp_seconds"
+		k.values[name] = max(k.values[name], seconds(r.EndedAt))
+	case backends.Crashed:
+		k.crashed = append(k.crashed, r.Token)
 	}
 }
 
-// Count counts an outcome alone, of a run that was counted with another one before.
-func (k *Sums) Count(outcome string) {
-	for i, o := range Outcomes {
-		if o == outcome {
-			k.runs[i]++
+// SetStates updates the lease metrics. The slots of a key must be adjacent, as Backend.Status returns them.
+func (s *Set) SetStates(states []backends.State) {
+	const expires = "lockrun_expires_timestamp_seconds"
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, state := range states {
+		k := s.of(state.Key)
+		if i == 0 || states[i-1].Key != state.Key {
+			k.values["lockrun_held"] = 0
+			delete(k.values, expires)
+			delete(k.values, "lockrun_waiters")
+		}
+		if state.Waiters != nil {
+			k.values["lockrun_waiters"] = float64(*state.Waiters)
+		}
+		if state.State == backends.Held {
+			k.values["lockrun_held"]++
+			if first, known := k.values[expires]; state.ExpiresAt != nil && (!known || seconds(*state.ExpiresAt) < first) {
+				k.values[expires] = seconds(*state.ExpiresAt)
+			}
+		}
+		// A higher token means that the key was taken after the crash.
+		before := len(k.crashed)
+		k.crashed = slices.DeleteFunc(k.crashed, func(token int64) bool { return token < state.Token })
+		k.values["lockrun_takeovers_total"] += float64(before - len(k.crashed))
+	}
+}
+
+// Print writes the set, sorted by key. It ignores write errors and blocks updates, so w should be a buffer.
+func (s *Set) Print(w io.Writer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	keys := slices.Sorted(maps.Keys(s.keys))
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+	for _, f := range families {
+		header := fmt.Sprintf("# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.name, f.help, f.kind) // only if a sample follows
+		for _, key := range keys {
+			s.keys[key].samples(f.name, func(suffix, label string, v float64) {
+				fmt.Fprintf(w, "%s%s%s{key=\"%s\"%s} %s\n", header, f.name, suffix, escape.Replace(key), label, number(v))
+				header = ""
+			})
 		}
 	}
 }
 
-// AddTakeovers counts leases that ran out without a release and were taken by somebody else then.
-func (k *Sums) AddTakeovers(n int) { k.takeovers += uint64(max(n, 0)) }
-
-// Lease is the state of a key's leases now.
-type Lease struct {
-	Held    int       // slots that are taken
-	Expires time.Time // when the first of them ends unless it is renewed; zero: none, or nobody can tell
-	Waiters *int      // nil: the store cannot tell
-}
-
-// SetLease replaces what was known of the key's leases.
-func (k *Sums) SetLease(l Lease) {
-	k.leased, k.held, k.expires = true, l.Held, 0
-	if !l.Expires.IsZero() {
-		k.expires = seconds(l.Expires)
-	}
-	k.waiters, k.countsWaiters = 0, l.Waiters != nil
-	if l.Waiters != nil {
-		k.waiters = *l.Waiters
+func (k *series) samples(name string, emit func(suffix, label string, v float64)) {
+	switch name {
+	case "lockrun_runs_total":
+		for _, o := range Outcomes {
+			emit("", `,outcome="`+o+`"`, float64(k.runs[o]))
+		}
+	case "lockrun_wait_duration_seconds":
+		k.wait.samples(emit)
+	case "lockrun_hold_duration_seconds":
+		k.hold.samples(emit)
+	default:
+		if v, known := k.values[name]; known {
+			emit("", "", v)
+		}
 	}
 }
 
-// seconds is Prometheus' form of an instant. Microseconds of this century fit into a float64 exactly enough.
+type histogram struct {
+	bounds, buckets []float64 // buckets are cumulative
+	sum, count      float64
+}
+
+func newHistogram(bounds []float64) histogram {
+	return histogram{bounds: bounds, buckets: make([]float64, len(bounds))}
+}
+
+func (h *histogram) observe(d time.Duration) {
+	v := max(d, 0).Seconds() // the clock may have been set back
+	h.sum += v
+	h.count++
+	for i, bound := range h.bounds {
+		if v <= bound {
+			h.buckets[i]++
+		}
+	}
+}
+
+func (h *histogram) samples(emit func(suffix, label string, v float64)) {
+	for i, bound := range h.bounds {
+		emit("_bucket", `,le="`+number(bound)+`"`, h.buckets[i])
+	}
+	emit("_bucket", `,le="+Inf"`, h.count)
+	emit("_sum", "", h.sum)
+	emit("_count", "", h.count)
+}
+
+func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
 func seconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }

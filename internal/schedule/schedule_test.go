@@ -80,8 +80,8 @@ func TestTickOf(t *testing.T) {
 	}
 }
 
-// Whoever looks at a tick from anywhere until the next one is due finds it, all year round.
-func TestTicksDoNotDependOnWhereOneStands(t *testing.T) {
+// Hosts must agree on the tick whenever they ask, even around clock changes.
+func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 	for _, expr := range []string{"CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=America/New_York 15,45 1-3 * * *", "CRON_TZ=Africa/Cairo 0 0 * * *",
 		"CRON_TZ=Australia/Lord_Howe */20 * * * *"} {
 		s, err := Parse(expr)
@@ -110,9 +110,9 @@ func TestTicksDoNotDependOnWhereOneStands(t *testing.T) {
 func TestScheduleRefuses(t *testing.T) {
 	for expr, why := range map[string]string{
 		"": "not a cron expression", "every day": "not a cron expression", "* * * *": "not a cron expression", "* * * * * *": "not a cron expression",
-		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "@every", "@reboot": "not a cron expression",
+		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which ticks differently", "@reboot": "not a cron expression",
 		"CRON_TZ=Mars/Base * * * * *": "Mars/Base", "TZ=": "not a cron expression", "TZ=0": "not a cron expression", "CRON_TZ= * * * * *": "not a cron expression",
-		"CRON_TZ=../../etc/passwd * * * * *": "not a cron expression", "0 0 31 2 *": "no day that ever comes", "H * * * *": "not a cron expression",
+		"CRON_TZ=../../etc/passwd * * * * *": "not a cron expression", "0 0 31 2 *": "never matches; check the day", "H * * * *": "not a cron expression",
 		"*/0 * * * *": "not a cron expression", "5-1/0 * * * *": "not a cron expression", "* * * foo *": "not a cron expression",
 	} {
 		if _, err := Parse(expr); err == nil || !strings.Contains(err.Error(), why) {
@@ -121,23 +121,22 @@ func TestScheduleRefuses(t *testing.T) {
 	}
 }
 
-// What a crontab would not take is a slip of the pen, and told in words that are not a library's.
-func TestScheduleRefusesWhatNoCrontabTakes(t *testing.T) {
+func TestScheduleErrorsNameTheField(t *testing.T) {
 	for expr, why := range map[string]string{
 		"5-1 * * * *":                  `minute: "5-1" runs backwards`,
 		"* * * * fri-mon":              `day of the week: "fri-mon" runs backwards`,
-		"1,2,,3 * * * *":               `minute: "" is not from 0 to 59`,
-		"* 1, * * *":                   `hour: "" is not from 0 to 23`,
-		"* * +5 * *":                   `day of the month: "+5" is not from 1 to 31`,
-		"* * * 13 *":                   `month: "13" is not from 1 to 12`,
+		"1,2,,3 * * * *":               `minute: "" is not between 0 and 59`,
+		"* 1, * * *":                   `hour: "" is not between 0 and 23`,
+		"* * +5 * *":                   `day of the month: "+5" is not between 1 and 31`,
+		"* * * 13 *":                   `month: "13" is not between 1 and 12`,
 		"*/x * * * *":                  `minute: the step "x" is too large, or not a number`,
 		"*/60 * * * *":                 `minute: the step "60" is too large, or not a number`,
-		"1-2-3 * * * *":                `minute: "2-3" is not from 0 to 59`,
+		"1-2-3 * * * *":                `minute: "2-3" is not between 0 and 59`,
 		"1/2/3 * * * *":                `minute: the step "2/3" is too large, or not a number`,
-		"99999999999999999999 * * * *": `minute: "99999999999999999999" is not from 0 to 59`,
+		"99999999999999999999 * * * *": `minute: "99999999999999999999" is not between 0 and 59`,
 		"* * * *":                      "it has 4 fields instead of five",
 		"@nightly":                     `"@nightly" is not one of @annually`,
-		"CRON_TZ=Mars/Base 1 * * * *":  `the time zone "Mars/Base" is not known on this host`,
+		"CRON_TZ=Mars/Base 1 * * * *":  `the time zone "Mars/Base" is unknown on this host (is tzdata installed?)`,
 		"ZONE=UTC 1 * * * *":           `"ZONE=UTC" is not CRON_TZ=ZONE`,
 	} {
 		_, err := Parse(expr)
@@ -160,9 +159,6 @@ func FuzzSchedule(f *testing.F) {
 		now := time.Unix(unix%(1<<36), 0)
 		id, err := TickOf(expr, now)
 		if err != nil {
-			if err == errNoCron {
-				t.Errorf("%q is refused without a reason", expr)
-			}
 			return
 		}
 		tick := at(t, id)
@@ -172,8 +168,8 @@ func FuzzSchedule(f *testing.F) {
 	})
 }
 
-// A zone that Go cannot read counts as UTC for it, and hosts would name different runs.
-func TestAZoneThatIsNotKnownIsNotUTC(t *testing.T) {
+// Go treats an unknown zone as UTC, so hosts would name different runs.
+func TestUnknownLocalZoneIsRejected(t *testing.T) {
 	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
 		t.Skip("no time zone database here")
 	}

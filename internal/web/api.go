@@ -1,6 +1,8 @@
 package web
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,51 +11,39 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/show"
 )
 
-// api answers programs. If the store does not answer, they get an error and no old news.
+// api serves the endpoints for programs. If the store is down, they get an error instead of stale data.
 func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 	v := s.reader.view(r.Context())
 	if v.Err != nil || v.At.IsZero() {
-		http.Error(w, v.trouble(), http.StatusServiceUnavailable)
+		http.Error(w, cmp.Or(v.Err, errors.New("the store is still being read; try again")).Error(), http.StatusServiceUnavailable)
 		return
 	}
 	const lines = "application/x-ndjson"
 	switch name {
 	case "healthz":
-		s.send(w, r, http.StatusOK, "text/plain", func(w io.Writer) error { _, err := io.WriteString(w, "ok\n"); return err })
+		send(w, r, http.StatusOK, "text/plain", func(w io.Writer) { fmt.Fprintln(w, "ok") })
 	case "metrics":
-		s.send(w, r, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", s.reader.writeMetrics)
+		send(w, r, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", s.reader.metrics.Print)
 	case "status":
-		s.send(w, r, http.StatusOK, lines, func(w io.Writer) error { return writeLines(w, v.States, s.json) })
+		send(w, r, http.StatusOK, lines, func(w io.Writer) { show.JSONLines(w, v.States) })
 	case "history":
 		records := v.history(r.URL.Query().Get("key"))
 		if text := r.URL.Query().Get("n"); text != "" {
 			n, err := strconv.Atoi(text)
 			if err != nil || n < 1 {
-				http.Error(w, "n is not a whole number from 1 on; write it like n=20", http.StatusBadRequest)
+				http.Error(w, "n must be a positive whole number, like n=20", http.StatusBadRequest)
 				return
 			}
 			records = records[:min(n, len(records))]
 		}
-		s.send(w, r, http.StatusOK, lines, func(w io.Writer) error { return writeLines(w, records, s.json) })
+		send(w, r, http.StatusOK, lines, func(w io.Writer) { show.JSONLines(w, records) })
 	}
 }
 
-func writeLines[T any](w io.Writer, all []T, line func(any) ([]byte, error)) error {
-	for _, v := range all {
-		b, err := line(v)
-		if err == nil {
-			_, err = w.Write(append(b, '\n'))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// history has the runs and refusals of a key, or of all keys for "", newest first.
+// history returns the records of a key, newest first. The empty key means all keys.
 func (v *View) history(key string) (all []*backends.Record) {
 	for _, j := range v.Jobs {
 		if key == "" || key == j.Key {
@@ -64,14 +54,14 @@ func (v *View) history(key string) (all []*backends.Record) {
 	return all
 }
 
-// events tells a browser each time that the reader has looked, and so that there is a new page.
+// events notifies the browser after each poll, so that it refreshes the page.
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // for nginx
 	c := http.NewResponseController(w)
 	for text := ": hello\n\n"; ; text = "data: new\n\n" {
-		next := s.reader.next()
-		_ = c.SetWriteDeadline(time.Now().Add(time.Minute)) // a server without deadlines needs none
+		next := s.reader.request().replaced
+		_ = c.SetWriteDeadline(time.Now().Add(time.Minute)) // fails only if the server has no deadlines
 		if _, err := fmt.Fprint(w, text); err != nil || c.Flush() != nil {
 			return
 		}

@@ -16,15 +16,15 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// open is a shop in which something happens while people look.
-type open struct {
+// liveShop is a shop in which something happens while people look.
+type liveShop struct {
 	*shop
 	mu   sync.Mutex
 	news []backends.Record
 	dead bool
 }
 
-func (o *open) Now(context.Context) (time.Time, error) {
+func (o *liveShop) Now(context.Context) (time.Time, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.dead {
@@ -33,14 +33,14 @@ func (o *open) Now(context.Context) (time.Time, error) {
 	return o.now, nil
 }
 
-func (o *open) History(ctx context.Context, q backends.Query) ([]backends.Record, error) {
+func (o *liveShop) History(ctx context.Context, q backends.Query) ([]backends.Record, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all, err := o.shop.History(ctx, q)
 	return append(q.Select(append([]backends.Record{}, o.news...)), all...), err
 }
 
-func (o *open) Status(context.Context, ...string) ([]backends.State, error) {
+func (o *liveShop) Status(context.Context, ...string) ([]backends.State, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := o.states
@@ -51,7 +51,7 @@ func (o *open) Status(context.Context, ...string) ([]backends.State, error) {
 }
 
 // happen is what the browser's script asks for.
-func (o *open) happen(w http.ResponseWriter, r *http.Request) {
+func (o *liveShop) happen(w http.ResponseWriter, r *http.Request) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if strings.HasSuffix(r.URL.Path, "news") {
@@ -63,7 +63,7 @@ func (o *open) happen(w http.ResponseWriter, r *http.Request) {
 // TestInChromium has a real browser look at the page, on a phone and on large screens. LOCKRUN_TEST_PICTURES names a folder for pictures.
 func TestInChromium(t *testing.T) {
 	testserver.Need(t, "chromium")
-	o := &open{shop: newShop(morning)}
+	o := &liveShop{shop: newShop(morning)}
 	page := New(t.Context(), optionsFor(o))
 	mux := http.NewServeMux()
 	mux.Handle("/ops/lockrun/", page)

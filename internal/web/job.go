@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// running is the outcome of a run that has none yet.
+// running is the placeholder outcome of a run in progress.
 const running backends.Outcome = "running"
 
-// Job is what is known of a key, and how it is.
+// Job is the history and current state of a key.
 type Job struct {
 	Key            string
 	Runs           []*backends.Record // newest first, with those that got no answer from the store
@@ -22,24 +23,26 @@ type Job struct {
 	Pause          *backends.State
 	Pauses         []backends.PastPause
 	Slots, Waiters int
+	cron           *schedule.Schedule // of the last run, or nil
 
 	State    string        // failing, late, slow: these need a look; running, paused, fine, rest
-	Since    time.Time     // of trouble
-	Says     string        // in a few words
-	Detail   string        // and in some more
-	Output   string        // the last line of it, if the last run failed
-	Every    time.Duration // usually between two starts; 0: unknown
-	Usual    time.Duration // usually taken by a run
+	Since    time.Time     // when the trouble began
+	Summary  string        // the state in a few words
+	Detail   string        // a second line for it
+	Output   string        // last line of output, if the last run failed
+	Every    time.Duration // usual time between starts; 0 if unknown
+	Usual    time.Duration // usual duration of a run
 	longest  time.Duration
 	Expected time.Time // when it should have started last
 }
 
+// states lists the values of Job.State, worst first.
 var states = []string{"failing", "late", "slow", "running", "paused", "fine", "rest"}
 
-// Trouble tells whether the job needs a look.
+// Trouble reports whether the job needs attention.
 func (j *Job) Trouble() bool { return slices.Index(states, j.State) < 3 }
 
-// worst sorts what needs a look first, the newest trouble before older.
+// worst orders jobs by state, and newer trouble before older.
 func worst(a, b *Job) int {
 	since := 0
 	if a.Trouble() {
@@ -48,7 +51,7 @@ func worst(a, b *Job) int {
 	return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), since, strings.Compare(a.Key, b.Key))
 }
 
-func (j *Job) remember(records []*backends.Record) {
+func (j *Job) addRecords(records []*backends.Record) {
 	for _, r := range records {
 		if r.Outcome == backends.Skipped || r.Outcome == backends.Done {
 			j.Skips = append(j.Skips, r)
@@ -62,12 +65,12 @@ func (j *Job) remember(records []*backends.Record) {
 	slices.SortStableFunc(j.Runs, newest)
 }
 
-// history has all that is known, newest first.
+// history returns all records, newest first.
 func (j *Job) history() []*backends.Record {
 	return slices.SortedStableFunc(slices.Values(slices.Concat(j.Runs, j.Skips)), newest)
 }
 
-func (j *Job) hold(s *backends.State, now time.Time) {
+func (j *Job) addState(s *backends.State, now time.Time) {
 	j.Pauses = append(j.Pauses, s.Pauses...)
 	switch s.State {
 	case backends.Held:
@@ -83,28 +86,27 @@ func (j *Job) hold(s *backends.State, now time.Time) {
 	}
 }
 
-// judge finds out how the job is, and says it.
-func (j *Job) judge(now time.Time, tick func(string, time.Time) time.Time) {
+// assess sets the job's state and its description.
+func (j *Job) assess(now time.Time) {
 	j.habits()
 	last := j.last()
-	if j.Every == 0 && last != nil && last.Schedule != "" { // it has run too seldom to have habits
-		at := tick(last.Schedule, now)
-		j.Every = at.Sub(tick(last.Schedule, at.Add(-time.Minute)))
+	if last != nil && last.Schedule != "" {
+		j.useSchedule(last.Schedule, now)
 	}
 	switch {
-	case j.forgotten(now):
-		j.State, j.Says = "rest", upper(verb(j.Runs[0]))+" "+moment(j.Runs[0].StartedAt, now)+", and has not run since"
-	case j.Pause != nil: // somebody has looked already
+	case j.retired(now):
+		j.State, j.Summary = "rest", upper(verb(j.Runs[0]))+" "+moment(j.Runs[0].StartedAt, now)+", and has not run since"
+	case j.Pause != nil: // an operator already knows
 		j.paused(now)
 	case len(j.Runs) > 0 && bad(j.Runs[0]):
 		j.failing(now)
 	case len(j.Held) > 0:
 		j.running()
 	case last == nil:
-		j.State, j.Says = "rest", "Has not run yet"
-	case j.late(last, now, tick):
+		j.State, j.Summary = "rest", "Has not run yet"
+	case j.late(last, now):
 		j.State, j.Since = "late", j.Expected
-		j.Says = "Has not started, expected " + moment(j.Expected, now)
+		j.Summary = "Has not started, expected " + moment(j.Expected, now)
 		j.Detail = "Last ran " + moment(last.StartedAt, now) + " on " + last.Holder
 		for _, p := range j.Pauses {
 			if !p.From.After(j.Expected) && p.To.After(j.Expected) {
@@ -112,11 +114,24 @@ func (j *Job) judge(now time.Time, tick func(string, time.Time) time.Time) {
 			}
 		}
 	default:
-		j.State, j.Says = "fine", "Succeeded "+span(now.Sub(last.EndedAt))+" ago"
+		j.State, j.Summary = "fine", "Succeeded "+span(now.Sub(last.EndedAt))+" ago"
 	}
 }
 
-// last is the newest run that started its command.
+// useSchedule sets the job's schedule, unless this host cannot parse it.
+func (j *Job) useSchedule(expr string, now time.Time) {
+	s, err := schedule.Parse(expr)
+	if err != nil {
+		return
+	}
+	j.cron = s
+	if j.Every == 0 { // the history shows no rhythm
+		tick := s.Before(now)
+		j.Every = tick.Sub(s.Before(tick.Add(-time.Minute)))
+	}
+}
+
+// last returns the newest run that started its command, or nil.
 func (j *Job) last() *backends.Record {
 	if i := slices.IndexFunc(j.Runs, started); i >= 0 {
 		return j.Runs[i]
@@ -124,7 +139,7 @@ func (j *Job) last() *backends.Record {
 	return nil
 }
 
-// habits finds out what is usual from the last 50 runs.
+// habits derives the usual interval and duration from the last 50 runs.
 func (j *Job) habits() {
 	var lengths, gaps []time.Duration
 	var next *backends.Record
@@ -146,16 +161,16 @@ func (j *Job) habits() {
 	}
 	if j.Slots == 1 && len(gaps) > 1 {
 		every := median(gaps).Round(time.Minute)
-		if n := len(gaps); gaps[(n-1)*3/4]-gaps[n/4] <= every/2 { // else nobody can tell when it should run
+		if n := len(gaps); gaps[(n-1)*3/4]-gaps[n/4] <= every/2 { // otherwise it is too irregular
 			j.Every = every
 		}
 	}
 }
 
-// hole is a time in which the job should have run, and did not.
+// hole is a period in which the job should have run but did not.
 type hole struct{ from, to time.Time }
 
-// holes are those before the last run. A daily job may rest at the weekend.
+// holes returns the gaps between runs. Two missed runs do not count, because a daily job may skip weekends.
 func (j *Job) holes() (all []hole) {
 	for i := 1; i < len(j.Runs) && j.Every > 0; i++ {
 		h := hole{j.Runs[i].StartedAt.Add(j.Every), j.Runs[i-1].StartedAt}
@@ -167,7 +182,7 @@ func (j *Job) holes() (all []hole) {
 	return all
 }
 
-// median sorts d.
+// median sorts d in place and returns its median.
 func median(d []time.Duration) time.Duration {
 	if len(d) == 0 {
 		return 0
@@ -176,8 +191,8 @@ func median(d []time.Duration) time.Duration {
 	return d[len(d)/2]
 }
 
-// forgotten tells a job that nobody runs any more: it was removed from the crontab, or meant for one time.
-func (j *Job) forgotten(now time.Time) bool {
+// retired reports whether the job seems to have been removed from the crontab, or was a one-off.
+func (j *Job) retired(now time.Time) bool {
 	return len(j.Held) == 0 && j.Pause == nil && len(j.Runs) > 0 && now.Sub(j.Runs[0].EndedAt) > max(7*24*time.Hour, 3*j.Every)
 }
 
@@ -190,13 +205,13 @@ func (j *Job) failing(now time.Time) {
 	j.State, j.Since = "failing", first.StartedAt
 	switch {
 	case !started(last) && n == 1:
-		j.Says = "Could not start " + moment(last.StartedAt, now)
+		j.Summary = "Could not start " + moment(last.StartedAt, now)
 	case !started(last):
-		j.Says = fmt.Sprintf("Could not start since %s, %d tries", clock(first.StartedAt, now), n)
+		j.Summary = fmt.Sprintf("Could not start since %s, %d tries", clock(first.StartedAt, now), n)
 	case n == 1:
-		j.Says = upper(verb(last)) + " " + moment(last.EndedAt, now)
+		j.Summary = upper(verb(last)) + " " + moment(last.EndedAt, now)
 	default:
-		j.Says = fmt.Sprintf("Failing since %s, %d times in a row", clock(first.StartedAt, now), n)
+		j.Summary = fmt.Sprintf("Failing since %s, %d times in a row", clock(first.StartedAt, now), n)
 	}
 	if j.Output = lastLine(last.Output); j.Output == "" {
 		j.Detail = last.Reason
@@ -207,48 +222,48 @@ func (j *Job) running() {
 	h, wait := j.Held[0], ""
 	switch {
 	case j.Waiters == 1:
-		wait = ", 1 run waits"
+		wait = ", 1 run waiting"
 	case j.Waiters > 1:
-		wait = fmt.Sprintf(", %d runs wait", j.Waiters)
+		wait = fmt.Sprintf(", %d runs waiting", j.Waiters)
 	}
 	j.State = "running"
 	switch {
 	case j.Slots > 1:
-		j.Says = fmt.Sprintf("%d running, of at most %d", len(j.Held), j.Slots) + wait
+		j.Summary = fmt.Sprintf("%d running, of at most %d", len(j.Held), j.Slots) + wait
 	case j.longest > 0 && took(h) > max(2*j.longest, time.Minute):
 		j.State, j.Since = "slow", h.StartedAt
-		j.Says = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
+		j.Summary = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
 		j.Detail = "On " + h.Holder + " since " + clock(h.StartedAt, h.EndedAt) + wait
 	default:
-		j.Says = fmt.Sprintf("Running for %s on %s", span(took(h)), h.Holder) + wait
+		j.Summary = fmt.Sprintf("Running for %s on %s", span(took(h)), h.Holder) + wait
 	}
 }
 
 func (j *Job) paused(now time.Time) {
-	j.State, j.Says, j.Detail = "paused", "Paused by "+j.Pause.Holder, j.Pause.Reason
+	j.State, j.Summary, j.Detail = "paused", "Paused by "+j.Pause.Holder, j.Pause.Reason
 	if j.Pause.ExpiresAt != nil {
-		j.Says += " until " + clock(*j.Pause.ExpiresAt, now)
+		j.Summary += " until " + clock(*j.Pause.ExpiresAt, now)
 	}
 }
 
-// late tells whether the job should have started since its last run: by its schedule if that is known, else by habit. Cron may be
-// early, and a start may take its time.
-func (j *Job) late(last *backends.Record, now time.Time, tick func(string, time.Time) time.Time) bool {
-	patience := min(max(j.Every/10, 2*time.Minute), time.Hour)
-	if named, err := time.Parse(time.RFC3339, last.RunID); last.Schedule != "" && err == nil && tick(last.Schedule, named).Equal(named) {
-		j.Expected = tick(last.Schedule, now.Add(-patience))
+// late sets j.Expected and reports whether the job is overdue. It uses the schedule if the last run id matches it in this host's time
+// zone, and otherwise the usual interval.
+func (j *Job) late(last *backends.Record, now time.Time) bool {
+	slack := min(max(j.Every/10, 2*time.Minute), time.Hour)
+	if named, err := time.Parse(time.RFC3339, last.RunID); j.cron != nil && err == nil && j.cron.Before(named).Equal(named) {
+		j.Expected = j.cron.Before(now.Add(-slack))
 		return named.Before(j.Expected) && last.StartedAt.Before(j.Expected.Add(-time.Minute))
 	}
 	j.Expected = last.StartedAt.Add(j.Every).Round(time.Minute)
-	return j.Every > 0 && now.Sub(j.Expected) > patience
+	return j.Every > 0 && now.Sub(j.Expected) > slack
 }
 
-// bad tells what somebody should know of: all but success, and what left the work to another.
+// bad reports whether a run went wrong. Skips are normal.
 func bad(r *backends.Record) bool {
 	return r.Outcome != backends.Succeeded && r.Outcome != backends.Skipped && r.Outcome != backends.Done
 }
 
-// started tells whether the command of a run was started.
+// started reports whether the run started its command.
 func started(r *backends.Record) bool {
 	return !r.Outcome.Refusal() && r.Outcome != backends.NotStarted
 }

@@ -22,12 +22,12 @@ func ago(o backends.Outcome, ages ...time.Duration) (all []*backends.Record) {
 // scheduled runs were named after the tick of 3 o'clock.
 func scheduled(all []*backends.Record) []*backends.Record {
 	for _, r := range all {
-		r.Schedule, r.RunID = "0 3 * * *", daily("0 3 * * *", r.StartedAt).Format(time.RFC3339)
+		r.Schedule, r.RunID = nightly, r.StartedAt.Add(-3*hour).Truncate(day).Add(3*hour).Format(time.RFC3339)
 	}
 	return all
 }
 
-func TestHowAJobIs(t *testing.T) {
+func TestJobStates(t *testing.T) {
 	const ok, failed = backends.Succeeded, backends.Failed
 	night := 5*hour + 13*time.Minute // since 03:01
 	elsewhere := scheduled(ago(ok, night+day, night+2*day, night+3*day))
@@ -54,12 +54,13 @@ func TestHowAJobIs(t *testing.T) {
 		{ago(failed, 9*day), "rest", "Failed on 8 Dec at 08:14, and has not run since"},
 		{ago(backends.Unavailable, hour, 2*hour), "failing", "Could not start since 06:14, 2 tries"},
 		{ago(backends.NotStarted, hour), "failing", "Could not start at 07:14"},
+		{ago(backends.Unlocked, hour), "failing", "Was unlocked at 07:16"},
 		{ago(backends.Crashed, hour), "failing", "Crashed at 07:16"},
 	} {
 		j := &Job{Key: "k", Slots: 1}
-		j.remember(c.runs)
-		if j.judge(morning, daily); j.State != c.state || j.Says != c.says {
-			t.Errorf("%s: %q, want %s: %q", j.State, j.Says, c.state, c.says)
+		j.addRecords(c.runs)
+		if j.assess(morning); j.State != c.state || j.Summary != c.says {
+			t.Errorf("%s: %q, want %s: %q", j.State, j.Summary, c.state, c.says)
 		}
 	}
 }
@@ -89,8 +90,8 @@ func TestHolesAreShown(t *testing.T) {
 		if c.pause > 0 {
 			j.Pauses = []backends.PastPause{{From: morning.Add(-c.pause), To: morning.Add(-hour)}}
 		}
-		j.remember(c.runs)
-		if j.judge(morning, daily); len(j.holes()) != c.holes {
+		j.addRecords(c.runs)
+		if j.assess(morning); len(j.holes()) != c.holes {
 			t.Errorf("%s: %v, every %v", c.what, j.holes(), j.Every)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// block is what is drawn for a run.
+// block is the rectangle of one run.
 type block struct {
 	*backends.Record
 	from, to time.Time
@@ -20,10 +20,10 @@ type block struct {
 	row      int
 }
 
-// bad blocks have a mark above them, as form comes before colour.
+// bad reports whether the block gets a mark above it, so that trouble is not shown by colour alone.
 func (b *block) bad() bool { return b.class != "ok" && b.class != "run" }
 
-// runURL has no colon: html/template would take what is before it for a scheme, and drop the link.
+// runURL returns the link to a run. Colons are escaped, or html/template would see an unknown scheme and drop the link.
 func runURL(r *backends.Record) string {
 	if r.Outcome == running {
 		return "job?key=" + url.QueryEscape(r.Key)
@@ -32,23 +32,14 @@ func runURL(r *backends.Record) string {
 }
 
 func blockOf(r *backends.Record, w Window) block {
-	b := block{Record: r, from: r.StartedAt, to: r.EndedAt}
-	switch r.Outcome {
-	case backends.Succeeded:
-		b.class = "ok"
-	case running:
-		b.class = "run"
-	case backends.Lost, backends.Crashed, backends.Unlocked:
-		b.class = "cut"
-	case backends.Unavailable, backends.NotStarted:
-		b.class, b.to = "none", b.from.Add(5*w.pixel())
-	default:
-		b.class = "bad"
+	b := block{Record: r, from: r.StartedAt, to: r.EndedAt, class: glyph(r.Outcome)}
+	if b.class == "none" { // it never started, so it has no length of its own
+		b.to = b.from.Add(5 * w.pixel())
 	}
 	return b
 }
 
-// link begins a link, and returns its end, which has three lines for the pointer: name, what, and when.
+// link returns the opening and closing markup of the block's link, with its tooltip.
 func (b *block) link(w Window) (begin, end string) {
 	when := clock(b.StartedAt, w.Now)
 	if started(b.Record) {
@@ -58,22 +49,22 @@ func (b *block) link(w Window) (begin, end string) {
 		"<title>" + html.EscapeString(b.Key+"\n"+upper(verb(b.Record))+"\n"+when) + "</title></a>"
 }
 
-// lane draws what ran, each run as long as it was.
+// lane draws runs on a timeline, as SVG.
 type lane struct {
 	strings.Builder
 	w      Window
-	all    []block // also older ones
+	oldest time.Time // start of the oldest known run
 	blocks []block
 	rows   int     // runs that overlap share the height
-	high   float64 // of a row
+	height float64 // of a row
 	byHost bool
 }
 
-// jobLane is the lane of a job. The thin line is the lease: a block on it is who holds it.
+// jobLane draws the runs of a job. The thin line is the lease, and each block on it is a holder.
 func jobLane(w Window, j *Job) template.HTML {
 	l := newLane(w, slices.Concat(j.Runs, j.Held), 23)
-	if len(l.all) > 0 && l.rows < 2 { // it begins where knowledge does: older runs are not kept
-		l.line("track", l.all[0].from, w.Now)
+	if !l.oldest.IsZero() && l.rows < 2 { // no line before that, because older runs are not kept
+		l.line("track", l.oldest, w.Now)
 	}
 	switch j.State {
 	case "failing":
@@ -83,7 +74,7 @@ func jobLane(w Window, j *Job) template.HTML {
 	}
 	for _, h := range j.holes() {
 		if h.to.After(w.From) {
-			l.rect("late", h.from, h.to, j.Key+"\nDid not run\nusually "+each(j.Every))
+			l.rect("late", h.from, h.to, j.Key+"\nDid not run\nusually "+frequency(j.Every))
 		}
 	}
 	for _, p := range j.Pauses {
@@ -96,37 +87,37 @@ func jobLane(w Window, j *Job) template.HTML {
 		if p.ExpiresAt != nil && p.ExpiresAt.Before(to) {
 			to = *p.ExpiresAt
 		}
-		l.rect("pause", *p.AcquiredAt, to, j.Key+"\n"+j.Says+"\n"+j.Detail)
+		l.rect("pause", *p.AcquiredAt, to, j.Key+"\n"+j.Summary+"\n"+j.Detail)
 	}
 	l.skips(j.Skips)
 	return l.draw()
 }
 
-// hostLane is what ran on one host.
+// hostLane draws the runs of one host.
 func hostLane(w Window, runs []*backends.Record) template.HTML {
 	l := newLane(w, runs, 40)
 	l.byHost = true
 	return l.draw()
 }
 
-func newLane(w Window, runs []*backends.Record, high float64) *lane {
+func newLane(w Window, runs []*backends.Record, height float64) *lane {
 	l := &lane{w: w}
 	for _, r := range runs {
-		l.all = append(l.all, blockOf(r, w))
-	}
-	slices.SortStableFunc(l.all, func(a, b block) int { return a.from.Compare(b.from) })
-	for _, x := range l.all {
-		if x.to.After(w.From) && x.from.Before(w.To) {
+		if l.oldest.IsZero() || r.StartedAt.Before(l.oldest) {
+			l.oldest = r.StartedAt
+		}
+		if x := blockOf(r, w); x.to.After(w.From) && x.from.Before(w.To) {
 			l.blocks = append(l.blocks, x)
 		}
 	}
+	slices.SortStableFunc(l.blocks, func(a, b block) int { return a.from.Compare(b.from) })
 	l.join()
-	l.stack(high)
+	l.stack(height)
 	l.WriteString(`<svg class="lane"><use href="#grid"/><svg y="50%" class="o">`)
 	return l
 }
 
-// join makes one block of neighbours that the store did not answer.
+// join merges adjacent runs that never started into one block.
 func (l *lane) join() {
 	all, last := l.blocks[:0], -1
 	for _, x := range l.blocks {
@@ -142,8 +133,8 @@ func (l *lane) join() {
 	l.blocks = all
 }
 
-// stack gives each block the first row that is free. All rows together are so high.
-func (l *lane) stack(high float64) {
+// stack puts each block in the first free row, and divides height among the rows.
+func (l *lane) stack(height float64) {
 	var ends []time.Time
 	for i := range l.blocks {
 		x := &l.blocks[i]
@@ -157,31 +148,31 @@ func (l *lane) stack(high float64) {
 		ends[n], x.row = x.to, n
 	}
 	l.rows = max(1, len(ends))
-	l.high = min(14, max(2, (high+1)/float64(l.rows)-1))
+	l.height = min(14, max(2, (height+1)/float64(l.rows)-1))
 }
 
-// top is where a row begins, from the middle of the lane.
+// top returns the upper edge of a row, relative to the middle of the lane.
 func (l *lane) top(row int) float64 {
-	return float64(row)*(l.high+1) - (float64(l.rows)*(l.high+1)-1)/2
+	return float64(row)*(l.height+1) - (float64(l.rows)*(l.height+1)-1)/2
 }
 
 func (l *lane) line(class string, from, to time.Time) {
-	fmt.Fprintf(l, `<line class="%s" x1="%s" x2="%s"/>`, class, pc(l.w.at(from)), pc(l.w.at(to)))
+	fmt.Fprintf(l, `<line class="%s" x1="%s" x2="%s"/>`, class, percent(l.w.at(from)), percent(l.w.at(to)))
 }
 
 func (l *lane) rect(class string, from, to time.Time, title string) {
 	x := l.w.at(from)
-	fmt.Fprintf(l, `<rect class="%s" x="%s" y="-7" width="%s" height="14"><title>%s</title></rect>`, class, pc(x), pc(max(.3, l.w.at(to)-x)), html.EscapeString(title))
+	fmt.Fprintf(l, `<rect class="%s" x="%s" y="-7" width="%s" height="14"><title>%s</title></rect>`, class, percent(x), percent(max(.3, l.w.at(to)-x)), html.EscapeString(title))
 }
 
-// path draws many things as one: its rhythm is the picture. Its unit is a thousandth of the width.
-func (l *lane) path(class string, y, high float64, draw func()) {
-	fmt.Fprintf(l, `<svg y="%g" height="%g" viewBox="0 0 1000 1" preserveAspectRatio="none"><path class="%s" d="`, y, high, class)
+// path draws many shapes as one element, to keep the page small. Its unit is a thousandth of the width.
+func (l *lane) path(class string, y, height float64, draw func()) {
+	fmt.Fprintf(l, `<svg y="%g" height="%g" viewBox="0 0 1000 1" preserveAspectRatio="none"><path class="%s" d="`, y, height, class)
 	draw()
 	l.WriteString(`"/></svg>`)
 }
 
-// skips draws a tooth for each, and no two at one place.
+// skips draws a tick mark for each skipped run, at most one per position.
 func (l *lane) skips(all []*backends.Record) {
 	l.path("skip", 11, 4, func() {
 		last := 0
@@ -202,20 +193,20 @@ func (l *lane) draw() template.HTML {
 		}
 	}
 	for row := range l.rows {
-		l.path("ok", l.top(row), l.high, func() { l.good(row) })
+		l.path("ok", l.top(row), l.height, func() { l.successes(row) })
 	}
 	crowded := l.w.Many || good > 60
 	for _, x := range l.blocks {
 		if x.class != "ok" || !crowded {
-			l.block(x)
+			l.drawBlock(x)
 		}
 	}
 	l.WriteString(`</svg></svg>`)
 	return template.HTML(l.String())
 }
 
-// good draws what went well in a row.
-func (l *lane) good(row int) {
+// successes draws the successful runs of a row.
+func (l *lane) successes(row int) {
 	last := -1
 	for _, x := range l.blocks {
 		if x.class != "ok" || x.row != row {
@@ -228,24 +219,24 @@ func (l *lane) good(row int) {
 	}
 }
 
-// block draws a link with all that is to be said. What went well is only lit by the pointer, since good has drawn it.
-func (l *lane) block(x block) {
+// drawBlock draws a run with its link, mark and label. For a success this only adds a hover target, since successes has drawn it.
+func (l *lane) drawBlock(x block) {
 	from := l.w.at(x.from)
-	wide, y, high := max(.35, l.w.at(x.to)-from), l.top(x.row), l.high
+	width, y, height := max(.35, l.w.at(x.to)-from), l.top(x.row), l.height
 	if x.class == "none" {
-		y, high = -7, 14
+		y, height = -7, 14
 	}
 	begin, end := x.link(l.w)
-	fmt.Fprintf(l, `%s<rect class="%s" x="%s" y="%g" width="%s" height="%g"/>`, begin, x.class, pc(from), y, pc(wide), high)
-	if x.bad() && high > 3 {
-		fmt.Fprintf(l, `<svg x="%s" y="%g" class="o"><use href="#m-%s"/></svg>`, pc(min(99.4, from+wide)), min(-18, l.top(0)-8), x.class)
+	fmt.Fprintf(l, `%s<rect class="%s" x="%s" y="%g" width="%s" height="%g"/>`, begin, x.class, percent(from), y, percent(width), height)
+	if x.bad() && height > 3 {
+		fmt.Fprintf(l, `<svg x="%s" y="%g" class="o"><use href="#m-%s"/></svg>`, percent(min(99.4, from+width)), min(-18, l.top(0)-8), x.class)
 	}
 	label := x.Holder
 	if l.byHost {
 		label = x.Key
 	}
-	if wide > 9 && high > 10 && x.class != "cut" {
-		fmt.Fprintf(l, `<svg x="%s" y="%g" width="%s" height="%g"><text x="5" y="%g">%s</text></svg>`, pc(from), y, pc(wide), high, high/2+4, html.EscapeString(label))
+	if width > 9 && height > 10 && x.class != "cut" {
+		fmt.Fprintf(l, `<svg x="%s" y="%g" width="%s" height="%g"><text x="5" y="%g">%s</text></svg>`, percent(from), y, percent(width), height, height/2+4, html.EscapeString(label))
 	}
 	l.WriteString(end)
 }

@@ -15,7 +15,7 @@ import (
 
 func TestOutcomesOfMetricsAreThoseOfRecords(t *testing.T) {
 	for _, o := range slices.Concat(ran, refused) {
-		if !slices.Contains(metrics.Outcomes[:], string(o)) || happened[o] == "" {
+		if !slices.Contains(metrics.Outcomes[:], string(o)) || explain(&backends.Record{Outcome: o}) == "" {
 			t.Errorf("%s is not known", o)
 		}
 	}
@@ -43,13 +43,11 @@ func newCounter(t *testing.T, keep int) *counter {
 func (c *counter) wants(lines ...string) {
 	c.t.Helper()
 	c.now = c.now.Add(2 * time.Minute)
-	if _, err := c.look(c.t.Context()); err != nil {
+	if _, err := c.poll(c.t.Context()); err != nil {
 		c.t.Fatal(err)
 	}
 	var b strings.Builder
-	if err := c.writeMetrics(&b); err != nil {
-		c.t.Fatal(err)
-	}
+	c.metrics.Print(&b)
 	for _, want := range lines {
 		if !strings.Contains(b.String(), want+"\n") {
 			c.t.Errorf("no %s in\n%s", want, b.String())

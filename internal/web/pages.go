@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Page is what the templates draw.
+// Page is the data for the templates.
 type Page struct {
 	*View
 	W       Window
@@ -24,12 +24,12 @@ type Page struct {
 	Mood    string // calm, or the state of the worst job
 	Trouble int    // jobs that need a look
 
-	Look, Rest []*Job // the rows
-	Folded     int    // jobs without one
+	Look, Rest []*Job // rows that need attention, and the others
+	Folded     int    // jobs that are hidden
 	Hosts      []Host
 
 	Job    *Job
-	List   []*backends.Record // of its runs
+	List   []*backends.Record // its runs
 	More   bool
 	Counts []Count
 
@@ -39,33 +39,35 @@ type Page struct {
 
 // Host is a row of the overview by host.
 type Host struct {
-	Name, Says string
-	Lane       template.HTML
+	Name, Summary string
+	Lane          template.HTML
 }
 
-// Count is how many runs ended so.
+// Count is the number of runs with one outcome.
 type Count struct {
 	Outcome backends.Outcome
 	N       int
 }
 
-// functions are what the templates can call.
-var functions = template.FuncMap{
-	"span": span, "each": each, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "bad": bad, "started": started, "took": took,
-	"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "lastLine": lastLine, "windows": func() any { return windows },
-	"happened": func(r *backends.Record) string { return happened[r.Outcome] },
-	"full":     func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
-	"row": func(w Window, j *Job) any {
-		return struct {
-			W Window
-			J *Job
-		}{w, j}
-	},
+// functions returns the template functions.
+func functions() template.FuncMap {
+	return template.FuncMap{
+		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "bad": bad, "started": started, "took": took,
+		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "lastLine": lastLine, "windows": func() any { return windows },
+		"happened": explain,
+		"full":     func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"row": func(w Window, j *Job) any {
+			return struct {
+				W Window
+				J *Job
+			}{w, j}
+		},
+	}
 }
 
 func newPage(v *View, name string, q url.Values) *Page {
 	p := &Page{View: v, W: newWindow(q.Get("last"), v.At), Query: q, Name: "missing", Title: "Not here"}
-	p.W.Late = v.Err != nil
+	p.W.Stale = v.Err != nil
 	for _, j := range v.Jobs {
 		if j.Trouble() {
 			p.Trouble++
@@ -86,15 +88,12 @@ func newPage(v *View, name string, q url.Values) *Page {
 	return p
 }
 
-// Bad tells whether the icon of the page calls for somebody.
+// Bad reports whether the tab's icon should signal trouble.
 func (p *Page) Bad() bool { return p.Err != nil || p.Trouble > 0 }
 
-// With is this page's URL with one parameter changed; an empty value removes it.
+// With returns this page's URL with one parameter changed. An empty value removes it.
 func (p *Page) With(name, value string) string {
-	q := url.Values{}
-	for k, v := range p.Query {
-		q[k] = v
-	}
+	q := maps.Clone(p.Query)
 	if q.Set(name, value); value == "" {
 		q.Del(name)
 	}
@@ -117,7 +116,7 @@ func (p *Page) overview() {
 func (p *Page) headline() {
 	switch n := len(p.Jobs); {
 	case p.Err != nil:
-		p.Mood, p.Head, p.Sub = "failing", "The store does not answer", "Nothing was heard from it since lockrun serve was started."
+		p.Mood, p.Head, p.Sub = "failing", "The store does not answer", "It has not answered since lockrun serve started."
 		if !p.At.IsZero() {
 			p.Sub = "Below is what it said at " + p.At.Format("15:04:05") + ". Jobs may have run since."
 		}
@@ -142,7 +141,7 @@ func (p *Page) headline() {
 	}
 }
 
-// others says how the jobs are that need no look.
+// others summarises the jobs that need no attention.
 func (p *Page) others() string {
 	s := fmt.Sprintf("The other %d are fine", len(p.Jobs)-p.Trouble)
 	switch len(p.Jobs) - p.Trouble {
@@ -178,7 +177,7 @@ func (p *Page) lastTrouble() string {
 	return fmt.Sprintf("The last trouble: %s %s %s.", last.Key, verb(last), moment(last.StartedAt, p.At))
 }
 
-// rows folds away jobs that are fine if there are many, unless somebody looks for them.
+// rows selects the jobs to list. If there are many, it hides the healthy ones unless the viewer asks for them.
 func (p *Page) rows() {
 	find, all := strings.ToLower(p.Query.Get("q")), p.Query.Get("all") != ""
 	for _, j := range p.Jobs {
@@ -209,7 +208,7 @@ func (p *Page) hosts() {
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
 		h := Host{name, "Nothing running", hostLane(p.W, runs[name])}
 		if says[name] != "" {
-			h.Says = "Running " + says[name][2:]
+			h.Summary = "Running " + says[name][2:]
 		}
 		p.Hosts = append(p.Hosts, h)
 	}
@@ -270,11 +269,11 @@ func (p *Page) run() {
 	}
 }
 
-// glyph names the symbol of a state or an outcome.
+// glyph returns the symbol and CSS class of a state or an outcome.
 func glyph(name any) string {
 	switch fmt.Sprint(name) {
-	case "failing", "failed", "timeout":
-		return "bad"
+	case "fine", "succeeded":
+		return "ok"
 	case "lost", "crashed", "unlocked":
 		return "cut"
 	case "unavailable", "not-started":
@@ -290,5 +289,5 @@ func glyph(name any) string {
 	case "skipped", "done", "rest":
 		return "skip"
 	}
-	return "ok"
+	return "bad"
 }

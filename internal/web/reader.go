@@ -5,58 +5,57 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/metrics"
 )
 
 const (
-	rest    = 5 * time.Second  // between two looks at the store
-	overlap = 10 * time.Minute // a record may be written that much later than the end it tells
-	seldom  = time.Minute      // between two looks at the history of all keys
+	pollInterval = 5 * time.Second
+	scanInterval = time.Minute      // between two reads of the history of all keys
+	overlap      = 10 * time.Minute // a record may be written this long after its run ended
 )
 
-// View is what is known of a store at one moment. It does not change.
+// View is an immutable snapshot of a store.
 type View struct {
 	Store  string
-	At     time.Time // by the store's clock, when it answered last; zero: not yet
-	Err    error     // why it does not answer any more
+	At     time.Time // of the last answer, by the store's clock; zero before the first
+	Err    error     // set if the last poll failed
 	States []backends.State
-	Jobs   []*Job // those in trouble first
+	Jobs   []*Job // worst first
 }
 
-func (v *View) trouble() string {
-	if v.Err != nil {
-		return v.Err.Error()
-	}
-	return "the store is still being read"
-}
-
-// reader looks at the store for everybody.
+// reader polls the store for all viewers.
 type reader struct {
-	o      Options
-	source Source // nil: to be opened
-	past   past
-	marks  map[string]string // see marksOf
-	read   time.Time         // when these were read, by the store's clock
-	all    time.Time         // when all keys were
+	o        Options
+	timeout  time.Duration // per request
+	source   Source        // nil until opened
+	cache    cache
+	metrics  metrics.Set
+	versions map[string]string // by key; changes whenever a run starts or ends
+	polled   time.Time         // the last poll, by the store's clock
+	scanned  time.Time         // the last read of all keys
+	wanted   chan struct{}     // requests a poll
+	latest   atomic.Pointer[result]
+}
 
-	counting sync.Mutex // for the metrics
-	sums     *tally
-
-	mu     sync.Mutex
-	last   *View
-	until  time.Time     // then it is old, by this host's clock
-	looked chan struct{} // closed after the next look
-	wanted chan struct{} // somebody waits for one
+// result is what a poll publishes.
+type result struct {
+	View
+	expires  time.Time     // by this host's clock
+	replaced chan struct{} // closed after the next poll
 }
 
 func newReader(o Options) *reader {
-	return &reader{o: o, past: past{}, sums: newTally(), last: &View{}, looked: make(chan struct{}), wanted: make(chan struct{}, 1)}
+	// With the default timeout, a dead store then shows within 10 seconds, the poll interval included.
+	r := &reader{o: o, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
+	r.latest.Store(&result{replaced: make(chan struct{})})
+	return r
 }
 
-// run looks at the store whenever somebody wants to know, but not too often, and less often if the answers take long.
+// run polls the store on demand. It backs off if the store is slow.
 func (r *reader) run(ctx context.Context) {
 	defer r.close()
 	for {
@@ -66,203 +65,152 @@ func (r *reader) run(ctx context.Context) {
 			return
 		}
 		began := time.Now()
-		v, err := r.look(ctx)
+		v, err := r.poll(ctx)
 		took := time.Since(began)
-		pause := rest - took
-		if err == nil {
-			pause = max(pause, 4*took)
+		pause := max(pollInterval-took, 4*took)
+		if err != nil { // keep showing the last answer
+			r.close()
+			v, pause = r.latest.Load().View, pollInterval-took
+			v.Err = err
 		}
-		r.tell(v, err, pause+rest)
+		old := r.latest.Swap(&result{v, time.Now().Add(pause + pollInterval), make(chan struct{})})
+		close(old.replaced)
 		backends.Sleep(ctx, pause)
 	}
 }
 
 func (r *reader) close() {
 	if r.source != nil {
-		_ = r.source.Close() // it was only asked
+		_ = r.source.Close() // nothing was written
 		r.source = nil
 	}
 }
 
-// tell publishes what was seen, which is good for so long. After an error that is what was seen before, and the error.
-func (r *reader) tell(v *View, err error, long time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err != nil {
-		old := *r.last
-		old.Err = err
-		v = &old
-	}
-	r.last, r.until = v, time.Now().Add(long)
-	close(r.looked)
-	r.looked = make(chan struct{})
-}
-
-// next asks for another look, and returns a channel that is closed after it.
-func (r *reader) next() <-chan struct{} {
+// request asks for another poll, and returns the result that it will replace.
+func (r *reader) request() *result {
+	latest := r.latest.Load()
 	select {
 	case r.wanted <- struct{}{}:
-	default: // somebody else did
+	default: // already requested
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.looked
+	return latest
 }
 
-// view returns what is known. If nobody has asked for a while, it waits for the next look.
+// view returns the latest snapshot. If that is stale, it first waits for the next poll.
 func (r *reader) view(ctx context.Context) *View {
-	next := r.next()
-	r.mu.Lock()
-	v, old := r.last, time.Now().After(r.until)
-	r.mu.Unlock()
-	if !old {
-		return v
-	}
-	select {
-	case <-next:
-	case <-time.After(r.o.Timeout):
-	case <-ctx.Done():
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.last
-}
-
-// ask bounds an exchange. A dead store has to be noticed within 10 seconds, a rest included.
-func ask[T any](ctx context.Context, r *reader, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, r.o.Timeout*4/5)
-	defer cancel()
-	return f(ctx)
-}
-
-// look asks the store for the leases, and for the runs that are new.
-func (r *reader) look(ctx context.Context) (v *View, err error) {
-	defer func() {
-		if err != nil {
-			r.close()
+	if latest := r.request(); time.Now().After(latest.expires) {
+		select {
+		case <-latest.replaced:
+		case <-time.After(r.o.Timeout):
+		case <-ctx.Done():
 		}
-	}()
+	}
+	return &r.latest.Load().View
+}
+
+// poll fetches all leases and the new records.
+func (r *reader) poll(ctx context.Context) (View, error) {
 	if r.source == nil {
-		source, err := ask(ctx, r, r.o.Open)
+		source, err := backends.Within(ctx, r.timeout, r.o.Open)
 		if err != nil {
-			return nil, err
+			return View{}, err
 		}
 		r.source = source
 	}
-	now, err := ask(ctx, r, r.source.Now)
+	now, err := backends.Within(ctx, r.timeout, r.source.Now)
 	if err != nil {
-		return nil, err
+		return View{}, err
 	}
-	states, err := ask(ctx, r, func(ctx context.Context) ([]backends.State, error) { return r.source.Status(ctx) })
+	states, err := backends.Within(ctx, r.timeout, func(ctx context.Context) ([]backends.State, error) { return r.source.Status(ctx) })
 	if err != nil {
-		return nil, err
+		return View{}, err
 	}
-	marks := marksOf(states)
-	if r.all.IsZero() || now.Sub(r.all) < seldom {
-		err = r.readSome(ctx, marks)
+	versions := map[string]string{}
+	for _, s := range states {
+		versions[s.Key] += fmt.Sprint(s.State, s.Token, ",")
+	}
+	if r.polled.IsZero() {
+		r.scanned = now // the first poll finds every key changed
+	}
+	if now.Sub(r.scanned) < scanInterval {
+		err = r.readChanged(ctx, versions)
 	} else {
 		err = r.readAll(ctx, now)
 	}
 	if err != nil {
-		return nil, err
+		return View{}, err
 	}
-	if r.marks, r.read = marks, now; r.all.IsZero() {
-		r.all = now
-	}
-	r.counting.Lock()
-	r.sums.leases(states)
-	r.counting.Unlock()
+	r.versions, r.polled = versions, now
+	r.metrics.SetStates(states)
 	now = now.In(r.o.Zone)
-	return &View{Store: r.source.Name(), At: now, States: states, Jobs: r.past.jobs(states, now, r.o.Tick)}, nil
+	return View{Store: r.source.Name(), At: now, States: states, Jobs: r.cache.jobs(states, now)}, nil
 }
 
-// marksOf has for each key a text that changes whenever a run begins or ends.
-func marksOf(states []backends.State) map[string]string {
-	marks := map[string]string{}
-	for _, s := range states {
-		marks[s.Key] += fmt.Sprint(s.State, s.Token, ",")
-	}
-	return marks
-}
-
-// readSome reads the history of the keys that have changed, a few at a time, since a million records would not fit into memory. The
-// first time that is all of them.
-func (r *reader) readSome(ctx context.Context, marks map[string]string) error {
+// readChanged reads the history of the keys that changed. It takes a few at a time, so that a million records need not fit in memory.
+func (r *reader) readChanged(ctx context.Context, versions map[string]string) error {
 	var keys []string
-	for key, mark := range marks {
-		if r.marks[key] != mark {
+	for key, version := range versions {
+		if r.versions[key] != version {
 			keys = append(keys, key)
 		}
 	}
 	for some := range slices.Chunk(keys, 4) {
 		found := make([][]backends.Record, len(some))
 		err := backends.Each(len(some), func(i int) (err error) {
-			found[i], err = r.readKey(ctx, some[i], limit(len(keys)))
+			found[i], err = r.readKey(ctx, some[i], initialLimit(len(keys)))
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		r.add(slices.Concat(found...))
+		r.cache.add(slices.Concat(found...), r.metrics.Add)
 	}
 	return nil
 }
 
-// readKey reads what is new. The first time that is as many runs, and as many refusals.
-func (r *reader) readKey(ctx context.Context, key string, most int) ([]backends.Record, error) {
-	if !r.read.IsZero() {
-		return r.history(ctx, backends.Query{Key: key, Since: r.read.Add(-overlap)})
+// readKey reads the new records of a key. The first poll reads up to limit runs, and as many refusals.
+func (r *reader) readKey(ctx context.Context, key string, limit int) ([]backends.Record, error) {
+	if !r.polled.IsZero() {
+		return r.history(ctx, backends.Query{Key: key, Since: r.polled.Add(-overlap)})
 	}
-	runs, err := r.history(ctx, backends.Query{Key: key, Limit: most, Outcomes: ran})
+	runs, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: ran})
 	if err != nil {
 		return nil, err
 	}
-	refusals, err := r.history(ctx, backends.Query{Key: key, Limit: most, Outcomes: refused})
+	refusals, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: refused})
 	return append(runs, refusals...), err
 }
 
-// limit is how many runs of each key are read at first. It changes seldom, so that the counters of lockrun metrics don't jump.
-func limit(keys int) int {
+// initialLimit returns how many runs to read per key. It changes in big steps, so that the counters of lockrun metrics rarely jump.
+func initialLimit(keys int) int {
 	n := 1000
-	for n > least && n*keys > 2*mostRuns {
+	for n > minPerKey && n*keys > 2*maxRuns {
 		n /= 2
 	}
 	return n
 }
 
-// readAll finds what changes no lease, such as refusals.
+// readAll reads the new records of all keys, because refusals do not change a key's version.
 func (r *reader) readAll(ctx context.Context, now time.Time) error {
-	records, err := r.history(ctx, backends.Query{Since: r.all.Add(-overlap)})
+	records, err := r.history(ctx, backends.Query{Since: r.scanned.Add(-overlap)})
 	if err == nil {
-		r.add(records)
-		r.all = now
+		r.cache.add(records, r.metrics.Add)
+		r.scanned = now
 	}
 	return err
 }
 
 func (r *reader) history(ctx context.Context, q backends.Query) ([]backends.Record, error) {
-	return ask(ctx, r, func(ctx context.Context) ([]backends.Record, error) { return r.source.History(ctx, q) })
+	return backends.Within(ctx, r.timeout, func(ctx context.Context) ([]backends.Record, error) { return r.source.History(ctx, q) })
 }
 
-func (r *reader) add(records []backends.Record) {
-	r.counting.Lock()
-	defer r.counting.Unlock()
-	r.past.add(records, r.sums.count)
-}
-
-func (r *reader) writeMetrics(w io.Writer) error {
-	r.counting.Lock()
-	defer r.counting.Unlock()
-	_, err := r.sums.set.WriteTo(w)
-	return err
-}
-
-// WriteMetrics writes the text of /metrics once.
+// WriteMetrics prints the text of /metrics once. It returns only errors of the store, so w should be a buffer.
 func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 	r := newReader(o)
 	defer r.close()
-	if _, err := r.look(ctx); err != nil {
+	if _, err := r.poll(ctx); err != nil {
 		return err
 	}
-	return r.writeMetrics(w)
+	r.metrics.Print(w)
+	return nil
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// moody is a store that may stop answering. It counts the looks at it.
-type moody struct {
+// flaky is a store that may stop answering. It counts polls.
+type flaky struct {
 	backends.Backend
 	mu    sync.Mutex
-	looks int
+	polls int
 	dead  bool
 }
 
-func (m *moody) Close() error { return nil }
+func (m *flaky) Close() error { return nil }
 
-func (m *moody) Now(ctx context.Context) (time.Time, error) {
+func (m *flaky) Now(ctx context.Context) (time.Time, error) {
 	m.mu.Lock()
-	m.looks++
+	m.polls++
 	dead := m.dead
 	m.mu.Unlock()
 	if dead {
@@ -37,15 +37,15 @@ func (m *moody) Now(ctx context.Context) (time.Time, error) {
 	return m.Backend.Now(ctx)
 }
 
-func (m *moody) set(dead bool) (looks int) {
+func (m *flaky) set(dead bool) (polls int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	looks, m.dead, m.looks = m.looks, dead, 0
-	return looks
+	polls, m.dead, m.polls = m.polls, dead, 0
+	return polls
 }
 
-func newMoody() (*moody, Options) {
-	m := &moody{Backend: lease.New(memory.New(nil), backends.Options{})}
+func newFlaky() (*flaky, Options) {
+	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
 	o := optionsFor(m)
 	o.Timeout = 5 * time.Second
 	o.Open = func(context.Context) (Source, error) { return m, nil }
@@ -83,11 +83,11 @@ func (v *viewer) count() int {
 	return v.news
 }
 
-func TestNewsReachEachViewer(t *testing.T) {
+func TestUpdatesReachEveryViewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		m, o := newMoody()
+		m, o := newFlaky()
 		h := New(ctx, o)
 		all := make([]*viewer, 100)
 		for i := range all {
@@ -116,11 +116,11 @@ func TestNewsReachEachViewer(t *testing.T) {
 	})
 }
 
-func TestADeadStoreIsSaidWithinTenSeconds(t *testing.T) {
+func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		m, o := newMoody()
+		m, o := newFlaky()
 		run(t, m.Backend, "k", backends.Succeeded)
 		h := New(ctx, o)
 		v := &viewer{ResponseRecorder: httptest.NewRecorder()}
@@ -146,38 +146,38 @@ func TestADeadStoreIsSaidWithinTenSeconds(t *testing.T) {
 	})
 }
 
-// A store that was dead from the start is no empty one.
+// A store that was dead from the start must not look empty.
 func TestAStoreThatNeverAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		m, o := newMoody()
+		m, o := newFlaky()
 		m.set(true)
 		page := text(get(t, New(ctx, o), "/").Body.String())
-		wants(t, "the page", page, "The store does not answer Nothing was heard from it")
+		wants(t, "the page", page, "The store does not answer It has not answered since")
 		if strings.Contains(page, "No runs") {
 			t.Errorf("it seems to be empty: %s", page)
 		}
 	})
 }
 
-// The page remembers much, but not everything, and of each key something.
+// The cache is bounded, but keeps some records of every key.
 func TestOldRecordsAreForgotten(t *testing.T) {
-	p := past{}
+	p := cache{}
 	for i := range 50 {
 		var some []backends.Record
 		for n := range 1000 {
 			some = append(some, backends.Record{Key: string(rune('a' + i)), Token: int64(n + 1), EndedAt: morning.Add(time.Duration(n-1000*i) * time.Second)})
 		}
-		p.add(some, func(_, _ *backends.Record) {})
+		p.add(some, func(*backends.Record, bool) {})
 	}
 	sum := 0
 	for at, records := range p {
-		if sum += len(records); len(records) < least || records[0].Token != 1000 {
+		if sum += len(records); len(records) < minPerKey || records[0].Token != 1000 {
 			t.Errorf("%q has %d records, the newest is %d", at.key, len(records), records[0].Token)
 		}
 	}
-	if sum < mostRuns || sum > mostRuns+mostRuns/8+50*least {
+	if sum < maxRuns || sum > maxRuns+maxRuns/8+50*minPerKey {
 		t.Errorf("%d records are kept", sum)
 	}
 }

@@ -35,8 +35,6 @@ func (s *shop) History(_ context.Context, q backends.Query) ([]backends.Record, 
 
 var hosts = []string{"web-1", "web-2", "worker-1", "worker-2", "jobs-7d9f4-x2klp"}
 
-func ptr[T any](v T) *T { return &v }
-
 // newShop has a morning on which three jobs need a look.
 func newShop(now time.Time) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: now}
@@ -48,12 +46,12 @@ func newShop(now time.Time) *shop {
 		s.hold("product-images", hosts[i], since*time.Minute, i, 0)
 	}
 	s.states = append(s.states, backends.State{Key: "price-import", State: backends.Paused, Holder: "maria", Reason: "supplier moves to a new API",
-		AcquiredAt: ptr(s.at(0, 6, 52)), ExpiresAt: ptr(s.at(0, 10, 0))})
+		AcquiredAt: new(s.at(0, 6, 52)), ExpiresAt: new(s.at(0, 10, 0))})
 	s.sort()
 	return s
 }
 
-// sort brings all into the order in which a store tells it.
+// sort orders records and states as a store does.
 func (s *shop) sort() {
 	slices.SortStableFunc(s.all, func(a, b backends.Record) int { return b.EndedAt.Compare(a.EndedAt) })
 	s.byKey = map[string][]backends.Record{}
@@ -70,7 +68,7 @@ func (s *shop) sort() {
 
 func (s *shop) hold(key, host string, since time.Duration, slot, waiters int) {
 	s.states = append(s.states, backends.State{Key: key, State: backends.Held, Holder: host, Host: host, PID: 4711, Token: s.now.UnixMicro(), Slot: &slot,
-		AcquiredAt: ptr(s.now.Add(-since)), RenewedAt: &s.now, ExpiresAt: ptr(s.now.Add(time.Minute)), ExpiresIn: ptr(time.Minute), Waiters: &waiters})
+		AcquiredAt: new(s.now.Add(-since)), RenewedAt: &s.now, ExpiresAt: new(s.now.Add(time.Minute)), ExpiresIn: new(time.Minute), Waiters: &waiters})
 }
 
 // at is a time of the page's day, or of an earlier one.
@@ -83,13 +81,13 @@ func (s *shop) run(key, host string, at time.Time, took time.Duration, outcome b
 	r := backends.Record{Key: key, Holder: host, Host: host, PID: 2000 + s.r.Intn(30000), Outcome: outcome, StartedAt: at, EndedAt: at.Add(took),
 		Backend: shopStore}
 	if !outcome.Refusal() {
-		r.Attempt, r.Token, r.Slot, r.Duration, r.ExitCode = 1, at.UnixMicro(), ptr(0), &took, ptr(0)
+		r.Attempt, r.Token, r.Slot, r.Duration, r.ExitCode = 1, at.UnixMicro(), new(0), &took, new(0)
 	}
 	s.all = append(s.all, r)
 	return &s.all[len(s.all)-1]
 }
 
-// every makes a run at each tick but some; part of them is skipped by another host.
+// every adds a run at each tick, except the listed ones. skips is the share of ticks that another host skips.
 func (s *shop) every(key string, step, offset, took time.Duration, skips float64, except ...time.Time) {
 	for t := s.now.Add(-7 * 24 * time.Hour).Truncate(step).Add(offset); t.Before(s.now); t = t.Add(step) {
 		h, d := s.r.Intn(len(hosts)), time.Duration(float64(took)*math.Exp(s.r.NormFloat64()*.16))
@@ -120,7 +118,7 @@ func (s *shop) quiet() {
 			if t.Add(d).After(s.now.Add(-23 * time.Minute)) {
 				break
 			}
-			s.run("product-images", hosts[s.r.Intn(5)], t, d, backends.Succeeded).Slot = ptr(slot)
+			s.run("product-images", hosts[s.r.Intn(5)], t, d, backends.Succeeded).Slot = new(slot)
 			t = t.Add(d + time.Duration(2+s.r.Intn(25))*time.Minute)
 		}
 	}
@@ -131,30 +129,30 @@ func (s *shop) trouble() {
 	s.every("supplier-invoices", day, 6*time.Hour, 34*time.Minute, .9, s.at(0, 6, 0))
 	for i, m := range []int{0, 45} {
 		f := s.run("supplier-invoices", []string{"worker-1", "web-1"}[i], s.at(0, 6, m), time.Duration(14+i*3)*time.Minute, backends.Failed)
-		f.ExitCode, f.Attempt = ptr(2), i+1
+		f.ExitCode, f.Attempt = new(2), i+1
 		f.Output = "06:57:07 1,310 of 2,204 invoices fetched\n06:58:52 1,388 of 2,204 invoices fetched\nWARN  supplier 88121: answer 503, asking again in 30s\n" +
 			"WARN  supplier 88121: answer 503, asking again in 60s\nERROR supplier 88121: no invoice list after 5 tries\nsupplier-invoices: gave up, nothing was booked\n"
 	}
 	s.every("backup", day, 3*time.Hour, 52*time.Minute, .9, s.at(0, 3, 0))
 	for i := range s.all {
 		if r := &s.all[i]; r.Key == "backup" {
-			r.Schedule, r.RunID = "0 3 * * *", r.StartedAt.Truncate(time.Minute).Format(time.RFC3339)
+			r.Schedule, r.RunID = nightly, r.StartedAt.Truncate(time.Minute).Format(time.RFC3339)
 		}
 	}
 	s.every("search-index", 2*time.Hour, 15*time.Minute, 24*time.Minute, .2, s.at(0, 6, 15), s.at(0, 8, 15))
 	s.every("settlement", time.Hour, 0, 11*time.Minute, .5, s.at(0, 2, 0), s.at(0, 8, 0))
 	l := s.run("settlement", "worker-1", s.at(0, 2, 0), 7*time.Minute+20*time.Second, backends.Lost)
-	l.ExitCode, l.Reason = ptr(143), "not renewed in time: cannot renew the lease on "+shopStore+": no answer within 5s"
+	l.ExitCode, l.Reason = new(143), "not renewed in time: cannot renew the lease on "+shopStore+": no answer within 5s"
 	s.run("settlement", "web-2", s.at(0, 2, 9), 12*time.Minute, backends.Succeeded).Attempt = 2
 	s.every("order-reconcile", 5*time.Minute, 0, 41*time.Second, .35, s.at(-1, 14, 20), s.at(-1, 14, 25))
 	s.run("order-reconcile", "worker-2", s.at(-1, 14, 20), 6*time.Minute, backends.Crashed).Duration = nil
 	s.every("exchange-rates", 15*time.Minute, time.Minute, 3*time.Second, .2, s.at(-1, 17, 16), s.at(-1, 17, 31))
 	for _, m := range []int{16, 31} {
 		f := s.run("exchange-rates", "web-1", s.at(-1, 17, m), 2*time.Second, backends.Failed)
-		f.ExitCode, f.Output = ptr(1), "curl: (22) The requested URL returned error: 502"
+		f.ExitCode, f.Output = new(1), "curl: (22) The requested URL returned error: 502"
 	}
 	s.every("tax-export", day, 75*time.Minute, 9*time.Minute, .9, s.at(0, 1, 15))
-	s.run("tax-export", "worker-1", s.at(0, 1, 15), 30*time.Minute, backends.TimedOut).ExitCode = ptr(143)
+	s.run("tax-export", "worker-1", s.at(0, 1, 15), 30*time.Minute, backends.TimedOut).ExitCode = new(143)
 	s.run("tax-export", "worker-2", s.at(0, 1, 46), 8*time.Minute, backends.Succeeded).Attempt = 2
 	s.every("price-import", 30*time.Minute, 0, 4*time.Minute, .3, s.at(0, 7, 0), s.at(0, 7, 30), s.at(0, 8, 0))
 	for _, m := range []int{0, 30, 60} {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"slices"
@@ -15,9 +16,9 @@ type chart struct {
 	top, step time.Duration // of the scale
 }
 
-const chartHigh = 150
+const chartHeight = 150
 
-// tookChart has a bar for each run.
+// tookChart draws one bar per run.
 func tookChart(w Window, j *Job) template.HTML {
 	var runs []block
 	for _, r := range slices.Concat(j.Runs, j.Held) {
@@ -29,19 +30,19 @@ func tookChart(w Window, j *Job) template.HTML {
 		return ""
 	}
 	c := &chart{w: w}
-	longest := slices.MaxFunc(runs, func(a, b block) int { return int(took(a.Record) - took(b.Record)) })
+	longest := slices.MaxFunc(runs, func(a, b block) int { return cmp.Compare(took(a.Record), took(b.Record)) })
 	c.scale(took(longest.Record))
-	fmt.Fprintf(c, `<svg class="took" height="%d"><use href="#grid"/><svg y="%d" class="o">`, chartHigh, chartHigh-4)
+	fmt.Fprintf(c, `<svg class="took" height="%d"><use href="#grid"/><svg y="%d" class="o">`, chartHeight, chartHeight-4)
 	c.rules(j.Usual)
-	wide := 6
+	width := 6
 	if len(runs) > 100 {
-		wide = 2
+		width = 2
 	}
 	for _, x := range runs {
-		c.bar(x, wide)
+		c.bar(x, width)
 	}
 	if j.Usual > 0 {
-		y := -c.high(j.Usual)
+		y := -c.height(j.Usual)
 		fmt.Fprintf(c, `<line class="median" x2="100%%" y1="%.1f" y2="%.1f"/><text class="usual" x="-10" y="%.1f">%s</text>`, y, y, y+4, span(j.Usual))
 	}
 	c.WriteString(`</svg></svg>`)
@@ -60,31 +61,31 @@ func (c *chart) scale(longest time.Duration) {
 	c.top = max(c.step, (longest+c.step-1)/c.step*c.step)
 }
 
-func (c *chart) high(d time.Duration) float64 {
-	return max(1, (chartHigh-24)*float64(d)/float64(c.top))
+func (c *chart) height(d time.Duration) float64 {
+	return max(1, (chartHeight-24)*float64(d)/float64(c.top))
 }
 
-// rules has a line for each step. What is usual has its own.
+// rules draws a line for each step. It omits a label that would collide with that of the usual duration.
 func (c *chart) rules(usual time.Duration) {
 	for d := time.Duration(0); d <= c.top; d += c.step {
-		y := -c.high(d)
+		y := -c.height(d)
 		fmt.Fprintf(c, `<line class="rule" x2="100%%" y1="%.1f" y2="%.1f"/>`, y, y)
-		if far := y + c.high(usual); usual == 0 || far > 14 || far < -14 {
+		if far := y + c.height(usual); usual == 0 || far > 14 || far < -14 {
 			fmt.Fprintf(c, `<text x="-10" y="%.1f">%s</text>`, y+4, strings.TrimSuffix(span(d), " s"))
 		}
 	}
 }
 
-func (c *chart) bar(x block, wide int) {
-	high := c.high(took(x.Record))
+func (c *chart) bar(x block, width int) {
+	height := c.height(took(x.Record))
 	class := x.class
 	if class == "ok" {
 		class = "good"
 	}
 	begin, end := x.link(c.w)
-	fmt.Fprintf(c, `%s<svg x="%s" class="o"><rect class="%s" y="%.1f" width="%d" height="%.1f"/>`, begin, pc(c.w.at(x.from)), class, -high, wide, high)
+	fmt.Fprintf(c, `%s<svg x="%s" class="o"><rect class="%s" y="%.1f" width="%d" height="%.1f"/>`, begin, percent(c.w.at(x.from)), class, -height, width, height)
 	if x.bad() {
-		fmt.Fprintf(c, `<g transform="translate(%d %.1f)"><use href="#m-%s"/></g>`, wide/2, -high-9, x.class)
+		fmt.Fprintf(c, `<g transform="translate(%d %.1f)"><use href="#m-%s"/></g>`, width/2, -height-9, x.class)
 	}
 	c.WriteString("</svg>" + end)
 }

@@ -1,13 +1,10 @@
-// Package web is the page of lockrun serve: which jobs run, which failed or are late, and since when, over all hosts of a store.
+// Package web is the page of lockrun serve. It shows which jobs are running, failing or late on all hosts that share a store.
 //
-//	http.Handle("/", web.New(ctx, web.Options{Open: open, Timeout: 5 * time.Second}))
+// The page is read-only. It is rendered on the server, charts included, so it works without JavaScript. Links are relative and only
+// the last element of a path counts, so it also works behind a proxy and under any prefix.
 //
-// The server draws everything, charts too, and the page works without its script. It only shows and changes nothing. All links are
-// relative and only the last part of a path counts, so it works behind a proxy and below any prefix.
-//
-// Nobody who looks at the page makes it ask the store. One reader does that for all of them, every 5 seconds at most, and only while
-// somebody looks (reader.go). It asks for what is new and remembers the rest (past.go). From that follows how each job is (job.go),
-// and then the pages (pages.go), with a lane for each job (lane.go).
+// Requests never query the store. One reader polls it for all viewers, at most every 5 seconds and only on demand (reader.go). It
+// fetches new records and caches the rest (cache.go). job.go derives each job's state, and pages.go and lane.go render it.
 package web
 
 import (
@@ -26,7 +23,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Source is what the page asks. Every backends.Backend is one.
+// Source is the part of backends.Backend that the page needs.
 type Source interface {
 	Name() string
 	Now(ctx context.Context) (time.Time, error)
@@ -35,13 +32,11 @@ type Source interface {
 	Close() error
 }
 
-// Options says what is shown.
+// Options configures the page.
 type Options struct {
-	Open    func(ctx context.Context) (Source, error)     // called again after an error
-	Timeout time.Duration                                 // for each exchange with the source
-	Tick    func(schedule string, at time.Time) time.Time // the last tick until then, zero if there is none
-	JSON    func(v any) ([]byte, error)                   // one line of the API
-	Zone    *time.Location                                // in which times are shown
+	Open    func(ctx context.Context) (Source, error) // called again after an error
+	Timeout time.Duration                             // for each exchange with the source
+	Zone    *time.Location                            // in which times are shown
 }
 
 //go:embed page
@@ -49,15 +44,14 @@ var files embed.FS
 
 type server struct {
 	reader *reader
-	json   func(v any) ([]byte, error)
 	pages  *template.Template
 }
 
 // New returns the page and its API: /metrics, /healthz, /api/status and /api/history. It reads the store until ctx ends.
 func New(ctx context.Context, o Options) http.Handler {
-	s := &server{reader: newReader(o), json: o.JSON}
-	s.pages = template.Must(template.New("").Funcs(functions).ParseFS(files, "page/*.html"))
-	s.reader.next() // the first look takes longest, so it begins before anybody asks
+	s := &server{reader: newReader(o)}
+	s.pages = template.Must(template.New("").Funcs(functions()).ParseFS(files, "page/*.html"))
+	s.reader.request() // the first poll is the slowest, so start it now
 	go s.reader.run(ctx)
 	return s
 }
@@ -73,7 +67,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cache-Control", "no-store")
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		h.Set("Allow", "GET, HEAD")
-		http.Error(w, "this page only shows; use the command line to change something", http.StatusMethodNotAllowed)
+		http.Error(w, "this page is read-only; use the command line to change something", http.StatusMethodNotAllowed)
 		return
 	}
 	_, name := path.Split(r.URL.Path)
@@ -90,25 +84,22 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// page draws one of the pages. It is text that people read, so what a terminal or a browser would obey is made visible.
+// page renders an HTML page.
 func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
 	p := newPage(s.reader.view(r.Context()), name, r.URL.Query())
 	var b bytes.Buffer
 	if err := s.pages.ExecuteTemplate(&b, p.Name+".html", p); err != nil {
-		http.Error(w, "this page could not be drawn: "+err.Error(), http.StatusInternalServerError)
+		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	code := http.StatusOK
 	if p.Name == "missing" {
 		code = http.StatusNotFound
 	}
-	s.send(w, r, code, "text/html; charset=utf-8", func(w io.Writer) error {
-		_, err := w.Write(bytes.Map(visible, b.Bytes()))
-		return err
-	})
+	send(w, r, code, "text/html; charset=utf-8", func(w io.Writer) { _, _ = w.Write(bytes.Map(visible, b.Bytes())) })
 }
 
-// visible shows control characters as pictures, and what turns the direction of writing as a question mark.
+// visible replaces control characters and text direction overrides, so that a key or a job's output cannot disguise itself.
 func visible(r rune) rune {
 	switch {
 	case r == '\n' || r == '\t':
@@ -123,26 +114,19 @@ func visible(r rune) rune {
 	return r
 }
 
-// send answers with what write writes, compressed if the client can read that.
-func (s *server) send(w http.ResponseWriter, r *http.Request, code int, kind string, write func(io.Writer) error) {
+// send responds with the output of write, compressed if possible. It buffers, so that a slow client cannot hold up write.
+func send(w http.ResponseWriter, r *http.Request, code int, contentType string, write func(io.Writer)) {
 	var b bytes.Buffer
-	var err error
-	h := w.Header()
-	h.Set("Vary", "Accept-Encoding")
 	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-		h.Set("Content-Encoding", "gzip")
-		z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // it only refuses unknown levels
-		err = write(z)
+		w.Header().Set("Content-Encoding", "gzip")
+		z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // fails only for unknown levels
+		write(z)
 		_ = z.Close()
 	} else {
-		err = write(&b)
+		write(&b)
 	}
-	if err != nil {
-		h.Del("Content-Encoding")
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	h.Set("Content-Type", kind)
+	w.Header().Set("Vary", "Accept-Encoding")
+	w.Header().Set("Content-Type", contentType)
 	w.WriteHeader(code)
-	_, _ = w.Write(b.Bytes()) // whoever hung up is not interested
+	_, _ = w.Write(b.Bytes()) // fails only if the client is gone
 }

@@ -28,16 +28,10 @@ type source struct{ Source }
 
 func (source) Close() error { return nil }
 
-// daily is a Tick that knows one schedule.
-func daily(schedule string, at time.Time) time.Time {
-	if schedule != "0 3 * * *" {
-		return time.Time{}
-	}
-	return at.Add(-3 * time.Hour).Truncate(24 * time.Hour).Add(3 * time.Hour)
-}
+const nightly = "CRON_TZ=UTC 0 3 * * *"
 
 func optionsFor(s Source) Options {
-	return Options{Open: func(context.Context) (Source, error) { return source{s}, nil }, Tick: daily, Timeout: time.Minute, Zone: time.UTC, JSON: json.Marshal}
+	return Options{Open: func(context.Context) (Source, error) { return source{s}, nil }, Timeout: time.Minute, Zone: time.UTC}
 }
 
 func get(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
@@ -66,7 +60,7 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
 	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need a look The other 11 are fine: 2 running, 1 paused.",
 		"supplier-invoices Failing since 06:00, 2 times in a row supplier-invoices: gave up, nothing was booked",
-		"backup Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 24 min On jobs-7d9f4-x2klp since 06:15, 1 run waits",
+		"backup Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 24 min On jobs-7d9f4-x2klp since 06:15, 1 run waiting",
 		"product-images 3 running, of at most 4", "settlement Running for 14 min on worker-2", "price-import Paused by maria until 10:00",
 		"tax-export Succeeded 6 h 19 min ago daily")
 	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job has "nosuch" in its name.`)
@@ -117,7 +111,7 @@ func TestPastPausesAreDrawn(t *testing.T) {
 	}
 }
 
-// What a user wrote into a key or a reason is shown, and obeyed by nobody.
+// Markup and control characters in keys and reasons must be shown, not interpreted.
 func TestTextStaysText(t *testing.T) {
 	const evil = "<img src=x onerror=alert(1)>\"'&amp;\x1b[31m\u202e\u009b"
 	b := lease.New(memory.New(nil), backends.Options{})
@@ -186,7 +180,7 @@ func TestNothingCanBeChanged(t *testing.T) {
 	for _, method := range []string{"POST", "PUT", "DELETE", "PATCH", "OPTIONS"} {
 		for _, path := range []string{"/", "/job?key=backup", "/api/status", "/metrics", "/style.css"} {
 			w := httptest.NewRecorder()
-			if h.ServeHTTP(w, httptest.NewRequest(method, path, nil)); w.Code != http.StatusMethodNotAllowed {
+			if h.ServeHTTP(w, httptest.NewRequest(method, path, nil)); w.Code != http.StatusMethodNotAllowed || !strings.Contains(w.Body.String(), "read-only") {
 				t.Errorf("%s %s: %d", method, path, w.Code)
 			}
 		}
@@ -211,7 +205,7 @@ func TestTheAPIHasTheLinesOfTheCommandLine(t *testing.T) {
 		t.Errorf("history is\n%s\nwant\n%s", got, want)
 	}
 	for _, n := range []string{"0", "x", "-1"} {
-		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || strings.Count(w.Body.String(), "\n") != 1 {
+		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || w.Body.String() != "n must be a positive whole number, like n=20\n" {
 			t.Errorf("n=%s: %d %s", n, w.Code, w.Body)
 		}
 	}
@@ -222,8 +216,10 @@ func TestTheAPIHasTheLinesOfTheCommandLine(t *testing.T) {
 
 func lines[T any](t *testing.T, all []T) string {
 	var b strings.Builder
-	if err := writeLines(&b, all, json.Marshal); err != nil {
-		t.Fatal(err)
+	for _, v := range all {
+		if err := json.NewEncoder(&b).Encode(v); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return b.String()
 }

@@ -10,11 +10,11 @@ import (
 
 // Window is the stretch of time that a page shows.
 type Window struct {
-	Name     string // as the links to it say
+	Name     string // value of the "last" parameter
 	From, To time.Time
 	Now      time.Time // in the zone that times are shown in
-	Late     bool      // the store has not answered since
-	Many     bool      // there are so many lanes that what went well gets no links of its own
+	Stale    bool      // the store has not answered since Now
+	Many     bool      // too many lanes to give each success a link
 }
 
 // windows are the lengths to choose from.
@@ -23,7 +23,7 @@ var windows = []struct {
 	Length     time.Duration
 }{{"1h", "1 hour", time.Hour}, {"24h", "24 hours", 24 * time.Hour}, {"7d", "7 days", 7 * 24 * time.Hour}}
 
-// newWindow ends a little after now, so that what runs has an open end.
+// newWindow returns a window that ends a little after now, so that running jobs look open-ended.
 func newWindow(name string, now time.Time) Window {
 	w := windows[1]
 	for _, x := range windows {
@@ -34,17 +34,17 @@ func newWindow(name string, now time.Time) Window {
 	return Window{Name: w.Name, From: now.Add(-w.Length), To: now.Add(w.Length / 60), Now: now}
 }
 
-// at is the place of a moment, in percent of the width, and never before the window.
+// at returns the position of t in percent of the width, at least 0.
 func (w Window) at(t time.Time) float64 {
 	return max(0, 100*float64(t.Sub(w.From))/float64(w.To.Sub(w.From)))
 }
 
-func pc(f float64) string { return strconv.FormatFloat(f, 'f', 2, 64) + "%" }
+func percent(f float64) string { return strconv.FormatFloat(f, 'f', 2, 64) + "%" }
 
-// pixel is how long one is in a lane of usual width.
+// pixel returns the time that one pixel covers in a lane of typical width.
 func (w Window) pixel() time.Duration { return w.To.Sub(w.From) / 800 }
 
-// step is the distance of the lines of the grid: nine of them at most.
+// step returns the distance between grid lines, so that there are at most nine.
 func (w Window) step() time.Duration {
 	for _, step := range []time.Duration{15 * time.Minute, time.Hour, 3 * time.Hour} {
 		if w.To.Sub(w.From) <= 9*step {
@@ -54,8 +54,9 @@ func (w Window) step() time.Duration {
 	return 24 * time.Hour
 }
 
-// ticks are the round times within the window, by the clock on the wall.
-func (w Window) ticks(step time.Duration) (all []time.Time) {
+// ticks returns the round wall clock times within the window.
+func (w Window) ticks() (all []time.Time) {
+	step := w.step()
 	_, seconds := w.From.In(w.Now.Location()).Zone()
 	zone := time.Duration(seconds) * time.Second
 	for t := w.From.Add(zone).Truncate(step).Add(step - zone); t.Before(w.To); t = t.Add(step) {
@@ -66,13 +67,13 @@ func (w Window) ticks(step time.Duration) (all []time.Time) {
 
 func midnight(t time.Time) bool { return t.Hour() == 0 && t.Minute() == 0 }
 
-// Grid is drawn once, and used by each lane.
+// Grid draws the vertical lines that all lanes share.
 func (w Window) Grid() template.HTML {
 	var b strings.Builder
 	line := func(class string, t time.Time) {
-		fmt.Fprintf(&b, `<line class="%s" x1="%s" x2="%s" y2="100%%"/>`, class, pc(w.at(t)), pc(w.at(t)))
+		fmt.Fprintf(&b, `<line class="%s" x1="%s" x2="%s" y2="100%%"/>`, class, percent(w.at(t)), percent(w.at(t)))
 	}
-	for _, t := range w.ticks(w.step()) {
+	for _, t := range w.ticks() {
 		if midnight(t) {
 			line("day", t)
 		} else {
@@ -83,14 +84,14 @@ func (w Window) Grid() template.HTML {
 	return template.HTML(b.String())
 }
 
-// Axis has the times over the lanes. A narrow screen leaves out some.
+// Axis draws the time labels. Their classes let narrow screens hide some.
 func (w Window) Axis() template.HTML {
 	var b strings.Builder
 	text := func(class string, t time.Time, s string) {
-		fmt.Fprintf(&b, `<text class="%s" x="%s" y="12">%s</text>`, class, pc(w.at(t)), s)
+		fmt.Fprintf(&b, `<text class="%s" x="%s" y="12">%s</text>`, class, percent(w.at(t)), s)
 	}
 	b.WriteString(`<svg class="axis" aria-hidden="true">`)
-	for i, t := range w.ticks(w.step()) {
+	for i, t := range w.ticks() {
 		class, s := "", t.Format("15:04")
 		if midnight(t) {
 			s = t.Format("Mon 2")
@@ -105,7 +106,7 @@ func (w Window) Axis() template.HTML {
 		}
 		text(class, t, s)
 	}
-	if w.Late {
+	if w.Stale {
 		text("now", w.Now, w.Now.Format("15:04"))
 	} else if !w.Now.After(w.To) {
 		text("now", w.Now, "now")
@@ -114,7 +115,7 @@ func (w Window) Axis() template.HTML {
 	return template.HTML(b.String())
 }
 
-// Data tells the script which times an axis stands for.
+// Data returns the attributes from which the script computes the time under the pointer.
 func (w Window) Data() template.HTMLAttr {
 	_, zone := w.Now.Zone()
 	return template.HTMLAttr(fmt.Sprintf(`data-from="%d" data-to="%d"`, w.From.Unix()+int64(zone), w.To.Unix()+int64(zone)))

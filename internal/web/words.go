@@ -15,7 +15,7 @@ func lastLine(s string) string {
 	return s[strings.LastIndexByte(s, '\n')+1:]
 }
 
-// verb says an outcome so that it fits behind a name.
+// verb returns the outcome as a phrase that follows the job's name.
 func verb(r *backends.Record) string {
 	switch r.Outcome {
 	case backends.Failed:
@@ -31,7 +31,7 @@ func verb(r *backends.Record) string {
 	case backends.Skipped:
 		return "was skipped"
 	case backends.Done:
-		return "was done already"
+		return "was already done"
 	case backends.Unavailable:
 		return "got no answer from the store"
 	case backends.NotStarted:
@@ -40,25 +40,27 @@ func verb(r *backends.Record) string {
 	return string(r.Outcome)
 }
 
-// happened explains an outcome, and what lockrun did about it.
-var happened = map[backends.Outcome]string{
-	backends.Succeeded:   "The command ended without an error, and the lease was given back.",
-	backends.Failed:      "The command itself ended with an error. The lease was given back, so the next run can start at once.",
-	backends.TimedOut:    "The command ran for as long as --timeout allows, and was stopped. The lease was given back.",
-	backends.Lost:        "The lease could not be kept, so the command was stopped before another host could get it.",
-	backends.Unlocked:    "Somebody broke the lease, so the command was stopped.",
-	backends.Crashed:     "Nothing was heard from this run after it had started: its host or lockrun itself died. The job was free again when the lease ran out.",
-	backends.Skipped:     "The command was not started, because another run had the lease or the job was paused.",
-	backends.Done:        "The command was not started, because this run was done already.",
-	backends.Unavailable: "The command was not started, because nobody could tell whether another host runs it.",
-	backends.NotStarted:  "The command could not be started.",
+// explain describes the outcome, and what lockrun did about it.
+func explain(r *backends.Record) string {
+	return map[backends.Outcome]string{
+		backends.Succeeded:   "The command ended without an error, and the lease was released.",
+		backends.Failed:      "The command itself ended with an error. The lease was released, so the next run can start at once.",
+		backends.TimedOut:    "The command ran for as long as --timeout allows, and was stopped. The lease was released.",
+		backends.Lost:        "The lease could not be kept, so the command was stopped before another host could get it.",
+		backends.Unlocked:    "Somebody broke the lease, so the command was stopped.",
+		backends.Crashed:     "Nothing was heard from this run after it had started: its host or lockrun itself died. The job was free again when the lease ran out.",
+		backends.Skipped:     "The command was not started, because another run had the lease or the job was paused.",
+		backends.Done:        "The command was not started, because this run had already succeeded.",
+		backends.Unavailable: "The command was not started, because the store could not say whether another host was running it.",
+		backends.NotStarted:  "The command could not be started.",
+	}[r.Outcome]
 }
 
-// Habit says how often the job runs, and how long it takes.
+// Habit describes how often the job runs and how long it takes.
 func (j *Job) Habit() string {
 	var s []string
 	if j.Every > 0 {
-		s = append(s, "runs "+each(j.Every))
+		s = append(s, "runs "+frequency(j.Every))
 	}
 	if j.Usual > 0 && j.State != "slow" {
 		s = append(s, "takes "+span(j.Usual))
@@ -69,7 +71,7 @@ func (j *Job) Habit() string {
 	return "Usually " + strings.Join(s, " and ") + "."
 }
 
-func each(d time.Duration) string {
+func frequency(d time.Duration) string {
 	switch {
 	case d == 0:
 		return ""
@@ -81,7 +83,7 @@ func each(d time.Duration) string {
 	return "every " + span(d)
 }
 
-// span says a duration with one or two units.
+// span formats a duration with one or two units.
 func span(d time.Duration) string {
 	h, m := int(d.Hours()), int(d.Minutes())%60
 	switch {
@@ -105,7 +107,7 @@ func span(d time.Duration) string {
 	return fmt.Sprintf("%d days", h/24)
 }
 
-// clock says when, as briefly as it can be understood at now, and in its zone.
+// clock formats t in the zone of now, with only as much of the date as needed.
 func clock(t, now time.Time) string {
 	t = t.In(now.Location())
 	day := func(t time.Time) time.Time { return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, time.UTC) }
@@ -120,7 +122,7 @@ func clock(t, now time.Time) string {
 	return t.Format("2 Jan 15:04")
 }
 
-// moment says when, within a sentence.
+// moment is clock with prepositions, for use in a sentence.
 func moment(t, now time.Time) string {
 	s := clock(t, now)
 	i := strings.LastIndexByte(s, ' ') + 1

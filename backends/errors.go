@@ -95,6 +95,11 @@ func withoutStop(s string) string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
+// Permanent returns an *Error that lasts until somebody applies the remedy.
+func Permanent(cause, remedy string) error {
+	return &Error{Err: errors.New(cause), Remedy: remedy, Permanent: true}
+}
+
 // IsPermanent tells whether asking again is useless.
 func IsPermanent(err error) bool {
 	var e *Error
@@ -170,6 +175,7 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	var dns *net.DNSError
 	var certificate *tls.CertificateVerificationError
 	var authority x509.UnknownAuthorityError
+	var invalid x509.CertificateInvalidError
 	var record tls.RecordHeaderError
 	var inner *reworded
 	switch {
@@ -183,6 +189,8 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 		return "cannot look up " + dns.Name + ": " + dns.Err, "check the host in the URL, and this host's name servers", false
 	case errors.As(err, &certificate) && errors.As(err, &authority):
 		return certificate.Err.Error(), "name the authority's certificate by ca=FILE, or in SSL_CERT_FILE", true
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return invalid.Error(), "check this host's clock, or renew the server's certificate", true
 	case errors.As(err, &certificate):
 		return certificate.Err.Error(), "use the name that the certificate has", true
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -69,6 +71,21 @@ type Blurred interface {
 	// Blur is how far the clock of an answer may be off, either way. A lease is taken over later by up to twice as much.
 	Blur() time.Duration
 }
+
+// Guess stands in for the server's clock if only a write reveals it, and the user may only read.
+//
+// This host's clock alone would show a held key as free if it is ahead. The time of the last write alone would stand still
+// when the jobs stop, so that lockrun check would never notice. So Guess uses this host's clock, blurred back to that write.
+type Guess struct{ blur atomic.Int64 }
+
+// After returns the likely time, given that of the server's last known write.
+func (g *Guess) After(written time.Time) time.Time {
+	g.blur.Store(int64(max(0, time.Since(written))))
+	return slices.MaxFunc([]time.Time{written, time.Now().UTC()}, time.Time.Compare)
+}
+
+// Blur is how far the last result of After may be ahead.
+func (g *Guess) Blur() time.Duration { return time.Duration(g.blur.Load()) }
 
 // Syncer is implemented by stores whose newest writes may be undone by a power cut.
 type Syncer interface {

@@ -52,7 +52,7 @@ func (s *Store) help(_ int, code string) string {
 		"ValidationException":         "name another table, since this one is not lockrun's",
 		"AccessDeniedException":       "allow dynamodb:BatchGetItem, PutItem, DeleteItem and Query on this table",
 		"UnrecognizedClientException": "check the credentials",
-		"InvalidSignatureException":   "check the secret key, and this host's clock",
+		"InvalidSignatureException":   "check the secret key",
 	}[code]
 }
 

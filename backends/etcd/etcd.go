@@ -78,7 +78,7 @@ func (s *Store) help(status int, _ string) string {
 }
 
 // sign adds the token of the login. The servers forget tokens that were not used for some minutes.
-func (s *Store) sign(ctx context.Context, r *http.Request, _ []byte) error {
+func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 	const login = "/v3/auth/authenticate"
 	if s.user == "" || r.URL.Path == login {
 		return nil
@@ -88,7 +88,7 @@ func (s *Store) sign(ctx context.Context, r *http.Request, _ []byte) error {
 	s.mu.Unlock()
 	if token == "" {
 		var got struct{ Token string }
-		_, err := s.Ask(ctx, "POST", r.URL.Scheme+"://"+r.URL.Host+login, nil, object{"name": s.user, "password": s.password}, &got)
+		_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+login, nil, object{"name": s.user, "password": s.password}, &got)
 		if err != nil {
 			return err
 		}

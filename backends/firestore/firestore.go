@@ -61,7 +61,7 @@ func (s *Store) connect(u *backends.URL) error {
 	}
 	s.Sign = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore")
 	if emulator {
-		s.Sign = func(_ context.Context, r *http.Request, _ []byte) error {
+		s.Sign = func(r *http.Request, _ []byte, _ time.Time) error {
 			r.Header.Set("Authorization", "Bearer owner") // its security rules do not apply to the owner
 			return nil
 		}
@@ -79,7 +79,7 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	case code == "FAILED_PRECONDITION":
 		return "use a database in native mode, not in Datastore mode"
 	case status == 401:
-		return "check that the account still exists, and this host's clock"
+		return "check that the account and its key still exist"
 	case status == 403:
 		return "give the account roles/datastore.user in project " + s.project
 	case status == 404:

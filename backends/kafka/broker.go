@@ -33,7 +33,6 @@ type link struct {
 	conn   *protocol.Conn // nil: none
 	broker string         // whom it leads to
 	first  int            // which broker of the URL is asked first
-	ahead  time.Duration  // the leader's clock, compared with ours
 
 	// What the last answers said.
 	answer
@@ -77,14 +76,6 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 // Name implements backends.Store.
 func (t *target) Name() string { return t.name }
-
-// Blur is 0.5 s if another broker may become the leader, since it has another clock. NTP has to keep them together.
-func (t *target) Blur() time.Duration {
-	if t.several.Load() {
-		return 500 * time.Millisecond
-	}
-	return 0
-}
 
 func (l *link) hangUp() {
 	if l.conn != nil {

@@ -87,12 +87,13 @@ func TestLogins(t *testing.T) {
 	if err := s.(backends.Initer).Init(within(t, 30*time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	s.(*Store).ahead = -time.Hour // as if the leader's clock were late
 	version := put(t, s, "k/x", "")
+	s.(*Store).clock = time.Now().Add(-time.Hour) // either nothing has run for an hour, or the readers' clocks are ahead
+	version = put(t, s, "k/x", version)
 	for _, m := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
 		r := opener(t, bob+"&sasl="+m, backends.Options{ReadOnly: true})()
 		items, now, err := r.Load(within(t, 20*time.Second), "k/x")
-		if err != nil || items[0].Version != version || time.Since(now).Round(time.Minute) != time.Hour {
+		if err != nil || items[0].Version != version || time.Since(now) > time.Minute || r.(*Store).Blur().Round(time.Hour) != time.Hour {
 			t.Errorf("%s: %+v at %v, %v", m, items, now, err)
 		}
 		r.Close()
@@ -117,7 +118,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	k.Proxy.HangUp()
 	version = put(t, s, "k/x", version)
 
-	s.(*Store).ahead = -300 * 24 * time.Hour // so this is written in winter, and read in autumn
+	s.(*Store).clock = time.Now().AddDate(0, 0, -300) // so this is written in winter, and read in autumn
 	version = put(t, s, "k/x", version)
 	for range 2 {
 		items, _, err := s.Load(t.Context(), "k/x")

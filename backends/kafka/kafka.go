@@ -25,9 +25,20 @@ type Store struct {
 	*link
 	log      log
 	readOnly bool
+	guess    backends.Guess
 	busy     chan struct{} // full while somebody uses the fields below
 	view     view
 	looked   time.Time // when the end of the log was last read
+	clock    time.Time // the leader's, at our last write
+	wrote    time.Time // this host's, at the same moment
+}
+
+// Blur implements backends.Blurred. If another broker may become the leader, NTP has to keep their clocks within 0.5 s.
+func (s *Store) Blur() time.Duration {
+	if s.several.Load() {
+		return max(500*time.Millisecond, s.guess.Blur())
+	}
+	return s.guess.Blur()
 }
 
 // log is the partition. The tests have one in memory.
@@ -73,13 +84,19 @@ func (s *Store) forget() { s.view, s.looked = view{have: map[int64]*record{}}, t
 // sync appends a record, if there is one, and reads the newest ones.
 func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err error) {
 	v := &s.view
-	last := v.have[v.end-1] // shows whether this is still the same log
+	last := v.have[v.end-1]                // shows whether this is still the same log
+	if write != nil && !s.clock.IsZero() { // kafka-go shows readers the writer's time, not the one that the broker added
+		write.time = s.clock.Add(time.Since(s.wrote))
+	}
 	a, err := s.log.exchange(ctx, write, span{v.end - 1, v.end + 64})
 	if err != nil {
 		return now, err
 	}
 	if last != nil && !slices.ContainsFunc(a.found, func(r *record) bool { return r.at == last.at && r.ID == last.ID }) {
 		v.have = map[int64]*record{}
+	}
+	if write != nil {
+		s.clock, s.wrote = a.now, time.Now()
 	}
 	v.end, s.looked = a.end, time.Now()
 	v.keep(a)
@@ -116,7 +133,7 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 // that was replaced, and does not know it yet, still answers readers.
 func (s *Store) look(ctx context.Context) (now time.Time, err error) {
 	now, err = s.sync(ctx, &record{mark: mark{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)})
-	if s.readOnly && errors.Is(err, noRight) { // so the time is that of the last change, or later
+	if s.readOnly && errors.Is(err, noRight) {
 		if _, err = s.sync(ctx, nil); err == nil {
 			err = s.find(ctx, func(v *view) {
 				if root := v.root(); root != nil {
@@ -124,6 +141,7 @@ func (s *Store) look(ctx context.Context) (now time.Time, err error) {
 				}
 			})
 		}
+		now = s.guess.After(now)
 	}
 	return now, err
 }
@@ -200,7 +218,9 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 
 // swap writes data if the document has this version, or deletes a document of any version if data is nil.
 func (s *Store) swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
-	if time.Since(s.looked) > 50*time.Millisecond { // all readers have to look at what came between this exchange and the change
+	if s.clock.IsZero() { // a change has to carry the leader's time
+		_, err = s.look(ctx)
+	} else if time.Since(s.looked) > 50*time.Millisecond { // all readers have to look at what came between this exchange and the change
 		_, err = s.sync(ctx, nil)
 	}
 	for id := ""; err == nil; {

@@ -86,7 +86,6 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	}
 	var all []protocol.Message
 	if write != nil {
-		write.time = time.Now().Add(l.ahead)
 		set := protocol.RecordSet{Version: 2, Attributes: protocol.Gzip, Records: &packer{record: write}}
 		all = append(all, &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Records: set})})
 	}
@@ -96,9 +95,6 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 			Topics: inTopic(l.topic, wanted{Offset: s.from, MaxBytes: most})})
 	}
 	err := l.ask(ctx, all...)
-	if write != nil && err == nil {
-		l.ahead = time.Until(l.now)
-	}
 	return l.answer, err
 }
 

@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
-
-	"github.com/lockrun/lockrun/backends"
 )
 
 // partition is a log in memory. While somebody uses it others do as well, requests arrive late or twice, and answers are lost.
@@ -28,6 +26,7 @@ type partition struct {
 	stores  []*Store
 	depth   int
 	calm    bool
+	ahead   time.Duration // the broker's clock, compared with this host's
 }
 
 func (p *partition) append(r *record) {
@@ -59,7 +58,7 @@ func (p *partition) exchange(_ context.Context, write *record, read ...span) (a 
 		if !p.calm && p.IntN(20) == 0 {
 			p.append(write)
 		}
-		a.now = time.Now()
+		a.now = time.Now().Add(p.ahead)
 	}
 	a.start, a.end = p.start, p.start+int64(len(p.records))
 	for _, s := range read {
@@ -216,4 +215,11 @@ func TestAnyOrder(t *testing.T) {
 	}
 }
 
-var _ backends.Store = (*Store)(nil)
+// Users who may only read take the time from the last change.
+func TestFirstChangeHasTheLeadersTime(t *testing.T) {
+	p := &partition{t: t, calm: true, ahead: -5 * time.Hour}
+	put(t, p.open(), "k/x", "")
+	if off := time.Until(p.records[len(p.records)-1].time).Round(time.Hour); off != p.ahead {
+		t.Errorf("the record is dated %v from now, want %v", off, p.ahead)
+	}
+}

@@ -134,13 +134,13 @@ func holders(data []byte) string {
 	return strings.Join(names, ", ")
 }
 
-// pack makes the object of a document. An object that does not change keeps its version, so each one has another time.
+// pack makes the object of a document.
 func pack(name, version string, data []byte) *resource {
 	l := &resource{}
 	m := &l.Metadata
 	m.UID, m.Version, _ = strings.Cut(version, "/")
 	m.Name, m.Labels, m.Annotations.Name = "lockrun."+id(name), labels(name), name
-	l.Spec.Holder, l.Spec.Renewed = holders(data), time.Now().UTC().Format("2006-01-02T15:04:05.000000Z")
+	l.Spec.Holder = holders(data)
 	var packed bytes.Buffer // never fails
 	to := gzip.NewWriter(&packed)
 	_, _ = to.Write(data)
@@ -188,6 +188,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 // Swap sends the UID along. Without it, Kubernetes would create a Lease again that somebody has deleted.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	l, method, path := pack(name, version, data), "PUT", "/lockrun."+id(name)
+	l.Spec.Renewed = s.Now().Format("2006-01-02T15:04:05.000000Z") // an object that does not change would keep its version
 	if version == "" {
 		method, path = "POST", ""
 	}

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -320,13 +321,14 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 // InitPlan implements backends.Initer.
 func (s *Store) InitPlan() string { return "nats kv add " + s.bucket + " --replicas=3 # or 1\n" }
 
-// Init implements backends.Initer. Only a cluster can have three replicas. If a bucket is made anew, its numbers do not begin anew.
+// Init implements backends.Initer. Only a cluster can have three replicas. Numbers start at random, so that a
+// bucket that is deleted and created again does not repeat them.
 func (s *Store) Init(ctx context.Context) error {
 	l, err := s.connect(ctx)
 	for _, replicas := range []int{3, 1} {
 		if err == nil {
 			_, err = l.ask("STREAM.CREATE", object{"name": l.stream, "subjects": []string{s.subject(">")}, "num_replicas": replicas,
-				"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "first_seq": time.Now().UnixMicro()})
+				"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "first_seq": 2 + rand.Int64N(1<<52)})
 		}
 	}
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -220,6 +221,13 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	if err != nil || len(all) != 1 || all[0].State != backends.Held || *all[0].ExpiresIn > time.Minute {
 		t.Errorf("%+v, %v", all, err)
 	}
+	synctest.Test(t, func(t *testing.T) { // in here, the host's clock can be moved
+		time.Sleep(time.Until(all[0].AcquiredAt.Add(5 * time.Hour)))
+		ahead := lease.New(open(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
+		if all, err := ahead.Status(t.Context(), "k"); err != nil || all[0].State != backends.Held {
+			t.Errorf("a host whose clock is ahead sees %+v, %v", all, err)
+		}
+	})
 	var e *backends.Error
 	if _, err := reader.Acquire(t.Context(), wanted("k2")); !errors.As(err, &e) || !e.Permanent {
 		t.Errorf("a reader acquires: %v", err)

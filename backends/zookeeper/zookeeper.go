@@ -30,6 +30,7 @@ type Store struct {
 	name, root string // the root is the path of the URL
 	login      bool
 	readOnly   bool
+	guess      backends.Guess
 }
 
 const example = "zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun"
@@ -64,28 +65,32 @@ func (s *Store) Name() string { return s.name }
 // count the leaders, while those of a single server do not.
 func (s *Store) Blur() time.Duration {
 	if s.ensemble.Load() {
-		return 500 * time.Millisecond
+		return max(500*time.Millisecond, s.guess.Blur())
 	}
-	return 0
+	return s.guess.Blur()
 }
 
-// read asks questions. The answers are not older than the call.
+// read sends questions behind a write of the clock, so that the answers are not older than the call.
 func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.Time, error) {
-	answers, err := s.ask(ctx, append([]request{set(s.root+"/clock", "")}, questions...)...)
+	clock := s.path("clock")
+	answers, err := s.ask(ctx, append([]request{set(clock, "")}, questions...)...)
+	mayNotWrite := err == nil && s.readOnly && answers[0].code == codeNoAuth
+	if mayNotWrite {
+		answers, err = s.ask(ctx, append([]request{about(opExists, clock, 0)}, questions...)...)
+	}
 	if err != nil {
 		return nil, time.Time{}, err
 	}
 	for i, a := range answers {
-		switch {
-		case i == 0 && a.code == codeNoAuth && s.readOnly: // who only looks may be shown times by this host's clock
-		case i == 0 && a.code != 0, a.code != 0 && a.code != codeNoNode:
+		if a.code != 0 && (i == 0 || a.code != codeNoNode) {
 			return nil, time.Time{}, s.refused(a.code)
 		}
 	}
-	if answers[0].code != 0 {
-		return answers[1:], time.Now(), nil
+	now := mtime(answers[0].body)
+	if mayNotWrite {
+		now = s.guess.After(now)
 	}
-	return answers[1:], mtime(answers[0].body), nil
+	return answers[1:], now, nil
 }
 
 func (s *Store) path(name string) string { return s.root + "/" + name }

@@ -19,22 +19,24 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // AWS signs requests for a service like "s3". It looks for credentials like AWS's own programs: in the environment, the shared
 // profile, the container, and the machine. Their library would make each start of lockrun slower.
-func AWS(service, region string) Sign {
-	k := keep(func(ctx context.Context) (awsKeys, time.Time, error) {
+func AWS(service, region string) backends.Sign {
+	k := cached(func(ctx context.Context, _ time.Time) (awsKeys, time.Time, error) {
 		found, err := findAWS(ctx, region)
 		if err == nil && found.ID == "" {
-			err = wrong("look at what aws sts get-caller-identity says", "the credentials of AWS that were found are empty")
+			err = backends.Permanent("the credentials of AWS that were found are empty", "look at what aws sts get-caller-identity says")
 		}
 		return found, found.Expiration, err
 	})
-	return func(ctx context.Context, r *http.Request, body []byte) error {
-		found, err := k.get(ctx)
+	return func(r *http.Request, body []byte, now time.Time) error {
+		found, err := k.get(r.Context(), now)
 		if err == nil {
-			found.sign(r, body, service, region, time.Now().UTC())
+			found.sign(r, body, service, region, now)
 		}
 		return err
 	}
@@ -106,13 +108,13 @@ func findAWS(ctx context.Context, region string) (k awsKeys, err error) {
 		return awsKeys{ID: profile["aws_access_key_id"], Secret: profile["aws_secret_access_key"], Token: profile["aws_session_token"]}, nil
 	case profile["credential_process"] != "":
 		text, err := exec.CommandContext(ctx, "sh", "-c", profile["credential_process"]).Output()
-		if err != nil || json.Unmarshal(text, &k) != nil {
-			return k, wrong("run it by hand", "the credential_process of the AWS profile failed: %v", err)
+		if err = cmp.Or(err, json.Unmarshal(text, &k)); err != nil {
+			return k, backends.Permanent("the credential_process of the AWS profile failed: "+err.Error(), "run it by hand")
 		}
 		return k, nil
 	case profile["role_arn"] != "" || profile["sso_session"] != "" || profile["sso_start_url"] != "":
-		return k, wrong("make another one with the line credential_process = aws configure export-credentials --profile NAME",
-			"the AWS profile has a role or a login, which lockrun does not know")
+		return k, backends.Permanent("the AWS profile has a role or a login, which lockrun does not know",
+			"make another one with the line credential_process = aws configure export-credentials --profile NAME")
 	case relative != "" || full != "":
 		if relative != "" {
 			full = "http://169.254.170.2" + relative
@@ -141,8 +143,8 @@ func awsMachine(ctx context.Context) (k awsKeys, err error) {
 		err = fetchJSON(ctx, what, "GET", base+"meta-data/iam/security-credentials/"+strings.TrimSpace(string(role)), header, &k)
 	}
 	if err != nil {
-		err = &Error{fmt.Errorf("there are no credentials in the environment or in a profile, and %w", err),
-			"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role", false}
+		err = &backends.Error{Err: fmt.Errorf("there are no credentials in the environment or in a profile, and %w", err),
+			Remedy: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role"}
 	}
 	return k, err
 }
@@ -151,14 +153,14 @@ func awsMachine(ctx context.Context) (k awsKeys, err error) {
 func webIdentity(ctx context.Context, region string) (k awsKeys, err error) {
 	token, err := os.ReadFile(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"))
 	if err != nil {
-		return k, wrong("correct AWS_WEB_IDENTITY_TOKEN_FILE", "the token cannot be read: %w", err)
+		return k, backends.Permanent("the token cannot be read: "+err.Error(), "correct AWS_WEB_IDENTITY_TOKEN_FILE")
 	}
 	q := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {"2011-06-15"}, "RoleArn": {os.Getenv("AWS_ROLE_ARN")},
 		"RoleSessionName": {cmp.Or(os.Getenv("AWS_ROLE_SESSION_NAME"), "lockrun")}, "WebIdentityToken": {strings.TrimSpace(string(token))}}
 	server := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), "https://sts."+region+".amazonaws.com")
 	text, err := fetch(ctx, http.DefaultClient, "AWS's token service", "POST", server+"/?"+q.Encode(), nil)
 	if err != nil {
-		return k, &Error{err, "check that the role in AWS_ROLE_ARN trusts this account", false}
+		return k, &backends.Error{Err: err, Remedy: "check that the role in AWS_ROLE_ARN trusts this account"}
 	}
 	var answer struct {
 		Keys awsKeys `xml:"AssumeRoleWithWebIdentityResult>Credentials"`

@@ -52,13 +52,19 @@ func awsServer(t *testing.T) string {
 
 func TestAWSCredentials(t *testing.T) {
 	url := awsServer(t)
-	config := file(t, "[default]\nregion = eu-north-1\n[profile ops]\n# a comment = x\nregion=eu-west-3\ncredential_process = echo '{\"Version\":1,\"AccessKeyId\":\"process\",\"SecretAccessKey\":\"s\"}'\n[profile sso]\nsso_session = x\n")
+	config := file(t, "[default]\nregion = eu-north-1\n[profile ops]\n# a comment = x\nregion=eu-west-3\ncredential_process = echo '{\"Version\":1,\"AccessKeyId\":\"process\",\"SecretAccessKey\":\"s\"}'\n[profile sso]\nsso_session = x\n"+
+		"[profile broken]\ncredential_process = false\n[profile empty]\ncredential_process = echo {}\n")
 	shared := file(t, "[default]\naws_access_key_id = profile\naws_secret_access_key = s\n")
 	for _, c := range []struct{ env, want string }{
-		{"AWS_ACCESS_KEY_ID=env", "Credential=env/"},
+		{"AWS_ACCESS_KEY_ID=env", "Credential=env/20200102/"},
 		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "Credential=pod/"},
 		{"AWS_SHARED_CREDENTIALS_FILE=" + shared, "Credential=profile/"},
 		{"AWS_PROFILE=ops", "Credential=process/"},
+		{"AWS_PROFILE=broken", "failed: exit status 1; run it by hand"},
+		{"AWS_PROFILE=empty", "are empty"},
+		{"AWS_WEB_IDENTITY_TOKEN_FILE=/none", "correct AWS_WEB_IDENTITY_TOKEN_FILE"},
+		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "old"), "403 Forbidden; check that the role"},
+		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1:1", "does not answer: dial tcp"},
 		{"AWS_PROFILE=sso", "credential_process"},
 		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + url + "/container", "Credential=container/"},
 		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + url, "Credential=machine/"},
@@ -75,8 +81,8 @@ func TestAWSCredentials(t *testing.T) {
 			t.Setenv(name, value)
 			r, err := signed(t, AWS("s3", AWSRegion("")))
 			got := r.Header.Get("Authorization")
-			if e, ok := err.(*Error); ok {
-				got = e.Error() + "; " + e.Remedy()
+			if err != nil {
+				got = err.Error()
 			}
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s, %v; want %s", got, err, c.want)

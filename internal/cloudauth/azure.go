@@ -3,8 +3,6 @@ package cloudauth
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // azureVersion is that of the interface. Each request has to name one.
@@ -21,7 +21,7 @@ const azureVersion = "2021-12-02"
 
 // Azure adds credentials for a storage account, and says where that account is if the environment names a place. It looks for
 // AZURE_STORAGE_CONNECTION_STRING, a key or a SAS token, and then for an identity, like Azure's own programs.
-func Azure(account string) (sign Sign, endpoint string, err error) {
+func Azure(account string) (sign backends.Sign, endpoint string, err error) {
 	set := map[string]string{}
 	for _, part := range strings.Split(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), ";") {
 		name, value, _ := strings.Cut(part, "=")
@@ -47,8 +47,8 @@ func Azure(account string) (sign Sign, endpoint string, err error) {
 	return headers(azureToken), endpoint, nil
 }
 
-func accessSignature(text string) Sign {
-	return func(_ context.Context, r *http.Request, _ []byte) error {
+func accessSignature(text string) backends.Sign {
+	return func(r *http.Request, _ []byte, _ time.Time) error {
 		r.Header.Set("X-Ms-Version", azureVersion)
 		r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+strings.TrimPrefix(text, "?"), "&")
 		return nil
@@ -56,10 +56,10 @@ func accessSignature(text string) Sign {
 }
 
 // sharedKey signs as Azure's "Authorize with Shared Key" describes it.
-func sharedKey(account string, key []byte) Sign {
-	return func(_ context.Context, r *http.Request, body []byte) error {
+func sharedKey(account string, key []byte) backends.Sign {
+	return func(r *http.Request, body []byte, now time.Time) error {
 		h, length := r.Header, ""
-		h.Set("X-Ms-Date", time.Now().UTC().Format(http.TimeFormat))
+		h.Set("X-Ms-Date", now.Format(http.TimeFormat))
 		h.Set("X-Ms-Version", azureVersion)
 		if len(body) > 0 {
 			length = fmt.Sprint(len(body))
@@ -77,15 +77,13 @@ func sharedKey(account string, key []byte) Sign {
 		slices.Sort(own)
 		slices.Sort(query)
 		lines = append(append(append(lines, own...), "/"+account+r.URL.EscapedPath()), query...)
-		m := hmac.New(sha256.New, key)
-		m.Write([]byte(strings.Join(lines, "\n")))
-		h.Set("Authorization", "SharedKey "+account+":"+base64.StdEncoding.EncodeToString(m.Sum(nil)))
+		h.Set("Authorization", "SharedKey "+account+":"+base64.StdEncoding.EncodeToString(mac(key, strings.Join(lines, "\n"))))
 		return nil
 	}
 }
 
 // azureToken is one for the identity in the environment (a secret, or a pod's token), or else for that of the machine.
-func azureToken(ctx context.Context) (map[string]string, time.Time, error) {
+func azureToken(ctx context.Context, now time.Time) (map[string]string, time.Time, error) {
 	var t struct {
 		Token   string      `json:"access_token"`
 		Seconds json.Number `json:"expires_in"` // some of the servers write it as text
@@ -116,9 +114,9 @@ func azureToken(ctx context.Context) (map[string]string, time.Time, error) {
 		err = fetchJSON(ctx, "Azure's metadata server", "GET", address+"?"+q.Encode(), header, &t)
 	}
 	if err != nil {
-		return nil, time.Time{}, &Error{fmt.Errorf("there is no key for the storage account, and %w", err),
-			"set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, or give the machine an identity", false}
+		return nil, time.Time{}, &backends.Error{Err: fmt.Errorf("there is no key for the storage account, and %w", err),
+			Remedy: "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, or give the machine an identity"}
 	}
 	seconds, _ := t.Seconds.Int64()
-	return map[string]string{"Authorization": "Bearer " + t.Token, "X-Ms-Version": azureVersion}, time.Now().Add(time.Duration(seconds) * time.Second), nil
+	return map[string]string{"Authorization": "Bearer " + t.Token, "X-Ms-Version": azureVersion}, now.Add(time.Duration(seconds) * time.Second), nil
 }

@@ -5,6 +5,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func TestAzureCredentials(t *testing.T) {
@@ -24,7 +26,7 @@ func TestAzureCredentials(t *testing.T) {
 		want, endpoint string
 	}{
 		"a connection string":        {map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=c2VjcmV0;EndpointSuffix=core.example"}, "SharedKey a:", "https://a.blob.core.example"},
-		"a key":                      {map[string]string{"AZURE_STORAGE_KEY": "c2VjcmV0"}, "SharedKey a:", ""},
+		"a key":                      {map[string]string{"AZURE_STORAGE_KEY": "c2VjcmV0"}, "02 Jan 2020 03:04:05 GMT", ""},
 		"a SAS token":                {map[string]string{"AZURE_STORAGE_SAS_TOKEN": "?sv=1&sig=2"}, "https://example.com/x?sv=1&sig=2", ""},
 		"a pod's token":              {map[string]string{"AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "id", "AZURE_FEDERATED_TOKEN_FILE": file(t, "jwt"), "AZURE_AUTHORITY_HOST": s.URL + "/"}, "Bearer pod", ""},
 		"an app's identity":          {map[string]string{"IDENTITY_ENDPOINT": s.URL + "/app", "IDENTITY_HEADER": "h"}, "Bearer app", ""},
@@ -39,13 +41,20 @@ func TestAzureCredentials(t *testing.T) {
 				t.Fatal(endpoint, err)
 			}
 			r, err := signed(t, sign)
-			got := r.Header.Get("Authorization") + " " + r.URL.String()
-			if e, ok := err.(*Error); ok {
-				got = e.Remedy()
+			got := r.Header.Get("Authorization") + " " + r.URL.String() + " " + r.Header.Get("X-Ms-Date")
+			if e, ok := err.(*backends.Error); ok {
+				got = e.Remedy
 			}
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s, %v; want %s", got, err, c.want)
 			}
 		})
+	}
+}
+
+func TestAzureKeyMustBeBase64(t *testing.T) {
+	t.Setenv("AZURE_STORAGE_KEY", "%")
+	if _, _, err := Azure("a"); err == nil || !strings.Contains(err.Error(), "not base64") {
+		t.Error(err)
 	}
 }

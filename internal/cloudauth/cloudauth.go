@@ -12,69 +12,54 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
-// Sign adds credentials to a request with this body.
-type Sign = func(ctx context.Context, r *http.Request, body []byte) error
-
-// Error says why there are no credentials.
-type Error struct {
-	err       error
-	remedy    string
-	permanent bool
-}
-
-func (e *Error) Error() string   { return e.err.Error() }
-func (e *Error) Unwrap() error   { return e.err }
-func (e *Error) Remedy() string  { return e.remedy }
-func (e *Error) Permanent() bool { return e.permanent }
-
-// wrong is an error that somebody has to correct.
-func wrong(remedy, format string, args ...any) error {
-	return &Error{fmt.Errorf(format, args...), remedy, true}
-}
-
-// early is how long before their end credentials are renewed.
+// early is how long before they expire credentials are renewed.
 const early = 225 * time.Second
 
-// kept is what ask returned, until it ends. That is never if until is zero.
-type kept[T any] struct {
-	ask   func(ctx context.Context) (value T, until time.Time, err error)
-	turn  chan struct{} // held by the one who asks, so that others can give up waiting
-	value T
-	until time.Time
-	have  bool
+// source fetches credentials. Both times are by the server's clock, and until is zero if they never expire.
+type source[T any] func(ctx context.Context, now time.Time) (value T, until time.Time, err error)
+
+// cache keeps credentials until they expire.
+type cache[T any] struct {
+	fetch        source[T]
+	turn         chan struct{} // a lock that callers can stop waiting for
+	value        T
+	since, until time.Time
 }
 
-func keep[T any](ask func(ctx context.Context) (T, time.Time, error)) *kept[T] {
-	return &kept[T]{ask: ask, turn: make(chan struct{}, 1)}
+func cached[T any](fetch source[T]) *cache[T] {
+	return &cache[T]{fetch: fetch, turn: make(chan struct{}, 1)}
 }
 
-func (k *kept[T]) get(ctx context.Context) (value T, err error) {
+func (c *cache[T]) get(ctx context.Context, now time.Time) (value T, err error) {
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
 	case <-ctx.Done():
 		return value, ctx.Err()
 	}
-	if k.have && (k.until.IsZero() || time.Until(k.until) > early) {
-		return k.value, nil
+	have := !c.since.IsZero() && c.since.Sub(now) < time.Minute // not if the clock has turned out to be ahead
+	if have && (c.until.IsZero() || c.until.Sub(now) > early) {
+		return c.value, nil
 	}
-	value, until, err := k.ask(ctx)
+	value, until, err := c.fetch(ctx, now)
 	switch {
 	case err == nil:
-		k.value, k.until, k.have = value, until, true
-	case k.have && time.Until(k.until) > 0:
-		return k.value, nil
+		c.value, c.since, c.until = value, now, until
+	case have && c.until.After(now):
+		return c.value, nil
 	}
 	return value, err
 }
 
-// headers adds what ask returned.
-func headers(ask func(ctx context.Context) (map[string]string, time.Time, error)) Sign {
-	k := keep(ask)
-	return func(ctx context.Context, r *http.Request, _ []byte) error {
-		all, err := k.get(ctx)
+// headers signs requests with the headers that fetch returns.
+func headers(fetch source[map[string]string]) backends.Sign {
+	c := cached(fetch)
+	return func(r *http.Request, _ []byte, now time.Time) error {
+		all, err := c.get(r.Context(), now)
 		for name, value := range all {
 			r.Header.Set(name, value)
 		}
@@ -135,7 +120,7 @@ func fetchJSON(ctx context.Context, what, method, address string, header map[str
 	}
 	text, err := fetch(ctx, c, what, method, address, header)
 	if err == nil && json.Unmarshal(text, into) != nil {
-		err = fmt.Errorf("the answer of %s makes no sense", what)
+		err = fmt.Errorf("cannot parse the answer of %s", what)
 	}
 	return err
 }

@@ -2,8 +2,10 @@ package cloudauth
 
 import (
 	"context"
+	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
@@ -16,14 +18,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
+// serverTime is far from this host's.
+var serverTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+
 // signed returns a request with credentials.
-func signed(t *testing.T, sign Sign) (*http.Request, error) {
+func signed(t *testing.T, sign backends.Sign) (*http.Request, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	r := httptest.NewRequest("GET", "https://example.com/x", nil)
-	return r, sign(ctx, r, nil)
+	r := httptest.NewRequestWithContext(ctx, "GET", "https://example.com/x", nil)
+	return r, sign(r, nil, serverTime)
 }
 
 func file(t *testing.T, text string) string {
@@ -55,16 +62,23 @@ func TestGoogleServiceAccountSignsItsOwnTokens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	der, _ := x509.MarshalPKCS8PrivateKey(key)
 	text, _ := json.Marshal(map[string]string{"type": "service_account", "client_email": "job@project", "quota_project_id": "payer",
-		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))})
+		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))})
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", file(t, string(text)))
 	r, err := signed(t, Google("", "a-scope"))
 	if err != nil || r.Header.Get("X-Goog-User-Project") != "payer" {
 		t.Fatal(err, r.Header)
 	}
-	claims, _ := base64.RawURLEncoding.DecodeString(strings.Split(r.Header.Get("Authorization"), ".")[1])
-	if !strings.Contains(string(claims), `"iss":"job@project"`) || !strings.Contains(string(claims), `"scope":"a-scope"`) {
+	parts := strings.Split(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), ".")
+	claims, _ := base64.RawURLEncoding.DecodeString(parts[1])
+	if string(claims) != `{"aud":"","exp":1577937845,"iat":1577934245,"iss":"job@project","scope":"a-scope","sub":"job@project"}` {
 		t.Errorf("the token says %s", claims)
+	}
+	signature, _ := base64.RawURLEncoding.DecodeString(parts[2])
+	sum := sha256.Sum256([]byte(parts[0] + "." + parts[1]))
+	if err := rsa.VerifyPKCS1v15(&key.PublicKey, crypto.SHA256, sum[:], signature); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -75,6 +89,8 @@ func TestGoogleMetadataServer(t *testing.T) {
 		text, want string
 	}{
 		{200, `{"access_token":"abc","expires_in":3599}`, ""},
+		{200, `{}`, "no account for this machine"},
+		{200, `<html>`, "cannot parse the answer of Google's metadata server"},
 		{404, "", "metadata server answered 404"},
 		{0, "", "metadata server does not answer in time"},
 	} {
@@ -97,27 +113,32 @@ func TestGoogleRefusals(t *testing.T) {
 	}{
 		"a missing file": {"/none", "no such file", "readable file", true},
 		"another file":   {file(t, "secret"), "no credentials of Google", "service account", true},
-		"an old login":   {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked.", "gcloud auth", true},
+		"a broken key":   {file(t, `{"type":"service_account","private_key":"secret"}`), "cannot be used", "get a new key", true},
+		"half a file":    {file(t, `{"type":"impersonated_service_account"}`), "cannot be used", "create the file again", true},
+		"an old login":   {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},
 		"a busy server":  {person(503, `busy`), "503", "gcloud auth", false},
 		"a silent one":   {person(0, ""), "deadline exceeded", "network", false},
 	} {
 		_, err := signed(t, Google(c.file, "s"))
-		e, ok := err.(*Error)
-		if !ok || !strings.Contains(err.Error(), c.want) || !strings.Contains(e.Remedy(), c.remedy) || e.Permanent() != c.permanent || strings.ContainsAny(strings.ReplaceAll(err.Error(), "secret", "\n"), "\n") {
+		e, ok := err.(*backends.Error)
+		if !ok || !strings.Contains(err.Error(), c.want) || !strings.Contains(e.Remedy, c.remedy) || e.Permanent != c.permanent || strings.ContainsAny(strings.ReplaceAll(err.Error(), "secret", "\n"), "\n") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
 func TestCredentialsAreRenewed(t *testing.T) {
-	left, asked := time.Hour, 0
-	k := keep(func(context.Context) (int, time.Time, error) { asked++; return asked, time.Now().Add(left), nil })
-	for i, want := range []int{1, 1, 2, 3} {
-		if got, err := k.get(t.Context()); err != nil || got != want {
-			t.Errorf("%d: credentials %d, %v; want %d", i, got, err, want)
-		}
-		if i == 1 {
-			left, k.until = time.Minute, time.Now()
+	fetched := 0
+	c := cached(func(_ context.Context, now time.Time) (int, time.Time, error) {
+		fetched++
+		return fetched, now.Add(time.Hour), nil
+	})
+	for _, step := range []struct {
+		at   time.Duration
+		want int
+	}{{0, 1}, {30 * time.Minute, 1}, {59 * time.Minute, 2}, {-5 * time.Hour, 3}} {
+		if got, err := c.get(t.Context(), serverTime.Add(step.at)); err != nil || got != step.want {
+			t.Errorf("after %v: credentials %d, %v; want %d", step.at, got, err, step.want)
 		}
 	}
 }

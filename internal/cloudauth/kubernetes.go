@@ -18,13 +18,15 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // Cluster is a Kubernetes cluster, and the login to it.
 type Cluster struct {
 	Server string // "https://host:port"
 	TLS    *tls.Config
-	Sign   Sign
+	Sign   backends.Sign
 	From   string // who knows all that, for messages
 }
 
@@ -139,7 +141,7 @@ func pemOf(data, file string) ([]byte, error) {
 }
 
 // sign reads the file of a token each time, since Kubernetes replaces it every hour.
-func (l *kubeLogin) sign(_ context.Context, r *http.Request, _ []byte) error {
+func (l *kubeLogin) sign(r *http.Request, _ []byte, _ time.Time) error {
 	token := l.Token
 	if l.TokenFile != "" {
 		text, err := os.ReadFile(l.TokenFile)
@@ -155,7 +157,7 @@ func (l *kubeLogin) sign(_ context.Context, r *http.Request, _ []byte) error {
 }
 
 // run gets a token from the program that the clouds' clusters name.
-func (l *kubeLogin) run(ctx context.Context) (map[string]string, time.Time, error) {
+func (l *kubeLogin) run(ctx context.Context, _ time.Time) (map[string]string, time.Time, error) {
 	c := exec.CommandContext(ctx, l.Exec.Command, l.Exec.Args...)
 	c.Env = append(os.Environ(), `KUBERNETES_EXEC_INFO={"kind":"ExecCredential","apiVersion":"`+l.Exec.APIVersion+`","spec":{"interactive":false}}`)
 	for _, v := range l.Exec.Env {
@@ -169,7 +171,8 @@ func (l *kubeLogin) run(ctx context.Context) (map[string]string, time.Time, erro
 		}
 	}
 	if err != nil || json.Unmarshal(text, &got) != nil || got.Status.Token == "" {
-		return nil, time.Time{}, wrong("run it by hand, or use a token", "%s, which kubectl gets its token from, gave none: %v", l.Exec.Command, err)
+		cause := fmt.Sprintf("the credential plugin %s failed: %v", l.Exec.Command, cmp.Or(err, errors.New("it printed no token")))
+		return nil, time.Time{}, backends.Permanent(cause, "run it by hand, or use a token")
 	}
 	return map[string]string{"Authorization": "Bearer " + got.Status.Token}, got.Status.Expires, nil
 }

@@ -8,13 +8,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func token(t *testing.T, c Cluster) string {
 	t.Helper()
 	r, err := http.NewRequest("GET", c.Server, nil)
 	if err == nil {
-		err = c.Sign(t.Context(), r, nil)
+		err = c.Sign(r, nil, serverTime)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -102,6 +104,16 @@ users:
 		t.Setenv("KUBECONFIG", file)
 		if _, err := Kubernetes(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
+
+func TestCredentialPluginFails(t *testing.T) {
+	for command, want := range map[string]string{"false": "plugin false failed: exit status 1", "true": "it printed no token; run it by hand"} {
+		var l kubeLogin
+		l.Exec.Command = command
+		if _, _, err := l.run(t.Context(), serverTime); !backends.IsPermanent(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", command, err)
 		}
 	}
 }

@@ -122,13 +122,13 @@ func (b *backend) document(key, runID string, v view, at moment) (*document, err
 }
 
 // sweepRefusals deletes refusals that nobody will be shown any more. Their names tell which.
-func (b *backend) sweepRefusals(ctx context.Context, key string) {
+func (b *backend) sweepRefusals(ctx context.Context, key string, now time.Time) {
 	names, err := b.store.List(ctx, skipName(key, ""))
 	if err != nil {
 		return
 	}
 	slices.Sort(names)
-	old, _ := slices.BinarySearch(names, skipName(key, timeName(time.Now().Add(-b.keep.Age))))
+	old, _ := slices.BinarySearch(names, skipName(key, timeName(now.Add(-b.keep.Age))))
 	b.deleteSome(ctx, names[:max(old, len(names)-b.keep.Runs)])
 }
 

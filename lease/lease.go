@@ -158,11 +158,12 @@ func (b *backend) refused(ctx context.Context, owner string, rec backends.Record
 	if err != nil {
 		return err
 	}
-	if _, err := b.write(ctx, skipName(rec.Key, timeName(rec.EndedAt)+"-"+owner), "", data); err != nil && !errors.Is(err, backends.ErrConflict) {
+	v, err := b.write(ctx, skipName(rec.Key, timeName(rec.EndedAt)+"-"+owner), "", data)
+	if err != nil && !errors.Is(err, backends.ErrConflict) {
 		return err
 	}
 	if rand.N(32) == 0 {
-		b.sweepRefusals(ctx, rec.Key)
+		b.sweepRefusals(ctx, rec.Key, v.now)
 	}
 	return nil
 }

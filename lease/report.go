@@ -211,6 +211,7 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	})
 	if err == nil {
 		b.keepOutput(ctx, r, output)
+		b.tidy(ctx, r.Key)
 	}
 	return b.fail("write the record", err)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,12 +103,18 @@ func (b *backend) load(ctx context.Context, names ...string) (v view, err error)
 
 // read loads a key's document, and with a run id also what may have been archived about it.
 func (b *backend) read(ctx context.Context, key, runID string) (view, error) {
-	names := []string{KeyName(key)}
-	if runID != "" {
-		now := time.Now() // periods overlap by far more than clocks differ
-		names = append(names, runNames(key, runID, now.Add(-b.keep.DoneAge), now)...)
+	if runID == "" {
+		return b.load(ctx, KeyName(key))
 	}
-	return b.load(ctx, names...)
+	namesAt := func(now time.Time) []string { // the hour allows for servers of one store whose clocks differ
+		return append([]string{KeyName(key)}, runNames(key, runID, now.Add(-b.keep.DoneAge), now.Add(time.Hour))...)
+	}
+	guess := namesAt(time.Now()) // the host's clock saves an exchange, but the store's decides
+	v, err := b.load(ctx, guess...)
+	if err != nil || slices.Equal(guess, namesAt(v.now)) {
+		return v, err
+	}
+	return b.load(ctx, namesAt(v.now)...)
 }
 
 // write swaps a document. It remembers that of a key for the next change.

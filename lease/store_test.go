@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -78,36 +79,6 @@ func TestARenewalSurvivesAJumpOfTheClock(t *testing.T) {
 	var held *backends.HeldError
 	if _, err := New(s, backends.Options{}).Acquire(t.Context(), request("")); !errors.As(err, &held) {
 		t.Errorf("another has the key: %v", err)
-	}
-}
-
-// delayed lets a write arrive after its sender has given up.
-type delayed struct {
-	*memory.Store
-	late func()
-}
-
-func (s *delayed) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
-	if s.late != nil {
-		return s.Store.Swap(ctx, name, version, data)
-	}
-	s.late = func() { _, _, _ = s.Store.Swap(context.Background(), name, version, data) }
-	return is, now, errors.New("no answer")
-}
-
-func TestWhatWasGivenUpCannotLandLater(t *testing.T) {
-	s := &delayed{Store: memory.New(nil)}
-	b, r := New(s, backends.Options{}), request("")
-	if _, err := b.Acquire(t.Context(), r); err == nil {
-		t.Fatal("it was answered")
-	}
-	if err := b.Abandon(t.Context(), r); err != nil {
-		t.Fatal(err)
-	}
-	s.late()
-	states, err := b.Status(t.Context(), "k")
-	if err != nil || states[0].State != backends.Free {
-		t.Errorf("%+v, %v", states, err)
 	}
 }
 
@@ -305,4 +276,42 @@ func TestHostsWithWrongClocks(t *testing.T) {
 			t.Errorf("a clock that is %v off: %+v", off, err)
 		}
 	}
+}
+
+// remote is a store with a round trip of 20 ms.
+type remote struct{ backends.Store }
+
+func (s remote) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	time.Sleep(10 * time.Millisecond)
+	defer time.Sleep(10 * time.Millisecond)
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func (remote) Blur() time.Duration { return time.Second }
+
+// All slots are in one document, so their renewals compete.
+func TestFiftyHoldersRenewTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := remote{memory.New(nil)}
+		var all sync.WaitGroup
+		start := make(chan struct{})
+		for range 50 {
+			r := request("")
+			r.Slots = 50
+			l, err := New(s, backends.Options{}).Acquire(t.Context(), r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			all.Go(func() {
+				<-start
+				ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
+				defer cancel()
+				if err := l.Renew(ctx, time.Minute); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		close(start)
+		all.Wait()
+	})
 }

@@ -49,15 +49,16 @@ func (f flaky) Swap(ctx context.Context, name, version string, data []byte) (is 
 	return backends.Item{}, time.Time{}, errNetwork
 }
 
-// Blur implements backends.Blurred.
-func (f flaky) Blur() time.Duration {
-	if b, ok := f.Store.(backends.Blurred); ok {
+func (f flaky) Blur() time.Duration { return blur(f.Store) }
+
+func blur(s backends.Store) time.Duration {
+	if b, ok := s.(backends.Blurred); ok {
 		return b.Blur()
 	}
 	return 0
 }
 
-// truth is what the holders believe. Who gets a lease has it from the answer until ttl after the request was sent.
+// truth is what the holders believe. A run has its lease from the answer until ttl after the request was sent.
 type truth struct {
 	*testing.T
 	Fight
@@ -76,7 +77,7 @@ type truth struct {
 func Contend(t *testing.T, open Opener, f Fight) {
 	if f.TTL == 0 {
 		f.TTL = max(400*time.Millisecond, 60*exchange(t, open))
-		if b, ok := opened(t, open).(backends.Blurred); ok && b.Blur() >= time.Second {
+		if blur(opened(t, open)) >= time.Second {
 			f.TTL = max(f.TTL, 5*time.Second)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package backendtest has what every store has to pass. It tests documents, a fight for one lease, and a bad network. The rules of
-// leases are the same on all stores, so package lease tests them once.
+// Package backendtest has what every store has to pass. It tests documents, a fight for one lease, a bad network, and the
+// faults that stores had in the past. Package lease tests the other rules once.
 package backendtest
 
 import (
@@ -42,6 +42,10 @@ func run(t *testing.T, fresh func(t *testing.T) Opener, fight func(t *testing.T,
 			"watchers wake":             testWatch,
 			"an ended context ends it":  testContext,
 			"init and doctor":           testOperator,
+			"a late repetition is new":  testLateRepetition,
+			"a long run is done":        testLongRun,
+			"a lost document":           testLostDocument,
+			"an interrupted request":    testInterrupted,
 			"contenders":                fight,
 		} {
 			if f == nil {
@@ -238,7 +242,7 @@ func testWatch(t *testing.T, open Opener) {
 	}
 }
 
-// testContext wants that nobody waits longer than his context lasts. What was answered all the same may be told.
+// testContext checks that no call outlasts its context. It may still return an answer.
 func testContext(t *testing.T, open Opener) {
 	s := opened(t, open)
 	it := put(t, s, "k/x", "", "1")
@@ -259,7 +263,7 @@ func testContext(t *testing.T, open Opener) {
 	}
 }
 
-// testOperator wants that init may be repeated, also by many at once, and that a finding is complete.
+// testOperator checks that init may be repeated, also by many at once, and that a finding is complete.
 func testOperator(t *testing.T, open Opener) {
 	it := put(t, opened(t, open), "k/x", "", "1")
 	var all sync.WaitGroup

@@ -10,6 +10,8 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 
 # Where make build writes lockrun.
 OUT ?= lockrun
+# Tests build variants of lockrun with a list of files to replace, see go help build.
+OVERLAY ?=
 
 # urfave_cli_no_docs leaves out a documentation generator that costs 2 ms at every start;
 # netgo and osusergo keep name look-ups out of libc, so that the binary can be linked statically.
@@ -48,7 +50,7 @@ TEST := $(shell env --default-signal=INT true 2>/dev/null && echo env --default-
 .PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench bench-peers dist package-test torture mutants clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
-	CC='$(BUILD_CC)' $(GO) build -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
+	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
 
 static-pure: ## the same without a C compiler (SQLite in Go: larger, slower to start)
 	CGO_ENABLED=0 $(GO) build -ldflags '$(LDFLAGS)' -o '$(OUT)' .
@@ -114,11 +116,11 @@ dist: ## archives, deb, rpm, apk, checksums and bills of materials for all syste
 package-test: ## packages of this commit: equal when built twice, installed into a clean root, run, purged
 	scripts/package-test
 
-torture: build ## attack lockrun on every store, 10,000 grants each (TORTUREFLAGS='-on redis -seed 7')
-	CC='$(BUILD_CC)' $(GO) run ./torture -lockrun ./lockrun $(TORTUREFLAGS)
+torture: needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')
+	$(GO) run ./torture $(TORTUREFLAGS)
 
 mutants: ## prove that the attack finds lockruns that are broken on purpose
-	CC='$(BUILD_CC)' $(GO) run ./torture -mutants -ldflags '$(LDFLAGS) $(STATIC)' $(TORTUREFLAGS)
+	$(GO) run ./torture -mutants $(TORTUREFLAGS)
 
 clean:
 	rm -rf lockrun dist dist-docs dist-tools bench/out

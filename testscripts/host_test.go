@@ -33,6 +33,7 @@ exit $code`
 // for the server's password. Its methods end the test when they cannot do what they say, and are for one goroutine.
 type host struct {
 	t       *testing.T
+	binary  string
 	dir     string
 	backend string
 	secret  string
@@ -41,7 +42,7 @@ type host struct {
 }
 
 func newHost(t *testing.T, backend, secret string) *host {
-	h := &host{t: t, dir: t.TempDir(), backend: backend, secret: secret, runs: new(atomic.Int64)}
+	h := &host{t: t, binary: filepath.Join(binDir, "lockrun"), dir: t.TempDir(), backend: backend, secret: secret, runs: new(atomic.Int64)}
 	t.Cleanup(func() { // the background process of a script may still write when the script is over
 		h.await("nobody writes into the folder", func() bool { return os.RemoveAll(h.dir) == nil })
 	})
@@ -105,7 +106,7 @@ func (h *host) start(args ...string) *run {
 	h.t.Helper()
 	r := &run{h: h, name: "lockrun " + strings.Join(args[:min(len(args), 3)], " "), done: make(chan struct{})}
 	n := strconv.FormatInt(h.runs.Add(1), 10)
-	r.cmd = exec.Command(filepath.Join(binDir, "lockrun"), args...)
+	r.cmd = exec.Command(h.binary, args...)
 	r.cmd.Dir, r.cmd.SysProcAttr = h.dir, &syscall.SysProcAttr{Setsid: true}
 	r.cmd.Env = []string{"PATH=" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
 		"LOCKRUN_BACKEND=" + h.backend}

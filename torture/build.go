@@ -7,33 +7,32 @@ import (
 	"path/filepath"
 )
 
-const defaultTags = "sqlite_omit_load_extension netgo osusergo"
+// wrongClock is the overlay that lets $WRONG_CLOCK shift lockrun's wall clock.
+const wrongClock = "testdata/wrongclock/overlay.json"
 
 // builder makes the programs that take part.
 type builder struct {
-	source  string // folder of lockrun's main package
-	tags    string
-	ldflags string
-	dir     string // where programs go
+	source string // folder of lockrun's main package
+	dir    string // where programs go
 }
 
-// buildLockrun builds the program, with the source files that an overlay replaces; "" for none.
+// buildLockrun builds the program as its users get it, except for the files of the overlay.
 func (b *builder) buildLockrun(overlay string) (string, error) {
 	to := filepath.Join(b.dir, "lockrun")
-	return to, b.build(os.Environ(), "-tags", b.tags, "-ldflags", b.ldflags, "-overlay", overlay, "-o", to, ".")
+	return to, b.run("make", "build", "OUT="+to, "OVERLAY="+overlay)
 }
 
-// buildJob builds what lockrun guards, as a program of its own: it has to start quickly, and many times.
+// buildJob builds the job. It is a program of its own because it has to start quickly.
 func (b *builder) buildJob() (string, error) {
 	to := filepath.Join(b.dir, "job")
-	return to, b.build(append(os.Environ(), "CGO_ENABLED=0"), "-ldflags", "-s -w", "-o", to, "./torture/job")
+	return to, b.run("go", "build", "-o", to, "./torture/job")
 }
 
-func (b *builder) build(env []string, args ...string) error {
-	cmd := exec.Command("go", append([]string{"build", "-trimpath"}, args...)...)
-	cmd.Dir, cmd.Env = b.source, env
+func (b *builder) run(program string, args ...string) error {
+	cmd := exec.Command(program, args...)
+	cmd.Dir = b.source
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build %v: %w: %s", args, err, out)
+		return fmt.Errorf("%v: %w: %s", cmd, err, out)
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func (g *game) contend(p plan) {
 	}
 	defer stderr.Close()
 	cmd := exec.Command(g.lockrun, g.args(r)...)
-	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = g.environ(), g.dir, write, stderr
+	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(g.environ(), "WRONG_CLOCK="+p.clock.String()), g.dir, write, stderr
 	err = testserver.StartCommand(cmd)
 	write.Close()
 	if err != nil {

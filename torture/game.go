@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -27,6 +28,7 @@ type config struct {
 	ttls    []time.Duration
 	timeout time.Duration // --backend-timeout
 	slack   time.Duration // what a busy machine may add to any bound
+	skew    time.Duration // a third of the hosts have a clock that is this far ahead, and a third one that is behind
 	rules   []string      // the game ends when one of them is found broken; none: it goes on
 	only    string        // faults of the store whose name holds this; "": all
 	small   bool          // one server where there would be three
@@ -79,7 +81,7 @@ func (r *report) String() string {
 	if r.failure != nil {
 		return fmt.Sprintf("the attack itself FAILED: %v\n", r.failure)
 	}
-	text := fmt.Sprintf("%d runs, %d grants in %v, seed %d\n", r.runs, r.granted, r.took.Round(time.Second), r.seed)
+	text := fmt.Sprintf("%d runs, %d grants in %v, seed %d, %d broken promises\n", r.runs, r.granted, r.took.Round(time.Second), r.seed, len(r.violations))
 	for i, counts := range []map[string]int{r.done, r.codes, r.excused} {
 		text += "  " + []string{"done to runs and to the store", "exit codes", "overlaps that are allowed for"}[i] + ":"
 		for _, name := range sorted(counts) {
@@ -102,6 +104,7 @@ func play(t testserver.TB, c config, build func(t testserver.TB, g *game) *arena
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	g := &game{config: c, dir: dir, stop: make(chan struct{}), done: map[string]int{}}
+	g.skew = 5 * time.Hour
 	g.arena = build(t, g)
 	g.arena.g = g
 	g.init(g.arena.url)
@@ -257,10 +260,5 @@ func (g *game) sweep() {
 }
 
 func sorted[T any](m map[string]T) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys
+	return slices.Sorted(maps.Keys(m))
 }

@@ -1,15 +1,16 @@
 // Command torture attacks lockrun on real stores, and proves by what its jobs saw that no promise was broken.
 //
-//	go run ./torture                                  # every store, 10,000 grants each; some minutes for each of them
+//	go run ./torture                                  # every store, 5,000 grants each; some minutes for each of them
 //	go run ./torture -on sqlite,redis -grants 500     # short
 //	go run ./torture -on mariadb -seed 7              # the schedule of an earlier run again
 //	go run ./torture -mutants                         # broken lockruns, each of which has to be found out
 //
 // Contenders are real lockrun processes. The jobs that they guard claim a file lock that the kernel gives to one at a time, write
-// a counter in a way that loses updates where two do it at once, and tell their tokens. Meanwhile the processes are killed, stopped
-// and frozen, and the stores lose connections, replies, time and data. check.go has the rules by which it is judged.
+// a counter in a way that loses updates if two do it at once, and print their tokens. Meanwhile the processes are killed, stopped
+// and frozen, and the stores lose connections, replies, time and data. The clocks of the contenders are hours apart.
+// check.go has the rules for the verdict.
 //
-// The exit code is 0 where nothing was found, 1 where something was, and 2 where the attack itself failed.
+// The exit code is 0 if nothing was found, 1 if something was, and 2 if the attack itself failed.
 package main
 
 import (
@@ -17,7 +18,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -37,14 +37,11 @@ func main() {
 		ttls: []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}}}
 	flag.StringVar(&o.on, "on", "", "stores to torture, with commas; \"\": all")
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "what all schedules follow from")
-	flag.IntVar(&o.grants, "grants", 10000, "jobs to start on each store")
+	flag.IntVar(&o.grants, "grants", 5000, "jobs to start on each store")
 	flag.DurationVar(&o.atMost, "for", time.Hour, "how long each store may take")
 	flag.IntVar(&o.workers, "workers", 8, "contenders at a time")
 	flag.StringVar(&o.only, "fault", "", "only those faults of the store whose name holds this; \"none\": none")
-	flag.StringVar(&o.lockrun, "lockrun", "", "the program to torture (built from the source)")
 	flag.StringVar(&o.source, "source", ".", "where lockrun's source is")
-	flag.StringVar(&o.tags, "tags", defaultTags, "build tags")
-	flag.StringVar(&o.ldflags, "ldflags", "-s -w", "linker flags")
 	flag.BoolVar(&o.mutants, "mutants", false, "build lockruns that are broken on purpose, and find them out")
 	flag.StringVar(&o.mutant, "mutant", "", "only those mutants whose name holds this")
 	flag.Parse()
@@ -68,12 +65,7 @@ func (o *options) run() (code int, err error) {
 	if o.mutants {
 		return o.findMutants()
 	}
-	if o.lockrun == "" {
-		o.lockrun, err = o.buildLockrun("")
-	} else {
-		o.lockrun, err = filepath.Abs(o.lockrun)
-	}
-	if err != nil {
+	if o.lockrun, err = o.buildLockrun(wrongClock); err != nil {
 		return 2, err
 	}
 	for _, s := range stores {

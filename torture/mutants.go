@@ -48,6 +48,9 @@ var mutants = []mutant{
 	{name: "token from the host's clock", store: "sqlite", fault: "none", rules: []string{ruleToken}, edits: []edit{
 		{"run.go", `strconv.FormatInt(g.Token, 10)`, `strconv.FormatInt(time.Now().Unix(), 10)`},
 	}},
+	{name: "expiry by the host's clock", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/store.go", `early, late := v.now, v.now`, `early, late := time.Now(), v.now`},
+	}},
 	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
 		{"report.go", `		return exitAs(r.cfg, codeUnavailable), err.Error(), true`, `		return exitAs(r.cfg, codeSkipped), err.Error(), true`},
 	}},
@@ -133,7 +136,7 @@ func (m *mutant) overlay(source, dir string) (string, error) {
 		}
 		changed[file] = strings.Replace(text, e.from, e.to, 1)
 	}
-	replace := map[string]string{}
+	replace := map[string]string{"wrongclock.go": filepath.Join(filepath.Dir(wrongClock), "clock.go")}
 	for file, text := range changed {
 		to := filepath.Join(dir, fmt.Sprint(len(replace))+filepath.Ext(file))
 		if err := os.WriteFile(to, []byte(text), 0o644); err != nil {

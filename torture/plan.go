@@ -17,7 +17,8 @@ type plan struct {
 	wait    time.Duration
 	timeout time.Duration // of the job; 0: none
 	work    time.Duration
-	mode    string // of the job
+	clock   time.Duration // how far the clock of its host is off
+	mode    string        // of the job
 	harm    harm
 }
 
@@ -58,6 +59,7 @@ const perID = 4
 func (c *config) newPlan(worker, n int) plan {
 	r := rand.New(rand.NewPCG(c.seed, uint64(worker+1)<<32|uint64(n)))
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
+	p.clock = time.Duration(worker%3-1) * c.skew
 	at := r.IntN(100)
 	if c.crowded {
 		at /= 2

@@ -89,6 +89,9 @@ func addrs[S server](servers []S) string {
 func cloudArena(url string) func(t testserver.TB, g *game) *arena {
 	return func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()
+		if !strings.HasPrefix(url, "gs:") {
+			g.skew = 4 * time.Minute // beyond that, the clouds refuse a signed request
+		}
 		os.Setenv("AWS_ACCESS_KEY_ID", "id")
 		os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 		os.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)
@@ -140,8 +143,8 @@ func masters(master func(key string) *testserver.Redis, failover func(key string
 
 func sentinelArena(t testserver.TB, g *game) *arena {
 	s := testserver.StartSentinels(t, testserver.SentinelConfig{Redis: testserver.RedisConfig{Persist: true}})
-	return &arena{url: s.URL(), heals: []func(){func() { s.Master() }}, faults: masters(func(string) *testserver.Redis { return s.Master() },
-		func(string) { s.Failover() }, func(_ string, old *testserver.Redis) { s.Replaced(old) })}
+	return &arena{url: s.URL(), heals: []func(){func() { s.Settled() }}, faults: masters(func(string) *testserver.Redis { return s.Settled() },
+		func(string) { s.Settled(); s.Failover() }, func(_ string, old *testserver.Redis) { s.Replaced(old) })}
 }
 
 func clusterArena(t testserver.TB, g *game) *arena {
@@ -151,6 +154,7 @@ func clusterArena(t testserver.TB, g *game) *arena {
 }
 
 func sqliteArena(t testserver.TB, g *game) *arena {
+	g.skew = 0 // there is only one host
 	db := filepath.Join(g.dir, "lockrun.db")
 	return &arena{url: "sqlite://" + db, faults: []fault{
 		{"store deleted by hand", true, func(*blow) {

@@ -78,12 +78,12 @@ func TestTorture(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds lockrun twice, which -short leaves out")
 	}
-	b := builder{source: "..", tags: defaultTags, ldflags: "-s -w", dir: t.TempDir()}
+	b := builder{source: "..", dir: t.TempDir()}
 	job, err := b.buildJob()
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, err := b.buildLockrun("")
+	program, err := b.buildLockrun(wrongClock)
 	if err != nil {
 		t.Fatal(err)
 	}

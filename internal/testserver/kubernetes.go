@@ -49,6 +49,14 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 	return k
 }
 
+// RestartEmpty restarts the API server and its etcd, which has the data.
+func (k *Kubernetes) RestartEmpty() {
+	k.t.Helper()
+	k.Kill()
+	k.Etcd.RestartEmpty()
+	k.Restart()
+}
+
 // URL is that of the API.
 func (k *Kubernetes) URL() string { return "https://" + k.Addr() }
 

@@ -53,7 +53,7 @@ func StartSentinels(t TB, config SentinelConfig) *Sentinels {
 			"election-timeout", "1000", "min-link-reconnect-period", "500")
 		s.Sentinels = append(s.Sentinels, r)
 	}
-	await(t, "the sentinels knowing all", s.settled)
+	s.Settled()
 	return s
 }
 
@@ -73,11 +73,25 @@ func (s *Sentinels) conf(r *Redis, config SentinelConfig) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// settled returns nil when every sentinel sees the master, the replicas and the other sentinels.
-func (s *Sentinels) settled() error {
+// Settled returns the master once both replicas follow it and every sentinel knows all of them.
+func (s *Sentinels) Settled() (master *Redis) {
+	s.t.Helper()
+	await(s.t, "the sentinels knowing all", func() (err error) {
+		if master, err = s.named(nil); err != nil {
+			return err
+		}
+		return s.follow(master)
+	})
+	return master
+}
+
+func (s *Sentinels) follow(master *Redis) error {
+	if reply, err := master.Do("INFO", "replication"); strings.Count(fmt.Sprint(reply), "state=online") != replicas {
+		return fmt.Errorf("%w: %v", err, reply)
+	}
 	for _, r := range s.Sentinels {
 		reply, err := r.Do("INFO", "sentinel") // master0:name=lk,status=ok,address=127.0.0.1:17042,slaves=2,sentinels=3
-		if want := fmt.Sprintf("status=ok,address=%s,slaves=%d,sentinels=3", s.Servers[0].Addr(), replicas); err != nil || !strings.Contains(fmt.Sprint(reply), want) {
+		if want := fmt.Sprintf("status=ok,address=%s,slaves=%d,sentinels=3", master.Addr(), replicas); err != nil || !strings.Contains(fmt.Sprint(reply), want) {
 			return fmt.Errorf("%w: %v", err, reply)
 		}
 	}

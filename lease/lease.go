@@ -31,6 +31,7 @@ type backend struct {
 	witness backends.Witness // nil: nobody can tell that a holder has died
 	watcher backends.Watcher // nil: waiting runs look again and again
 	keep    backends.Keep
+	timeout time.Duration // of an exchange while a run waits
 	closed  atomic.Bool
 
 	mu      sync.Mutex
@@ -46,7 +47,9 @@ var (
 
 // New returns the backend of a store. It does not use the network. Closing the backend closes the store.
 func New(s backends.Store, o backends.Options) backends.Backend {
-	b := &backend{store: s, keep: o.WithDefaults().Keep, written: map[string]view{}, doubts: map[string]bool{}, places: map[string]backends.Item{}}
+	o = o.WithDefaults()
+	b := &backend{store: s, keep: o.Keep, timeout: o.Timeout,
+		written: map[string]view{}, doubts: map[string]bool{}, places: map[string]backends.Item{}}
 	b.witness, _ = s.(backends.Witness)
 	b.watcher, _ = s.(backends.Watcher)
 	if i, ok := s.(backends.Initer); ok {

@@ -50,6 +50,8 @@ func (b *backend) Wait(ctx context.Context, r backends.Request) error {
 
 // look returns which document to watch, and for how long. That is 0 if r may get the lease now, or is done.
 func (b *backend) look(ctx context.Context, r backends.Request) (watched backends.Item, left time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
 	v, err := b.read(ctx, r.Key, r.RunID)
 	if err != nil {
 		return watched, 0, err

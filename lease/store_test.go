@@ -315,3 +315,23 @@ func TestFiftyHoldersRenewTogether(t *testing.T) {
 		all.Wait()
 	})
 }
+
+// mute is a store on a connection that a firewall has dropped.
+type mute struct{ backends.Store }
+
+func (mute) Load(ctx context.Context, _ ...string) ([]backends.Item, time.Time, error) {
+	<-ctx.Done()
+	return nil, time.Time{}, ctx.Err()
+}
+
+func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		began := time.Now()
+		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).(backends.Waiter).Wait(ctx, request(""))
+		if err == nil || time.Since(began) != time.Second {
+			t.Errorf("Wait = %v after %v", err, time.Since(began))
+		}
+	})
+}

@@ -291,28 +291,3 @@ func TestHelpTellsEverything(t *testing.T) {
 		t.Errorf("help of a COMMAND: %+v", got)
 	}
 }
-
-func TestHelpThatCannotBePrintedFails(t *testing.T) {
-	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
-	if err != nil {
-		t.Skip(err)
-	}
-	defer full.Close()
-	errs, err := os.Create(t.TempDir() + "/err")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer errs.Close()
-	for _, argv := range [][]string{{"help"}, {"version"}, {"completion", "bash"}, {"status"}, {"acquire", "--key", "k"}} {
-		store, open := inMemory()
-		if code := dispatch(argv, IO{In: os.Stdin, Out: full, Err: errs}, open); code != codeNo {
-			t.Errorf("%q: code %d", argv, code)
-		}
-		if states, err := store.Open().Status(t.Context(), "k"); err != nil || states[0].State != "free" {
-			t.Errorf("%q: a lease whose token nobody knows stays: %+v, %v", argv, states, err)
-		}
-	}
-	if text := contents(t, errs); !strings.Contains(text, "lockrun: cannot write to stdout: no space left on device\n") {
-		t.Errorf("said %q", text)
-	}
-}

@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/take"
 )
 
 // leaseState is where a lease stands as its holder sees it.
@@ -69,12 +69,12 @@ func (t timing) deadlines(sentAt time.Duration) (term, kill, until time.Duration
 // keeper keeps one lease alive and knows how long it may be relied on. It never touches the job: whoever supervises the
 // job is told each new deadline through onDeadline and acts on it alone, so that nothing here can delay a kill.
 type keeper struct {
-	lease      backends.Lease
+	backends.Lease
+	askedAt    time.Duration // when the request was sent that the store granted
 	t          timing
-	now        func() time.Duration                // a clock that goes on during suspend
-	onDeadline func(term, kill time.Duration)      // after each good renewal; must not block
-	onState    func(s leaseState, cause error)     // after each change of state; must not block
-	jitter     func(d time.Duration) time.Duration // spreads retries of many hosts
+	now        func() time.Duration            // a clock that goes on during suspend
+	onDeadline func(term, kill time.Duration)  // after each good renewal; must not block
+	onState    func(s leaseState, cause error) // after each change of state; must not block
 
 	mu     sync.Mutex
 	state  leaseState
@@ -86,10 +86,9 @@ type keeper struct {
 // newKeeper starts from a grant that was asked for at sentAt. It does not renew until run is called.
 func newKeeper(lease backends.Lease, t timing, sentAt time.Duration, now func() time.Duration) *keeper {
 	return &keeper{
-		lease: lease, t: t, now: now, sentAt: sentAt,
+		Lease: lease, askedAt: sentAt, t: t, now: now, sentAt: sentAt,
 		onDeadline: func(term, kill time.Duration) {},
 		onState:    func(leaseState, error) {},
-		jitter:     func(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) },
 	}
 }
 
@@ -126,18 +125,17 @@ func (k *keeper) start() (stop func()) {
 
 // run renews when it is time, until the lease is lost, stop is called or ctx ends.
 func (k *keeper) run(ctx context.Context) {
-	retry := k.firstRetry()
+	retry := k.retryDelays()
 	for due := k.lastSent() + k.t.Every; k.await(ctx, due) && k.current() < stateLost; {
 		err := k.beat(ctx)
 		switch {
 		case k.current() >= stateLost:
 			return
 		case err == nil:
-			retry = k.firstRetry()
+			retry = k.retryDelays()
 			due = k.lastSent() + k.t.Every
 		default:
-			due = k.now() + k.jitter(retry)
-			retry = min(2*retry, k.t.Every)
+			due = k.now() + retry.Next()
 		}
 	}
 }
@@ -159,9 +157,9 @@ func (k *keeper) await(ctx context.Context, due time.Duration) bool {
 // look is how often the clock is looked at between two renewals: seldom enough to cost nothing.
 func (k *keeper) look() time.Duration { return max(k.t.Every/4, time.Second) }
 
-// firstRetry is how soon a renewal without an answer is sent again: soon enough for several tries before TERM is due.
-func (k *keeper) firstRetry() time.Duration {
-	return min(max(k.t.Every/20, 10*time.Millisecond), 250*time.Millisecond)
+// retryDelays start short, so that several renewals can be tried before TERM is due.
+func (k *keeper) retryDelays() take.Backoff {
+	return take.Backoff{First: min(max(k.t.Every/20, 10*time.Millisecond), 250*time.Millisecond), Most: k.t.Every}
 }
 
 // beat sends one renewal. Success moves the deadline, counted from before the request was sent: the store may have
@@ -170,7 +168,7 @@ func (k *keeper) beat(ctx context.Context) error {
 	sentAt := k.now()
 	ctx, cancel := context.WithTimeout(ctx, k.patience(sentAt))
 	defer cancel()
-	err := k.lease.Renew(ctx, k.t.TTL)
+	err := k.Renew(ctx, k.t.TTL)
 	switch {
 	case err == nil:
 		k.renewed(sentAt)
@@ -268,3 +266,6 @@ func (k *keeper) whenLost(f func()) {
 		f()
 	}
 }
+
+// panicked reports whether a renewal hit a bug. Do not use the store after that: the panic may have left a mutex locked.
+func (k *keeper) panicked() bool { return caught.Is(k.why()) }

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,21 +16,15 @@ import (
 // scripted is a lease whose renewals answer as a test wants, in virtual time; real stores cannot be made to answer at a
 // chosen nanosecond.
 type scripted struct {
-	grant backends.Grant
+	backends.Lease
 	renew func(ctx context.Context, n int) error // n counts from 1
 	n     int
 }
-
-func (s *scripted) Grant() backends.Grant { return s.grant }
 
 func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
 	s.n++
 	return s.renew(ctx, s.n)
 }
-
-func (s *scripted) Release(context.Context, backends.End) error { return nil }
-
-var errNoAnswer = errors.New("no answer")
 
 // bench is one keeper in virtual time, with a log of what it told.
 type keeperBench struct {
@@ -59,10 +51,10 @@ func keep(t *testing.T, cfg config.Config, renew func(ctx context.Context, n int
 	if cfg.BackendTimeout == 0 {
 		cfg.BackendTimeout = 5 * time.Second
 	}
-	b := &keeperBench{lease: &scripted{grant: backends.Grant{TTL: cfg.TTL}, renew: renew}}
+	b := &keeperBench{lease: &scripted{renew: renew}}
 	start := time.Now()
 	now := func() time.Duration { return time.Since(start) + time.Duration(b.suspend.Load()) }
-	b.keeper = newKeeper(b.lease, newTiming(b.lease.grant, &cfg), 0, now)
+	b.keeper = newKeeper(b.lease, newTiming(backends.Grant{TTL: cfg.TTL}, &cfg), 0, now)
 	log := func(f func()) { b.mu.Lock(); f(); b.mu.Unlock() }
 	b.onState = func(s leaseState, _ error) { log(func() { b.states = append(b.states, s) }) }
 	b.onDeadline = func(_, kill time.Duration) { log(func() { b.kills = append(b.kills, kill) }) }
@@ -304,32 +296,6 @@ func TestTimingsAlwaysFit(t *testing.T) {
 					}
 				}
 			}
-		}
-	}
-}
-
-// A nightly job that failed is run again by hand in the afternoon, which must not take the coming night's name.
-func TestARerunByHandRepairsLastNight(t *testing.T) {
-	var now time.Time
-	store := newMemory(func() time.Time { return now }, backends.DefaultKeep)
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return store.Open(), nil }
-	for _, c := range []struct {
-		at, tick string // tick: "" for one that is done
-		code     int
-	}{
-		{"2026-11-30T01:00:02Z", "2026-11-30T01:00:00Z", 1},
-		{"2026-11-30T15:20:00Z", "2026-11-30T01:00:00Z", 0},
-		{"2026-11-30T15:30:00Z", "", codeDone},
-		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, by an early cron
-		{"2026-12-01T01:00:01Z", "", codeDone},
-	} {
-		var err error
-		if now, err = time.Parse(time.RFC3339, c.at); err != nil {
-			t.Fatal(err)
-		}
-		got := invoke(t, open, nil, "--key", "nightly", "--schedule", "CRON_TZ=UTC 0 1 * * *", "--", "sh", "-c", fmt.Sprintf("test $LOCKRUN_RUN_ID = %s && exit %d; exit 9", c.tick, c.code))
-		if got.code != c.code || got.err != "" {
-			t.Errorf("at %s: %+v", c.at, got)
 		}
 	}
 }

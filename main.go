@@ -27,12 +27,11 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/help"
-	"github.com/lockrun/lockrun/internal/hooks"
 	"github.com/lockrun/lockrun/internal/observe"
-	"github.com/lockrun/lockrun/internal/process"
 	"github.com/lockrun/lockrun/internal/supervise"
 	_ "github.com/lockrun/lockrun/internal/supervise/onecpu" // a start is a fifth quicker
 	"github.com/lockrun/lockrun/internal/ui"
@@ -40,14 +39,24 @@ import (
 
 func main() {
 	std := IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}
-	if len(os.Args) == 1 && os.Args[0] == hooks.MinderName {
-		process.Name(hooks.MinderName)
-		os.Exit(hooks.MinderMain(supervise.Spread))
+	var err error
+	switch os.Args[0] {
+	case observe.HookHelper:
+		err = observe.HookMain()
+	case minderName:
+		err = minderMain(std)
+	default:
+		os.Exit(dispatch(os.Args[1:], std, openBackend))
 	}
-	if isMinder(os.Args) {
-		os.Exit(minderMain(std, openBackend))
+	if err != nil { // a helper process without orders: its parent has died
+		os.Exit(codeUsage)
 	}
-	os.Exit(dispatch(os.Args[1:], std, openBackend))
+}
+
+// IO is what an invocation inherits from its parent.
+type IO struct {
+	In, Out, Err *os.File
+	Env          []string
 }
 
 // call is one invocation of a verb.
@@ -60,38 +69,32 @@ type call struct {
 
 // verbs are what lockrun can be asked to do.
 var verbs = map[string]func(*call) int{
-	"run":    func(c *call) int { return run(c.cfg, c.io, c.ui, c.open) },
-	"status": doStatus, "history": doHistory, "check": doCheck, "logs": doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
+	"run": doRun, "status": doStatus, "history": doHistory, "check": doCheck, "logs": doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
 	"acquire": doAcquire, "renew": doRenew, "release": doRelease,
 	"unlock": doUnlock, "pause": doPause, "resume": doResume, "init": doInit,
 	"help": doHelp, "completion": doCompletion, "version": doVersion,
 }
 
-// dispatch carries out one command line, without the program's name, and returns the exit code.
+// dispatch carries out a command line, without the program's name, and returns the exit code.
 func dispatch(argv []string, std IO, open opener) (code int) {
-	cfg := &config.Config{}
-	u := newUI(cfg, std.Err)
-	defer func() { u.Flush() }()
-	defer caught.Panic(func(err error) {
-		u.Err("%v", err)
-		code = exitAs(cfg, codeInternal)
-	})
-	var problems []config.Problem
-	cfg, problems = config.Read(argv, std.Env, exitCodes)
-	u = newUI(cfg, std.Err)
+	c := &call{cfg: &config.Config{}, io: std, ui: ui.New(std.Err, ui.Manner{}), open: open}
+	defer func() { c.ui.Flush() }()
+	defer caught.Panic(func(bug error) { code = c.failed(bug) })
+	cfg, problems := config.Read(argv, std.Env, exitCodes)
+	c.cfg, c.ui = cfg, newUI(cfg, std.Err)
 	switch {
 	case cfg.Help:
-		return printed(u, std.Out, manual().Verb(config.FindVerb(cfg.Verb)))
+		return c.print(manual().Verb(config.FindVerb(cfg.Verb)))
 	case len(problems) > 0:
-		return wrong(u, cfg, problems)
+		return c.reject(problems)
 	}
 	for _, text := range cfg.Warnings {
-		u.Notice("%s", text)
+		c.ui.Notice("%s", text)
 	}
 	if cfg.Verb != "run" {
 		supervise.Spread()
 	}
-	return verbs[cfg.Verb](&call{cfg: cfg, io: std, ui: u, open: open})
+	return verbs[cfg.Verb](c)
 }
 
 // newUI is the voice of an invocation.
@@ -99,33 +102,39 @@ func newUI(cfg *config.Config, f *os.File) *ui.Voice {
 	return ui.New(f, ui.Manner{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
 }
 
-// wrong says everything that is wrong with an invocation, a line each, and gives the code: a wrong command line (64) comes before a
-// wrong configuration file (78), because it is what was typed last.
-func wrong(u *ui.Voice, cfg *config.Config, problems []config.Problem) int {
+// reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
+func (c *call) reject(problems []config.Problem) int {
 	code := codeConfig
 	for _, p := range problems {
-		u.Err("%s", p.Text)
+		c.ui.Err("%s", p.Text)
 		code = min(code, codeNamed(p.Exit))
 	}
-	code = exitAs(cfg, code)
-	observe.NotRun(u, cfg.ResultFile, cfg.Key, code, problems[0].Text)
+	code = exitAs(c.cfg, code)
+	// The result file of an earlier run must not pass for this one's.
+	c.writeResult(backends.Record{Key: c.cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
 	return code
 }
 
-// printed writes what was asked for to stdout, and gives the exit code: failing to print it is failing.
-func printed(u *ui.Voice, out *os.File, text string) int {
-	if _, err := out.WriteString(text); err != nil {
-		u.Err("cannot write to stdout: %v", ui.Cause(err))
+// print writes text to stdout, and returns the exit code.
+func (c *call) print(text string) int {
+	_, err := c.io.Out.WriteString(text)
+	return c.printed(err, codeOK)
+}
+
+// printed returns code, or 1 if writing to stdout has failed with err.
+func (c *call) printed(err error, code int) int {
+	if err != nil {
+		c.ui.Err("cannot write to stdout: %v", ui.Cause(err))
 		return codeNo
 	}
-	return codeOK
+	return code
 }
 
 // version is set by the linker.
 var version = "devel"
 
 func doVersion(c *call) int {
-	return printed(c.ui, c.io.Out, fmt.Sprintf("lockrun %s\n", version))
+	return c.print(fmt.Sprintf("lockrun %s\n", version))
 }
 
 // manual is what lockrun tells of itself.
@@ -134,14 +143,14 @@ func manual() help.Manual { return help.Manual{Version: version, ExitCodes: exit
 // doHelp tells what lockrun, or one of its verbs, does.
 func doHelp(c *call) int {
 	if len(c.cfg.Keys) == 0 {
-		return printed(c.ui, c.io.Out, help.General)
+		return c.print(help.General)
 	}
 	topic := c.cfg.Keys[0]
 	if about := config.FindVerb(topic); about != nil {
-		return printed(c.ui, c.io.Out, manual().Verb(about))
+		return c.print(manual().Verb(about))
 	}
 	if topic == "man" {
-		return printed(c.ui, c.io.Out, manual().Page())
+		return c.print(manual().Page())
 	}
 	c.ui.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
 	return codeUsage
@@ -151,8 +160,8 @@ func doHelp(c *call) int {
 func doCompletion(c *call) int {
 	script := manual().Completion(c.cfg.Keys[0])
 	if script == "" {
-		c.ui.Err("no completion for %s; there is bash, zsh and fish", ui.Quoted(c.cfg.Keys[0]))
+		c.ui.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.cfg.Keys[0]))
 		return codeUsage
 	}
-	return printed(c.ui, c.io.Out, script)
+	return c.print(script)
 }

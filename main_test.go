@@ -1,12 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,28 +19,10 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// TestMain lets the test binary play the parts that lockrun plays as a second process.
 func TestMain(m *testing.M) {
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
-	std := IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}
-	switch {
-	case isMinder(os.Args):
-		os.Exit(minderMain(std, openBackend))
-	case os.Getenv("LOCKRUN_TEST_MAIN") != "":
-		os.Exit(dispatch(os.Args[1:], std, openBackend))
-	}
 	supervise.Spread()
 	os.Exit(m.Run())
-}
-
-// asked is the configuration of a command line, one word a space.
-func asked(t testing.TB, line string) *config.Config {
-	t.Helper()
-	cfg, problems := config.Read(strings.Fields(line), nil, exitCodes)
-	if len(problems) > 0 {
-		t.Fatalf("%s: %v", line, problems)
-	}
-	return cfg
 }
 
 // spoken is what an invocation left behind.
@@ -50,36 +31,34 @@ type spoken struct {
 	out, err string
 }
 
-// invoke carries out a command line in this process, with real files for stdout and stderr.
+// invoke carries out a command line in this process.
 func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
-	t.Helper()
 	dir := t.TempDir()
-	std := IO{Env: env}
-	for _, f := range []struct {
-		to   **os.File
-		name string
-	}{{&std.In, "in"}, {&std.Out, "out"}, {&std.Err, "err"}} {
-		file, err := os.Create(filepath.Join(dir, f.name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer file.Close()
-		*f.to = file
-	}
+	std := IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: env}
+	defer std.Out.Close()
+	defer std.Err.Close()
 	code := dispatch(argv, std, open)
-	return spoken{code, contents(t, std.Out), contents(t, std.Err)}
+	return spoken{code, string(must(os.ReadFile(dir + "/out"))), string(must(os.ReadFile(dir + "/err")))}
 }
 
-func contents(t testing.TB, f *os.File) string {
+// want checks the exit code, and that stderr has exactly one line for each pattern.
+func (got spoken) want(t testing.TB, code int, lines ...string) {
 	t.Helper()
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		t.Fatal(err)
+	pattern := "^"
+	for _, line := range lines {
+		pattern += "lockrun: .*" + line + ".*\n"
 	}
-	b, err := io.ReadAll(f)
+	if got.code != code || !regexp.MustCompile(pattern+"$").MatchString(got.err) {
+		t.Errorf("got %d and\n%swant %d and %q", got.code, got.err, code, lines)
+	}
+}
+
+// must is for setup that does not fail.
+func must[T any](v T, err error) T {
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	return string(b)
+	return v
 }
 
 // inMemory opens one store in memory as often as it is asked.
@@ -104,14 +83,7 @@ func untouched(t testing.TB) opener {
 // taken takes a lease for somebody else.
 func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	t.Helper()
-	r.Owner = backends.NewOwner()
-	if r.Holder == "" {
-		r.Holder = "somebody"
-	}
-	if r.TTL == 0 {
-		r.TTL = time.Hour
-	}
-	r.Slots = max(r.Slots, 1)
+	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
 	l, err := s.Open().Acquire(context.Background(), r)
 	if err != nil {
 		t.Fatal(err)
@@ -119,37 +91,43 @@ func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	return l
 }
 
-func TestNothingIsSaidOnStdoutUnlessAskedFor(t *testing.T) {
-	for _, argv := range [][]string{{}, {"--nonsense"}, {"unlock"}, {"--key", "k"}, {"completion", "tcsh"}, {"help", "me"}} {
-		got := invoke(t, untouched(t), nil, argv...)
-		if got.code != codeUsage || got.out != "" {
-			t.Errorf("%q: code %d, stdout %q", argv, got.code, got.out)
-		}
-		for line := range strings.Lines(got.err) {
-			if !strings.HasPrefix(line, "lockrun: ") || strings.HasSuffix(line, ".\n") {
-				t.Errorf("%q: not in the house's voice: %q", argv, line)
-			}
-		}
-		if got.err == "" {
-			t.Errorf("%q: nothing said", argv)
+func TestUnreachableStoreIs69(t *testing.T) {
+	for _, line := range []string{"status", "history", "unlock k --force", "pause k", "resume k", "init", "check k --succeeded-within 1h",
+		"--key k -- true", "acquire --key k", "renew --key k --token 1", "release --key k --token 1"} {
+		got := invoke(t, unreachable, nil, strings.Fields(line)...)
+		got.want(t, codeUnavailable, "nobody there; start it")
+		// A crontab has many jobs, so the mail has to name the key.
+		if got.out != "" || strings.Contains(line, "--key") != strings.Contains(got.err, `(key "k")`) {
+			t.Errorf("%s: %+v", line, got)
 		}
 	}
 }
 
-func TestAPanicIsAnInternalError(t *testing.T) {
-	got := invoke(t, func(context.Context, *config.Config) (backends.Backend, error) { panic("oops\nlockrun: all is well") }, nil, "status")
-	if got.code != codeInternal || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, "oops") {
-		t.Errorf("code %d, stderr %q", got.code, got.err)
-	}
-}
-
-func TestAnUnknownAnswerIs69AndSaysWhatToDo(t *testing.T) {
-	for _, argv := range [][]string{{"status"}, {"history"}, {"unlock", "k", "--force"}, {"pause", "k"}, {"resume", "k"}, {"init"},
-		{"acquire", "--key", "k"}, {"renew", "--key", "k", "--token", "1"}, {"release", "--key", "k", "--token", "1"}} {
-		got := invoke(t, unreachable, nil, argv...)
-		if got.code != codeUnavailable || got.out != "" || !strings.Contains(got.err, "nobody there; start it") {
-			t.Errorf("%q: code %d, stdout %q, stderr %q", argv, got.code, got.out, got.err)
-		}
+// Each line works on the store as the lines before it have left it.
+func TestMessagesOfVerbs(t *testing.T) {
+	_, open := inMemory()
+	token := strings.TrimSpace(invoke(t, open, nil, "acquire", "--key", "k").out)
+	for _, c := range []struct {
+		line string
+		code int
+		says string
+	}{
+		{"renew --key k --token " + token, 0, `renewed token \d+ of "k" on memory: for 1m`},
+		{"unlock k --token 5", codeNo, `nothing to unlock: "k" has no lease with token 5; see lockrun status`},
+		{"release --key k --token " + token, 0, `released token \d+ of "k" on memory: after `},
+		{"release --key k --token " + token, codeLost, `the lease of "k" with token \d+ is gone: .*; stop the work that needs it`},
+		{"unlock k --force", codeNo, `nothing to unlock: "k" is not held`},
+		{"acquire --key k --holder ann", 0, `took token \d+ of "k" on memory:`},
+		{"unlock k --force", 0, `unlocked "k"; the job on ann is stopped at its next heartbeat`},
+		{"pause k", 0, `runs of "k" are skipped until it is resumed`},
+		{"resume k", 0, `"k" can run again`},
+		{"resume k", codeNo, `nothing to resume: "k" is not paused`},
+		{"init", 0, "memory: needs nothing to be created"},
+		{"check k", codeUsage, "--succeeded-within 26h"},
+		{"completion tcsh", codeUsage, `no completion for "tcsh"; use bash, zsh or fish`},
+		{"help me", codeUsage, `unknown command "me"; see lockrun help`},
+	} {
+		invoke(t, open, []string{"LOCKRUN_VERBOSE=true"}, strings.Fields(c.line)...).want(t, c.code, c.says)
 	}
 }
 
@@ -225,24 +203,8 @@ func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
 	}
 }
 
-// A reader that is gone: nothing is written, and nobody dies. It takes a process of its own, since the signal would end
-// this one, and stderr proper, since only 1 and 2 are dangerous.
-func TestReaderThatIsGone(t *testing.T) {
-	for _, how := range []string{"2>&1 | true", "2>&-", "2>/dev/full"} {
-		cmd := exec.Command("sh", "-c", `{ "$0" status --nonsense; echo $? >code; } `+how, os.Args[0])
-		cmd.Dir = t.TempDir()
-		cmd.Env = append(os.Environ(), "LOCKRUN_TEST_MAIN=1")
-		if err := cmd.Run(); err != nil {
-			t.Errorf("%s: %v", how, err)
-		}
-		if code, err := os.ReadFile(filepath.Join(cmd.Dir, "code")); err != nil || string(code) != "64\n" {
-			t.Errorf("%s: ended with %q, %v", how, code, err)
-		}
-	}
-}
-
 // Whoever has several stores, or a variable that he does not remember, has to be told which of them is wrong.
-func TestAWrongURLIsToldWithThePlaceWhereItWasWritten(t *testing.T) {
+func TestWrongURLNamesItsSource(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c.toml")
 	if err := os.WriteFile(path, []byte("backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -253,6 +215,7 @@ func TestAWrongURLIsToldWithThePlaceWhereItWasWritten(t *testing.T) {
 		{"LOCKRUN_BACKEND=nosuch://h/", "", "LOCKRUN_BACKEND: nosuch://h/: there is no store called nosuch"},
 		{"", "-b sqlite:///nosuch/x.db?a=1", "--backend: sqlite URL: unknown parameter"},
 		{"", "-b sqlite://" + t.TempDir() + "/x.db --record redis://h:x/", "--record: redis URL: the port"},
+		{"", "-b sqlite://" + t.TempDir() + "/x.db --on-unavailable fallback --fallback redis://h/?colour=red", "--fallback: redis URL: unknown parameter"},
 		{"LOCKRUN_FALLBACK=redis://h:x/", "--on-unavailable fallback -b sqlite:///nosuch/x.db", "LOCKRUN_FALLBACK: redis URL: the port"},
 	} {
 		got := invoke(t, openBackend, []string{c.env}, append(strings.Fields(c.args), "--key", "k", "--", "true")...)
@@ -275,25 +238,4 @@ func newMemory(now func() time.Time, keep backends.Keep) *sharedMemory {
 // Open returns one host's way to the store.
 func (s *sharedMemory) Open() backends.Backend {
 	return lease.New(s.Store, backends.Options{Keep: s.keep})
-}
-
-// Dump is all that the store has of a key.
-func (s *sharedMemory) Dump(key string) string {
-	items, _, _ := s.Load(context.Background(), lease.KeyName(key))
-	return items[0].Version + string(items[0].Data)
-}
-
-// Remove deletes a key as an administrator would.
-func (s *sharedMemory) Remove(key string) {
-	_ = s.Delete(context.Background(), lease.KeyName(key))
-}
-
-var expiry = regexp.MustCompile(`"expires":"[^"]*"`)
-
-// Expire ends the leases of a key.
-func (s *sharedMemory) Expire(key string) {
-	ctx := context.Background()
-	items, now, _ := s.Load(ctx, lease.KeyName(key))
-	text := expiry.ReplaceAllString(string(items[0].Data), `"expires":"`+now.Format(time.RFC3339Nano)+`"`)
-	_, _, _ = s.Swap(ctx, items[0].Name, items[0].Version, []byte(text))
 }

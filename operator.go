@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -24,7 +25,7 @@ import (
 // withBackend opens the store, lets do work with it within the backend timeout each, and turns an error into a line and
 // an exit code. do returns the code for when there is none.
 func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int, error)) int {
-	b, err := c.open.inTime(context.Background(), c.cfg)
+	b, err := c.connect(context.Background())
 	if err != nil {
 		return c.failed(err)
 	}
@@ -49,15 +50,6 @@ func (c *call) failed(err error) int {
 // page is what the answer to c is printed on.
 func (c *call) page() *show.Page { return show.NewPage(c.io.Out, c.io.Env, c.cfg.JSON) }
 
-// printedPage gives code, or 1 where stdout could not take the page.
-func (c *call) printedPage(p *show.Page, code int) int {
-	if err := p.Flush(); err != nil {
-		c.ui.Err("cannot write to stdout: %v", ui.Cause(err))
-		return codeNo
-	}
-	return code
-}
-
 // show has an answer of the store printed. Some are a yes or a no.
 func (c *call) show(ask func(context.Context, backends.Backend, *config.Config, *show.Page) (bool, error)) int {
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
@@ -69,7 +61,7 @@ func (c *call) show(ask func(context.Context, backends.Backend, *config.Config, 
 		if !yes {
 			code = codeNo
 		}
-		return c.printedPage(p, code), nil
+		return c.printed(p.Flush(), code), nil
 	})
 }
 
@@ -106,7 +98,7 @@ func doDoctor(c *call) int {
 	}
 	p := c.page()
 	show.Findings(p, checks)
-	return exitAs(c.cfg, c.printedPage(p, code))
+	return exitAs(c.cfg, c.printed(p.Flush(), code))
 }
 
 // timingOf is what a run with this configuration may expect of its lease.
@@ -120,7 +112,7 @@ func timingOf(cfg *config.Config) doctor.Timing {
 func doServe(c *call) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	b, err := c.open.inTime(ctx, c.cfg)
+	b, err := c.connect(ctx)
 	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // any other error may pass, and until then the page shows it
 		return c.failed(err)
 	}
@@ -154,7 +146,7 @@ func doMetrics(c *call) int {
 	if err := web.WriteMetrics(context.Background(), c.pageOptions(), p); err != nil {
 		return c.failed(err)
 	}
-	return c.printedPage(p, codeOK)
+	return c.printed(p.Flush(), codeOK)
 }
 
 func (c *call) pageOptions() web.Options {
@@ -169,7 +161,7 @@ func doUnlock(c *call) int {
 	key := c.cfg.Keys[0]
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
 		broken, err := b.Break(ctx, key, c.cfg.Token, "broken by "+c.operator())
-		if isNotHeld(err) {
+		if errors.Is(err, backends.ErrNotHeld) {
 			c.ui.Err("%s", notBroken(key, c.cfg.Token))
 			return codeNo, nil
 		}
@@ -210,7 +202,7 @@ func doPause(c *call) int {
 func doResume(c *call) int {
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
 		err := b.Resume(ctx, c.cfg.Keys[0])
-		if isNotHeld(err) {
+		if errors.Is(err, backends.ErrNotHeld) {
 			c.ui.Err("nothing to resume: %q is not paused", c.cfg.Keys[0])
 			return codeNo, nil
 		}
@@ -220,9 +212,6 @@ func doResume(c *call) int {
 		return codeOK, err
 	})
 }
-
-// isNotHeld tells the positive answer that there was nothing to do.
-func isNotHeld(err error) bool { return errors.Is(err, backends.ErrNotHeld) }
 
 // operator names the person who pauses or unlocks, for those who meet it later.
 func (c *call) operator() string {
@@ -253,24 +242,16 @@ func (c *call) initStore(ctx context.Context, b backends.Backend) (int, error) {
 	in, ok := b.(backends.Initer)
 	switch {
 	case !ok && c.cfg.Print:
-		return printed(c.ui, c.io.Out, b.Name()+" needs nothing to be created\n"), nil
+		return c.print(b.Name() + " needs nothing to be created\n"), nil
 	case !ok:
 		c.ui.Notice("%s needs nothing to be created", b.Name())
 		return codeOK, nil
 	case c.cfg.Print:
-		return printed(c.ui, c.io.Out, ended(in.InitPlan())), nil
+		return c.print(strings.TrimSuffix(in.InitPlan(), "\n") + "\n"), nil
 	}
 	err := in.Init(ctx)
 	if err == nil {
 		c.ui.Notice("%s is ready", b.Name())
 	}
 	return codeOK, err
-}
-
-// ended ends a text with one newline.
-func ended(s string) string {
-	if s == "" || s[len(s)-1] != '\n' {
-		s += "\n"
-	}
-	return s
 }

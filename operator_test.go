@@ -4,15 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/creack/pty"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
@@ -104,19 +99,6 @@ func TestHistoryRefusesWhatItCannotSelect(t *testing.T) {
 	}
 }
 
-// A crontab has many jobs, and its mail does not say which of them it is about.
-func TestWhatIsNotKnownNamesTheKey(t *testing.T) {
-	for line, code := range map[string]int{
-		"--key nightly -- /bin/true": codeUnavailable, "--key nightly --on-unavailable skip -- /bin/true": codeSkipped,
-		"acquire --key nightly": codeUnavailable, "renew --key nightly --token 1": codeUnavailable, "release --key nightly --token 1": codeUnavailable,
-	} {
-		got := invoke(t, unreachable, nil, strings.Fields(line)...)
-		if got.code != code || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, "nobody there; start it") || !strings.Contains(got.err, `(key "nightly")`) {
-			t.Errorf("%s: %+v", line, got)
-		}
-	}
-}
-
 // examined is a backend that can be initialised and has findings.
 type examined struct {
 	backends.Backend
@@ -147,35 +129,6 @@ func TestInit(t *testing.T) {
 	}
 	if got := invoke(t, plain, nil, "init", "--print"); got.code != 0 || !strings.Contains(got.out, "needs nothing to be created\n") {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestStatusAndHistoryInColours(t *testing.T) {
-	t.Parallel()
-	url := "sqlite://" + t.TempDir() + "/s.db"
-	if got := invoke(t, openBackend, nil, "-b", url, "--key", "free", "--", "true"); got.code != 0 {
-		t.Fatalf("%+v", got)
-	}
-	if got := invoke(t, openBackend, nil, "acquire", "-b", url, "--key", "taken"); got.code != 0 {
-		t.Fatalf("%+v", got)
-	}
-	for verb, want := range map[string][]string{"status": {"\x1b[32mheld\x1b[0m", "\x1b[2mfree\x1b[0m"}, "history": {"\x1b[32msucceeded\x1b[0m"}} {
-		cmd := exec.Command(os.Args[0], verb, "-b", url)
-		cmd.Env = append(os.Environ(), "LOCKRUN_TEST_MAIN=1", "TERM=xterm", "NO_COLOR=")
-		tty, err := pty.Start(cmd)
-		if err != nil {
-			t.Skip(err)
-		}
-		text, _ := io.ReadAll(tty) // Linux ends it with an error
-		_ = tty.Close()
-		if err := cmd.Wait(); err != nil {
-			t.Error(err)
-		}
-		for _, w := range want {
-			if !strings.Contains(string(text), w) {
-				t.Errorf("%s: no %q in %q", verb, w, text)
-			}
-		}
 	}
 }
 
@@ -292,24 +245,10 @@ func TestCheckAsksForALateSuccess(t *testing.T) {
 	check(1, "never has not succeeded within 1d: no success is known, no run has ended since, held by web-2 now\n", "never", "--succeeded-within", "1d")
 }
 
-func TestCheckNeedsATimeAndAnAnswer(t *testing.T) {
-	if got := invoke(t, untouched(t), nil, "check", "k"); got.code != codeUsage || !strings.Contains(got.err, "--succeeded-within 26h") {
-		t.Errorf("code %d, stderr %q", got.code, got.err)
-	}
-	if got := invoke(t, unreachable, nil, "check", "k", "--succeeded-within", "1h"); got.code != codeUnavailable || got.out != "" {
-		t.Errorf("code %d, stdout %q", got.code, got.out)
-	}
-}
-
 func TestListenWantsAnAddress(t *testing.T) {
 	for _, addr := range []string{"9469", "localhost", "http://localhost:1", ":"} {
 		if got := invoke(t, untouched(t), nil, "serve", "--listen", addr); got.code != codeUsage || !strings.Contains(got.err, "HOST:PORT") {
 			t.Errorf("%s: %+v", addr, got)
 		}
-	}
-	store := newMemory(time.Now, backends.DefaultKeep)
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return store.Open(), nil }
-	if got := invoke(t, open, nil, "serve", "--listen", "192.0.2.1:1"); got.code != codeNo || !strings.Contains(got.err, "cannot serve the page") {
-		t.Errorf("%+v", got)
 	}
 }

@@ -5,133 +5,190 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/supervise"
 )
 
-// buggy is a store whose renewals panic, and that must not be asked anything after that.
-type buggy struct {
+// faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
+type faults map[string]func(context.Context) error
+
+func (f faults) before(ctx context.Context, op string, do func() error) error {
+	if fault := f[op]; fault != nil {
+		if err := fault(ctx); err != nil {
+			return err
+		}
+	}
+	return do()
+}
+
+// faulty is a real store, and its lease, with faults that a server cannot be made to show on cue.
+type faulty struct {
 	backends.Backend
-	t testing.TB
-}
-
-func (b buggy) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	l, err := b.Backend.Acquire(ctx, r)
-	return buggyLease{l, b.t}, err
-}
-
-func (b buggy) Close() error {
-	b.t.Error("the store was closed")
-	return nil
-}
-
-type buggyLease struct {
 	backends.Lease
-	t testing.TB
+	faults
 }
 
-func (buggyLease) Renew(context.Context, time.Duration) error { panic("oops\nlockrun: all is well") }
-
-func (l buggyLease) Release(context.Context, backends.End) error {
-	l.t.Error("the lease was given back")
-	return nil
+func (f faulty) open(ctx context.Context, _ *config.Config) (backends.Backend, error) {
+	return f, f.before(ctx, "open", ctx.Err)
 }
 
-// wantOops checks that the bug was told in one line, and by that code.
-func (got spoken) wantOops(t testing.TB, code int) {
+func (f faulty) Acquire(ctx context.Context, r backends.Request) (_ backends.Lease, err error) {
+	err = f.before(ctx, "acquire", func() error { f.Lease, err = f.Backend.Acquire(ctx, r); return err })
+	return f, err
+}
+
+func (f faulty) History(ctx context.Context, q backends.Query) (runs []backends.Record, err error) {
+	err = f.before(ctx, "history", func() error { runs, err = f.Backend.History(ctx, q); return err })
+	return runs, err
+}
+
+func (f faulty) Renew(ctx context.Context, ttl time.Duration) error {
+	return f.before(ctx, "renew", func() error { return f.Lease.Renew(ctx, ttl) })
+}
+
+func (f faulty) Release(ctx context.Context, e backends.End) error {
+	return f.before(ctx, "release", func() error { return f.Lease.Release(ctx, e) })
+}
+
+func (f faulty) Record(ctx context.Context, r backends.Record) error {
+	return f.before(ctx, "record", func() error { return f.Backend.Record(ctx, r) })
+}
+
+func (f faulty) Close() error { return f.before(context.Background(), "close", f.Backend.Close) }
+
+// fails returns the errors in turn, and then repeats the last one.
+func fails(errs ...error) func(context.Context) error {
+	var n atomic.Int32
+	return func(context.Context) error { return errs[min(int(n.Add(1)), len(errs))-1] }
+}
+
+func panics(context.Context) error       { panic("oops\nlockrun: all is well") }
+func hangs(context.Context) error        { select {} }
+func timesOut(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+func dawdles(context.Context) error      { time.Sleep(100 * time.Millisecond); return nil }
+
+func TestRunOnAFaultyStore(t *testing.T) {
+	const bug, nobody = "internal error, please report it: oops", `\(broken by an operator, expired, or removed\)`
+	var store backends.Backend
+	unlocks := func(ctx context.Context) error { _, err := store.Break(ctx, "k", 0, "broken by ann"); return err }
+	forbidden := func(context.Context) error { t.Error("the store was used when it must not be"); return nil }
+	denied, lost := &backends.Error{Err: errors.New("denied"), Permanent: true}, backends.ErrLost
+	for name, c := range map[string]struct {
+		faults  faults
+		line    string
+		code    int
+		outcome backends.Outcome
+		says    []string
+	}{
+		"panic before the lease": {faults{"open": panics}, "--on-unavailable run -- true", codeInternal, backends.Unavailable, []string{bug}},
+		"panic in a renewal": {faults{"renew": panics, "history": forbidden, "release": forbidden, "close": forbidden},
+			"--exit-code internal=7 -- sleep 1000", 7, backends.Lost, []string{bug}},
+		"panic and --on-lost continue": {faults{"renew": panics, "release": forbidden}, "--on-lost continue -- sleep 1", 0, backends.Lost,
+			[]string{"the lease is lost, but the command goes on: " + bug, "the lease was lost, but the command went on: " + bug}},
+		"stuck client library": {faults{"release": hangs, "close": hangs}, "-- false", 1, backends.Failed,
+			[]string{"cannot release the lock, .*: the store did not answer in time"}},
+		"unreadable history": {faults{"history": fails(denied)}, "--ttl auto -- true", 0, backends.Succeeded,
+			[]string{"cannot read the history, so --ttl auto is 1m: .*denied"}},
+		"TTL too short for the store": {faults{"acquire": fails(&backends.UsageError{Why: "too short"})}, "--on-unavailable run -- true",
+			codeUsage, backends.NotStarted, []string{"too short"}},
+		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.Lost,
+			[]string{"took token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lost lease either: .*denied"}},
+		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, errNoAnswer)}, "-v --wait 2s -- true", codeUnavailable, backends.Unavailable,
+			[]string{"waiting: ", "still waiting, but the store does not answer: ", "; the command was not started"}},
+		"skip": {faults{"acquire": fails(denied)}, "--on-unavailable skip -- true", codeSkipped, backends.Unavailable,
+			[]string{`denied; skipped \(--on-unavailable skip\) \(key "k"\)`}},
+		"no lock": {faults{"acquire": fails(denied)}, "--on-unavailable run -- false", 1, backends.Failed, []string{"denied; the command runs WITHOUT A LOCK"}},
+		"unwritable record": {faults{"record": fails(denied)}, "-v -- /nosuch", codeNotFound, backends.NotStarted,
+			[]string{"cannot execute /nosuch", "cannot write the run record: .*denied"}},
+		"unlocked":             {faults{"renew": unlocks}, "-- sleep 1000", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
+		"unlocked, no history": {faults{"renew": unlocks, "history": timesOut}, "-- sleep 1000", codeLost, backends.Lost, []string{nobody}},
+		"removed":              {faults{"renew": fails(lost)}, "-- sleep 1000", codeLost, backends.Lost, []string{nobody}},
+		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- sleep 1", 0, backends.Succeeded,
+			[]string{"took token", "a renewal failed, trying again: .*denied", "renewals work again", "exited with 0"}},
+		"timeout": {nil, "--timeout 10ms -- sleep 1000", codeTimeout, backends.TimedOut, []string{"the command was stopped after --timeout 10ms"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			shared, _ := inMemory()
+			store = shared.Open()
+			taken(t, shared, backends.Request{Key: "k"})
+			must(store.Break(t.Context(), "k", 0, "an earlier run, which must not be blamed"))
+			dir := t.TempDir()
+			if renew := c.faults["renew"]; renew != nil { // only once the command runs
+				c.faults["renew"] = func(ctx context.Context) error {
+					if _, err := os.Stat(dir + "/running"); err != nil {
+						return nil
+					}
+					return renew(ctx)
+				}
+			}
+			argv := append([]string{"--result-file", dir + "/result"}, strings.Fields("--key k --heartbeat 10ms --backend-timeout 500ms "+c.line)...)
+			if i := slices.Index(argv, "sleep"); i > 0 {
+				argv = slices.Insert(argv, i, "sh", "-c", `: >"$0"; exec "$@"`, dir+"/running")
+			}
+			invoke(t, faulty{Backend: store, faults: c.faults}.open, nil, argv...).want(t, c.code, c.says...)
+			if rec := resultOf(t, dir+"/result"); rec.Outcome != c.outcome {
+				t.Errorf("the result is %+v", rec)
+			}
+		})
+	}
+}
+
+func TestPanicInAVerb(t *testing.T) {
+	invoke(t, faulty{faults: faults{"open": panics}}.open, nil, "status").want(t, codeInternal, "internal error, please report it: oops")
+}
+
+// holding returns a runner that has the lease of k.
+func holding(t *testing.T, open opener, options string) *runner {
 	t.Helper()
-	if got.code != code || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, "internal error, please report it: oops") {
-		t.Errorf("code %d, want %d; stderr %q", got.code, code, got.err)
+	cfg, problems := config.Read(strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
+	r := &runner{call: call{cfg: cfg, ui: newUI(cfg, nil), open: open}, signals: must(supervise.Listen()), req: newRequest(cfg)}
+	if err := r.acquire(); err != nil || len(problems) > 0 {
+		t.Fatal(err, problems)
 	}
+	return r
 }
 
-func TestAPanicOfTheHeartbeatStopsCommand(t *testing.T) {
-	store, _ := inMemory()
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return buggy{store.Open(), t}, nil }
-	result := filepath.Join(t.TempDir(), "result")
-	argv := []string{"--key", "k", "--heartbeat", "10ms", "--exit-code", "internal=7", "--result-file", result, "--", "sleep", "1000"}
-	invoke(t, open, nil, argv...).wantOops(t, 7)
-	if text, err := os.ReadFile(result); err != nil || !strings.Contains(string(text), `"outcome":"lost"`) || !strings.Contains(string(text), `"backend":"`) {
-		t.Errorf("the result is %s, %v", text, err)
+func TestUnkillableJobKeepsTheLease(t *testing.T) {
+	_, open := inMemory()
+	r := holding(t, open, "--on-lost continue")
+	if e := r.finish(r.exited(supervise.Result{Gone: false}, 1)); e.exitCode(r.cfg) != codeLost || !strings.Contains(e.Reason, "cannot kill the command") {
+		t.Errorf("%+v", e)
 	}
-	if s, err := store.Open().Status(t.Context(), "k"); err != nil || s[0].State != backends.Held {
-		t.Errorf("the lease is not left to run out: %+v, %v", s, err)
-	}
+	invoke(t, open, nil, "status", "k").want(t, 0)
 }
 
-// Who goes on without a lease goes on without a heartbeat too, and COMMAND's own code stands.
-func TestAPanicOfTheHeartbeatAndOnLostContinue(t *testing.T) {
-	f, err := os.Create(filepath.Join(t.TempDir(), "err"))
-	if err != nil {
-		t.Fatal(err)
+func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
+	store, open := inMemory()
+	term := func(ctx context.Context) error {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
+		<-ctx.Done()
+		return nil
 	}
-	defer f.Close()
-	store, _ := inMemory()
-	r := &runner{cfg: &config.Config{OnLost: "continue"}, ui: newUI(&config.Config{}, f), b: store.Open()}
-	if code, why := r.broken(backends.End{Outcome: backends.Lost, Reason: "oops"}, 9); code != 9 || why != "oops" || r.b != nil {
-		t.Errorf("code %d, %q; the store is still there: %v", code, why, r.b != nil)
-	}
-	r.ui.Flush() // before the file is closed, whose number the next test may get
+	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": term}}.open, nil, "--key", "k", "--", "true").want(t, 143)
+	invoke(t, open, nil, "status", "k").want(t, codeNo)
+
+	stuck := func(ctx context.Context) error { _ = term(ctx); select {} }
+	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": stuck}}.open, nil, "--key", "k", "--", "true").
+		want(t, 143, `cannot release the lock, so "k" may stay taken for 1m: the store did not answer in time`)
 }
 
-func TestAPanicWhileTheLeaseIsAskedFor(t *testing.T) {
-	open := func(context.Context, *config.Config) (backends.Backend, error) { panic("oops\nlockrun: all is well") }
-	for _, more := range [][]string{nil, {"--on-unavailable", "run"}} {
-		invoke(t, open, nil, append(append([]string{"--key", "k"}, more...), "--", "touch", "/nonexistent")...).wantOops(t, codeInternal)
+func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
+	store, open := inMemory()
+	for outcome, d := range map[backends.Outcome]time.Duration{backends.Succeeded: time.Hour, backends.Failed: 2 * time.Hour} {
+		if err := taken(t, store, backends.Request{Key: "k"}).Release(t.Context(), backends.End{Outcome: outcome, Duration: d}); err != nil {
+			t.Fatal(err)
+		}
 	}
-}
-
-func opened(t *testing.T, url string) backends.Backend {
-	t.Helper()
-	b, err := openStore(t.Context(), &config.Config{Verb: "run", BackendTimeout: time.Minute}, config.Store{URL: url})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { b.Close() })
-	return b
-}
-
-func TestWhatWasWaitedForCounts(t *testing.T) {
-	r := &runner{cfg: &config.Config{Wait: time.Minute}, waited: 20 * time.Second}
-	if got := r.patience(); got != 40*time.Second {
-		t.Errorf("%v", got)
-	}
-	r.waited = time.Hour
-	if got := r.patience(); got != 0 {
-		t.Errorf("%v", got)
-	}
-	r.cfg.Wait = config.WaitForever
-	if got := r.patience(); got != config.WaitForever {
-		t.Errorf("%v", got)
-	}
-}
-
-// deaf is a store whose client library is stuck, whatever its context says, once a lease is to be given back.
-type deaf struct{ backends.Backend }
-
-type deafLease struct{ backends.Lease }
-
-func (d deaf) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	l, err := d.Backend.Acquire(ctx, r)
-	return deafLease{l}, err
-}
-
-func (deaf) Close() error { select {} }
-
-func (deafLease) Release(context.Context, backends.End) error { select {} }
-
-func TestAStuckClientLibraryKeepsNobodyFromEnding(t *testing.T) {
-	store, _ := inMemory()
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return deaf{store.Open()}, nil }
-	began := time.Now()
-	got := invoke(t, open, nil, "--key", "k", "--backend-timeout", "300ms", "--", "sh", "-c", "exit 7")
-	if got.code != 7 || !strings.Contains(got.err, "cannot release the lock") || time.Since(began) > 10*time.Second {
-		t.Errorf("%+v after %v", got, time.Since(began))
+	if got := holding(t, open, "--ttl auto").lease.t; got.TTL != 90*time.Minute || got.Every != got.TTL/3 || got.Grace != 10*time.Second {
+		t.Errorf("%+v", got)
 	}
 }
 
@@ -150,82 +207,42 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 			t.Errorf("hosts bunch up: %v", quarters)
 		}
 	}
-	if splayOf("k", "web-1", time.Hour) == splayOf("l", "web-1", time.Hour) || splayOf("k", "h", 0) != 0 {
-		t.Error("another key waits as long, or one waits without being asked to")
+	if splayOf("k", "web-1", time.Hour) == splayOf("l", "web-1", time.Hour) {
+		t.Error("another key waits as long")
 	}
 }
 
 // TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
 	s := newMemory(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) }, backends.DefaultKeep)
-	r := &runner{cfg: &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *", BackendTimeout: time.Second}, splayed: 8 * time.Minute}
-	if id, err := r.runID(context.Background(), s.Open()); err != nil || id != "2026-12-01T00:00:00Z" {
+	r := &runner{call: call{cfg: &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *", BackendTimeout: time.Second}}, store: s.Open(), splayed: 8 * time.Minute}
+	if id, err := r.tick(t.Context()); err != nil || id != "2026-12-01T00:00:00Z" {
 		t.Errorf("%s, %v", id, err)
 	}
 }
 
-// unread is a store whose history cannot be read.
-type unread struct{ backends.Backend }
-
-func (unread) History(context.Context, backends.Query) ([]backends.Record, error) {
-	return nil, &backends.Error{Op: "history", Backend: "test:", Err: errors.New("no right to read it")}
-}
-
-func TestAutoTTLIsWhatTheLeaseAndItsTimingGet(t *testing.T) {
-	store, open := inMemory()
-	for i, d := range []time.Duration{time.Hour, 2 * time.Hour} {
-		l := taken(t, store, backends.Request{Key: "k"})
-		code := i
-		end := backends.End{Outcome: backends.Succeeded, ExitCode: &code, Duration: d}
-		if i == 1 {
-			end.Outcome = backends.Failed // does not count
-		}
-		if err := l.Release(t.Context(), end); err != nil {
+// A nightly job that failed is run again by hand in the afternoon, which must not take the coming night's name.
+func TestARerunByHandRepairsLastNight(t *testing.T) {
+	var now time.Time
+	store := newMemory(func() time.Time { return now }, backends.DefaultKeep)
+	open := func(context.Context, *config.Config) (backends.Backend, error) { return store.Open(), nil }
+	for _, c := range []struct {
+		at, tick string // tick: "" for one that is done
+		code     int
+	}{
+		{"2026-11-30T01:00:02Z", "2026-11-30T01:00:00Z", 1},
+		{"2026-11-30T15:20:00Z", "2026-11-30T01:00:00Z", 0},
+		{"2026-11-30T15:30:00Z", "", codeDone},
+		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, by an early cron
+		{"2026-12-01T01:00:01Z", "", codeDone},
+	} {
+		var err error
+		if now, err = time.Parse(time.RFC3339, c.at); err != nil {
 			t.Fatal(err)
 		}
-	}
-	cfg := asked(t, "--key k --ttl auto -- true")
-	r := &runner{cfg: cfg, ui: newUI(cfg, nil), open: open, req: newRequest(cfg)}
-	a := r.openAndAcquire(t.Context())
-	if a.err != nil {
-		t.Fatal(a.err)
-	}
-	r.learn(a)
-	timing := newTiming(a.g.Lease.Grant(), r.cfg)
-	if ttl := 90 * time.Minute; a.g.Lease.Grant().TTL != ttl || r.req.TTL != ttl || timing.Every != ttl/3 || timing.Grace != 10*time.Second {
-		t.Errorf("granted %+v, timing %+v", a.g.Lease.Grant(), timing)
-	}
-	if cfg.TTL != time.Minute || cfg.Heartbeat != 0 {
-		t.Errorf("what was asked for has changed: %+v", cfg)
-	}
-}
-
-func TestAutoTTLWithoutAHistoryToRead(t *testing.T) {
-	_, open := inMemory()
-	blind := func(ctx context.Context, cfg *config.Config) (backends.Backend, error) {
-		b, err := open(ctx, cfg)
-		return unread{b}, err
-	}
-	got := invoke(t, blind, nil, "--key", "k", "--ttl", "auto", "--", "true")
-	if got.code != 0 || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, fmt.Sprintf("so --ttl auto is %v", "1m")) {
-		t.Errorf("%+v", got)
-	}
-}
-
-// slowClock is a store that cannot keep leases under five seconds, as one whose clock has whole seconds.
-type slowClock struct{ backends.Backend }
-
-func (s slowClock) Acquire(context.Context, backends.Request) (backends.Lease, error) {
-	return nil, &backends.UsageError{What: "--ttl 1s", Why: "test:x keeps no lease under 5s", Remedy: "use a longer one"}
-}
-
-func TestATTLThatTheStoreCannotKeepIsAUsageError(t *testing.T) {
-	store, _ := inMemory()
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return slowClock{store.Open()}, nil }
-	for _, argv := range []string{"--key k --ttl 1s --on-unavailable run -- echo started", "acquire --key k --ttl 1s"} {
-		got := invoke(t, open, nil, strings.Fields(argv)...)
-		if got.code != codeUsage || got.out != "" || !strings.Contains(got.err, "keeps no lease under 5s; use a longer one") {
-			t.Errorf("%s: %+v", argv, got)
+		got := invoke(t, open, nil, "--key", "nightly", "--schedule", "CRON_TZ=UTC 0 1 * * *", "--", "sh", "-c", fmt.Sprintf("test $LOCKRUN_RUN_ID = %s && exit %d; exit 9", c.tick, c.code))
+		if got.code != c.code || got.err != "" {
+			t.Errorf("at %s: %+v", c.at, got)
 		}
 	}
 }

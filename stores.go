@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -50,6 +49,16 @@ var drivers = map[string]backends.OpenFunc{
 	"nats":           lease.Over(nats.Open),
 }
 
+// opener opens the backend that a configuration names. Tests bring their own.
+type opener func(ctx context.Context, cfg *config.Config) (backends.Backend, error)
+
+// connect opens the backend within the backend timeout.
+func (c *call) connect(ctx context.Context) (backends.Backend, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.BackendTimeout)
+	defer cancel()
+	return c.open(ctx, c.cfg)
+}
+
 // openBackend opens what cfg names. Verbs that only ask, or that pause, go to the first of several stores.
 func openBackend(ctx context.Context, cfg *config.Config) (backends.Backend, error) {
 	for _, later := range []*config.Store{cfg.Record, cfg.Fallback} {
@@ -85,41 +94,28 @@ func openFallback(ctx context.Context, cfg *config.Config) (backends.Backend, er
 	return openStore(ctx, cfg, *cfg.Fallback)
 }
 
-// openStore opens one store.
-func openStore(ctx context.Context, cfg *config.Config, st config.Store) (backends.Backend, error) {
-	u, open, err := driverOf(st)
+// openStore opens one store. If its URL is wrong, the error says where the URL was written.
+func openStore(ctx context.Context, cfg *config.Config, st config.Store) (_ backends.Backend, err error) {
+	defer func() {
+		if st.From != "" && codeOf(err) == codeUsage {
+			err = fmt.Errorf("%s: %w", st.From, err)
+		}
+	}()
+	u, err := urlOf(st)
 	if err != nil {
 		return nil, err
 	}
-	o := driverOptions(cfg)
-	o.Password = st.Password
-	b, err := open(ctx, u, o)
-	return b, located(st, err)
-}
-
-// driverOf finds what opens the store. It touches nothing.
-func driverOf(st config.Store) (*backends.URL, backends.OpenFunc, error) {
-	u, err := urlOf(st)
-	if err != nil {
-		return nil, nil, located(st, err)
-	}
 	open, ok := drivers[u.Scheme]
 	if !ok {
-		return nil, nil, located(st, &backends.UsageError{
+		return nil, &backends.UsageError{
 			What: u.String(), Why: "there is no store called " + u.Scheme,
 			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(drivers)), ", "),
-		})
+		}
 	}
-	return u, open, nil
-}
-
-// located adds to what is wrong with a URL where that was written.
-func located(st config.Store, err error) error {
-	var wrong *backends.UsageError
-	if st.From != "" && errors.As(err, &wrong) {
-		return fmt.Errorf("%s: %w", st.From, err)
-	}
-	return err
+	return open(ctx, u, backends.Options{
+		Keep:     backends.Keep{Runs: cfg.HistoryKeep, Age: cfg.HistoryAge, DoneAge: cfg.DoneAge},
+		Password: st.Password, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout,
+	})
 }
 
 // urlOf is the store's URL, that of the embedded default where there is none.
@@ -129,15 +125,6 @@ func urlOf(st config.Store) (*backends.URL, error) {
 	}
 	path, err := sqlite.DefaultPath(os.Getenv, os.Geteuid())
 	return &backends.URL{Scheme: "sqlite", Path: path}, err
-}
-
-// driverOptions are what every driver is told beside the URL and the password.
-func driverOptions(cfg *config.Config) backends.Options {
-	return backends.Options{
-		Keep:     backends.Keep{Runs: cfg.HistoryKeep, Age: cfg.HistoryAge, DoneAge: cfg.DoneAge},
-		ReadOnly: readOnlyVerb(cfg),
-		Timeout:  cfg.BackendTimeout,
-	}
 }
 
 // readOnlyVerb tells the verbs that only ask, and so need no right to write.

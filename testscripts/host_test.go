@@ -109,7 +109,7 @@ func (h *host) start(args ...string) *run {
 	r.cmd = exec.Command(h.binary, args...)
 	r.cmd.Dir, r.cmd.SysProcAttr = h.dir, &syscall.SysProcAttr{Setsid: true}
 	r.cmd.Env = []string{"PATH=" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
-		"LOCKRUN_BACKEND=" + h.backend}
+		"LOCKRUN_BACKEND=" + h.backend, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
 	r.cmd.Env = append(r.cmd.Env, h.env...)
 	r.out, r.err = h.stream(n+".out"), h.stream(n+".err")
 	r.cmd.Stdout, r.cmd.Stderr = r.out, r.err

@@ -38,7 +38,11 @@ func withProgram(run func() int) (int, error) {
 	if repo, err = filepath.Abs(".."); err != nil {
 		return 0, err
 	}
-	if err := build(filepath.Join(dir, "lockrun")); err != nil {
+	var how []string
+	if os.Getenv("GOCOVERDIR") != "" {
+		how = []string{"GOFLAGS=-trimpath -tags=$(TAGS) -cover"}
+	}
+	if err := build(filepath.Join(dir, "lockrun"), how...); err != nil {
 		return 0, err
 	}
 	if err := os.Symlink(filepath.Join(repo, "testscripts", "probe.sh"), filepath.Join(dir, "probe.sh")); err != nil {

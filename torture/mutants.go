@@ -29,9 +29,7 @@ type edit struct{ file, from, to string }
 // mutants are the mistakes that a lock of this kind is known for. Each was made by some peer.
 var mutants = []mutant{
 	{name: "no deadline", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"run.go", `	if r.cfg.OnLost == "continue" {
-		deadline.Never()`, `	if r.cfg.OnLost != "" {
-		deadline.Never()`},
+		{"run.go", `if r.cfg.OnLost != "continue" {`, `if r.cfg.OnLost == "" {`},
 		{"heartbeat.go", `	if k.now() >= until {
 		k.to(stateLost, errDeadline)
 	}
@@ -52,7 +50,7 @@ var mutants = []mutant{
 		{"lease/store.go", `early, late := v.now, v.now`, `early, late := time.Now(), v.now`},
 	}},
 	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
-		{"report.go", `		return exitAs(r.cfg, codeUnavailable), err.Error(), true`, `		return exitAs(r.cfg, codeSkipped), err.Error(), true`},
+		{"exitcodes.go", `endWith(codeUnavailable, `, `endWith(codeSkipped, `},
 	}},
 	{name: "release before the tree is gone", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/supervise/stop.go", `	if t.left = t.countLeft(); t.left == 0 {`, `	if t.left = 0; t.left == 0 {`},

@@ -108,14 +108,3 @@ func ownMode(path string) (os.FileMode, bool) {
 	st, ok := fi.Sys().(*syscall.Stat_t)
 	return fi.Mode().Perm(), ok && int(st.Uid) == os.Geteuid()
 }
-
-// NotRun writes the result of a command line that was refused, so that nobody takes the file of an earlier run for this
-// one's. It knows no more than key, code and message.
-func NotRun(u *ui.Voice, path, key string, code int, message string) {
-	if path == "" {
-		return
-	}
-	if err := WriteResult(path, backends.Record{Key: key, Outcome: backends.NotStarted, Reason: message}, code, message); err != nil {
-		u.Warn("cannot write the result file: %v", err)
-	}
-}

@@ -1,68 +1,69 @@
-// Package output keeps the last of what COMMAND prints, and copies all of it to where it belongs.
+// Package output passes on what the command prints, and keeps the end of it.
 package output
 
 import (
 	"errors"
+	"io"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/mattn/go-isatty"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Kept copies what COMMAND prints to where it belongs, at once, and keeps the last bytes of it. A nil *Kept keeps nothing.
-type Kept struct {
-	size   int
-	copies []*copying
-	ends   []*os.File // COMMAND's, which are closed here once it has them
-
-	mu     sync.Mutex
-	tail   []byte
-	failed error // why some of it is not where it belongs
+// Tail is the output of a run. Until Capture is called it is empty, and its methods do nothing.
+type Tail struct {
+	pipes []*pipe // of all tries, because a slow reader may still be busy with an earlier one
+	last  *buffer // of the last try
 }
 
-// copying is one pipe. Each has a goroutine, so that a stream whose reader is slow does not hold up the other.
-type copying struct {
-	from *os.File
+// buffer holds the end of what one try has printed.
+type buffer struct {
+	size int
+
+	mu   sync.Mutex
+	data []byte
+	err  error // why some output could not be passed on
+}
+
+// pipe is one stream. Each has its own goroutine, so that a slow reader of one does not hold up the other.
+type pipe struct {
+	r, w *os.File
 	to   int
+	keep *buffer
 	done chan struct{}
 }
 
-// pipeSize is how much a pipe holds, and so how much COMMAND can have left in it.
+// pipeSize is how much the command can have left in a pipe when it exits.
 const pipeSize = 64 << 10
 
-// Keep gives the job pipes for stdout and stderr, which are copied to out and errs, and keeps size bytes of both. If both lead
-// to the same place they share one, which keeps their order. earlier is what an earlier try of COMMAND has left, or nil.
-func Keep(size int, earlier *Kept, j *supervise.Job, out, errs *os.File, u *ui.Voice) *Kept {
-	if size == 0 {
-		return nil
-	}
-	o := &Kept{size: size}
-	if earlier != nil {
-		o.copies = earlier.copies // a reader may still be busy with it
-	} else if fd := ui.FdOf(out); fd >= 0 && isatty.IsTerminal(uintptr(fd)) {
+// Capture returns stdout and stderr for the next try, copies them to out and errs, and keeps their last size bytes. If out and
+// errs are the same file they share a pipe, which preserves the order. A nil result means that the stream is not captured.
+func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Voice) (stdout, stderr *os.File) {
+	if t.last == nil && isatty.IsTerminal(uintptr(ui.FdOf(out))) {
 		u.Notice("the command does not see the terminal, because --keep-output copies what it prints")
 	}
+	t.last = &buffer{size: size}
 	var err error
 	if !supervise.WasClosed(1) {
-		j.Stdout, err = o.pipeTo(out)
+		stdout, err = t.pipeTo(out)
 	}
 	switch {
 	case err != nil || supervise.WasClosed(2):
-	case j.Stdout != nil && sameFile(out, errs):
-		j.Stderr = j.Stdout
+	case stdout != nil && sameFile(out, errs):
+		stderr = stdout
 	default:
-		j.Stderr, err = o.pipeTo(errs)
+		stderr, err = t.pipeTo(errs)
 	}
 	if err != nil {
 		u.Warn("cannot keep what the command prints: %v", err)
 	}
-	return o
+	return stdout, stderr
 }
 
 func sameFile(a, b *os.File) bool {
@@ -71,142 +72,94 @@ func sameFile(a, b *os.File) bool {
 	return errA == nil && errB == nil && os.SameFile(fa, fb)
 }
 
-func (o *Kept) pipeTo(f *os.File) (*os.File, error) {
-	from, end, err := os.Pipe()
+func (t *Tail) pipeTo(f *os.File) (*os.File, error) {
+	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	c := &copying{from: from, to: ui.FdOf(f), done: make(chan struct{})}
-	o.copies, o.ends = append(o.copies, c), append(o.ends, end)
-	go o.copy(c)
-	return end, nil
+	p := &pipe{r: r, w: w, to: ui.FdOf(f), keep: t.last, done: make(chan struct{})}
+	t.pipes = append(t.pipes, p)
+	go p.copy()
+	return w, nil
 }
 
-// Started lets go of COMMAND's ends, so that its pipes end with it.
-func (o *Kept) Started() {
-	if o == nil {
-		return
-	}
-	for _, f := range o.ends {
-		f.Close()
-	}
-}
-
-// copy ends with the pipe, or when ended has been called and the pipe is empty. If nobody reads what is copied any more, it closes
-// the pipe, and COMMAND learns that as it would without lockrun.
-func (o *Kept) copy(c *copying) {
-	defer close(c.done)
-	defer c.from.Close()
-	buf := make([]byte, 32<<10)
-	for {
-		n, err := c.from.Read(buf)
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			break
+// copy runs until the pipe ends or is drained. If our reader goes away it closes the pipe, so the command gets its SIGPIPE.
+func (p *pipe) copy() {
+	defer close(p.done)
+	defer p.r.Close()
+	if _, err := io.Copy(p, p.r); errors.Is(err, os.ErrDeadlineExceeded) {
+		// Read only once more, because a process that outlives the command may print for ever. The pipe does not block.
+		rest := make([]byte, pipeSize)
+		if n, _ := syscall.Read(ui.FdOf(p.r), rest); n > 0 {
+			_, _ = p.Write(rest[:n])
 		}
-		if err != nil || !o.pass(c, buf[:n]) {
+	}
+}
+
+// Write keeps the end of data, and passes all of it on.
+func (p *pipe) Write(data []byte) (int, error) {
+	b := p.keep
+	b.mu.Lock()
+	b.data = append(b.data, data...)
+	if len(b.data) > 2*b.size { // trimming at each write would cost too much
+		b.data = slices.Delete(b.data, 0, len(b.data)-b.size)
+	}
+	b.mu.Unlock()
+	err := ui.WriteRaw(p.to, string(data))
+	if err != nil && err != syscall.EPIPE { // a reader that has left misses nothing
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.err = err
+	}
+	return len(data), err
+}
+
+// Started closes our copies of the command's ends, so that the pipes end when it exits.
+func (t *Tail) Started() {
+	for _, p := range t.pipes {
+		p.w.Close()
+	}
+}
+
+// Drain collects what the command has left in the pipes. A slow reader delays it, and with it the release, by 100 ms at most.
+func (t *Tail) Drain() {
+	now := time.Now()
+	for _, p := range t.pipes {
+		_ = p.r.SetReadDeadline(now)
+	}
+	for _, p := range t.pipes {
+		select {
+		case <-p.done:
+		case <-time.After(100*time.Millisecond - time.Since(now)):
+		}
+	}
+}
+
+// Flush waits until all output is passed on, as the command itself would have had to. A signal ends the wait.
+func (t *Tail) Flush(signals *supervise.Signals) {
+	for _, p := range t.pipes {
+		if signals.Await(p.done, nil) != 0 {
 			return
 		}
 	}
-	// A process that outlives COMMAND may print for ever; what COMMAND itself has left is no more than a pipe holds.
-	_ = c.from.SetReadDeadline(time.Time{})
-	for left := pipeSize; left > 0; {
-		n := readNow(c.from, buf[:min(left, len(buf))])
-		if n <= 0 || !o.pass(c, buf[:n]) {
-			return
-		}
-		left -= n
-	}
 }
 
-// readNow reads what is there, without waiting for more.
-func readNow(f *os.File, buf []byte) (n int) {
-	conn, err := f.SyscallConn()
-	if err != nil {
-		return 0
-	}
-	_ = conn.Read(func(fd uintptr) bool {
-		for n, err = syscall.Read(int(fd), buf); err == syscall.EINTR; {
-			n, err = syscall.Read(int(fd), buf)
-		}
-		return true
-	})
-	return n
-}
-
-// pass keeps the end of what was printed, and passes all of it on.
-func (o *Kept) pass(c *copying, p []byte) bool {
-	o.mu.Lock()
-	o.tail = append(o.tail, p...)
-	if len(o.tail) > 2*o.size { // not at each line
-		o.tail = o.tail[:copy(o.tail, o.tail[len(o.tail)-o.size:])]
-	}
-	o.mu.Unlock()
-	err := ui.WriteRaw(c.to, string(p))
-	if err != nil && !errors.Is(err, syscall.EPIPE) { // who does not read on does not miss it
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.failed = err
-	}
-	return err == nil
-}
-
-// Failed is why some of what COMMAND printed could not be written, nil if all of it was. COMMAND has not noticed.
-func (o *Kept) Failed() error {
-	if o == nil {
+// Err returns why some output could not be written. The command has not noticed that.
+func (t *Tail) Err() error {
+	if t.last == nil {
 		return nil
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.failed
+	t.last.mu.Lock()
+	defer t.last.mu.Unlock()
+	return t.last.err
 }
 
-// outputPatience is how long a release may wait for the last lines. Only a reader of stdout or stderr that does not read makes it
-// wait at all.
-const outputPatience = 100 * time.Millisecond
-
-// Ended takes what COMMAND has left in its pipes, whoever else still has them open.
-func (o *Kept) Ended() {
-	if o == nil {
-		return
-	}
-	late := time.After(outputPatience)
-	for _, c := range o.copies {
-		_ = c.from.SetReadDeadline(time.Now())
-	}
-	for _, c := range o.copies {
-		select {
-		case <-c.done:
-		case <-late:
-			return
-		}
-	}
-}
-
-// Of is what is kept of a run that ended so: nothing of a success.
-func (o *Kept) Of(outcome backends.Outcome) string {
-	if o == nil || outcome == backends.Succeeded {
+// String returns the end of the last try's output.
+func (t *Tail) String() string {
+	if t.last == nil {
 		return ""
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return string(o.tail[max(0, len(o.tail)-o.size):])
-}
-
-// Finish waits until everything is passed on, as COMMAND itself would have had to. A signal ends that.
-func (o *Kept) Finish(signals *supervise.Signals) {
-	if o == nil {
-		return
-	}
-	for _, c := range o.copies {
-		for waiting := true; waiting; {
-			select {
-			case <-c.done:
-				waiting = false
-			case s := <-signals.C():
-				if supervise.Ends(s) {
-					return
-				}
-			}
-		}
-	}
+	t.last.mu.Lock()
+	defer t.last.mu.Unlock()
+	return string(t.last.data[max(0, len(t.last.data)-t.last.size):])
 }

@@ -37,14 +37,6 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	}
 }
 
-// Never takes the deadline away.
-func (d *Deadline) Never() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.set = false
-	d.tell()
-}
-
 // get returns the times, which are far away where there is no deadline.
 func (d *Deadline) get() (term, kill time.Duration) {
 	d.mu.Lock()

@@ -1,4 +1,4 @@
-//go:build freebsd || (linux && !cgo)
+//go:build freebsd || linux
 
 package supervise
 

@@ -4,7 +4,7 @@ package supervise
 
 import (
 	"fmt"
-	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -34,7 +34,7 @@ type Signals struct {
 	origin
 
 	mu      sync.Mutex
-	ch      chan os.Signal
+	ch      chan syscall.Signal
 	asked   bool // somebody listens to ch
 	pumping bool // a goroutine moves signals from the pipe into ch
 	busy    bool // a Tree reads the pipe
@@ -50,7 +50,7 @@ func Listen() (*Signals, error) {
 	}
 	unix.SetNonblock(p[0], true)
 	unix.SetNonblock(p[1], true)
-	s := &Signals{r: p[0], w: p[1], origin: readOrigin(), ch: make(chan os.Signal, 64)}
+	s := &Signals{r: p[0], w: p[1], origin: readOrigin(), ch: make(chan syscall.Signal, 64)}
 	s.catchTo()
 	for _, sig := range forwarded {
 		if !s.ignored(sig) {
@@ -63,7 +63,7 @@ func Listen() (*Signals, error) {
 
 // C is where signals arrive while no Tree is being waited for: before Start and after Wait. It is always the same
 // channel. One that nobody took from it before Start is forwarded after Start.
-func (s *Signals) C() <-chan os.Signal {
+func (s *Signals) C() <-chan syscall.Signal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked = true
@@ -99,16 +99,40 @@ func (s *Signals) deliver(pump bool) bool {
 	return true
 }
 
-// Pending takes a signal that has already arrived, without waiting; 0 where there is none. It is for whoever has not asked
-// for C, which costs a goroutine and a thread.
+// Quick is how soon most stores answer, and most short commands exit.
+const Quick = 20 * time.Millisecond
+
+// Await waits for done or timeout, either of which may be nil, and returns 0. If a signal asks lockrun to exit first, it returns
+// that signal. It drops other signals, because there is no command to forward them to.
+//
+// Listening costs a thread, so it starts only after Quick. Earlier signals stay queued.
+func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.Signal {
+	var signals <-chan syscall.Signal
+	for listen := time.After(Quick); ; {
+		select {
+		case <-done:
+			return 0
+		case <-timeout:
+			return 0
+		case <-listen:
+			signals = s.C()
+		case sig := <-signals:
+			if asksStop(sig) {
+				return sig
+			}
+		}
+	}
+}
+
+// Pending is like Await, but only looks at the signals that have already arrived.
 func (s *Signals) Pending() syscall.Signal {
 	s.deliver(false)
-	select {
-	case sig := <-s.ch:
-		return sig.(syscall.Signal)
-	default:
-		return 0
+	for len(s.ch) > 0 {
+		if sig := <-s.ch; asksStop(sig) {
+			return sig
+		}
 	}
+	return 0
 }
 
 // take hands the pipe to a Tree and returns what the channel still held, in order.
@@ -117,7 +141,7 @@ func (s *Signals) take() (held []syscall.Signal) {
 	defer s.mu.Unlock()
 	s.busy = true
 	for len(s.ch) > 0 {
-		held = append(held, (<-s.ch).(syscall.Signal))
+		held = append(held, <-s.ch)
 	}
 	s.wake() // whoever else reads the pipe sees that it is taken
 	return held
@@ -152,23 +176,7 @@ func (s *Signals) wake() { s.post(0) }
 
 func (s *Signals) post(sig syscall.Signal) { unix.Write(s.w, []byte{byte(sig)}) }
 
-func isForwarded(sig syscall.Signal) bool {
-	for _, f := range forwarded {
-		if f == sig {
-			return true
-		}
-	}
-	return false
-}
-
-// Ends tells whether a signal that reaches lockrun without a running command ends it.
-func Ends(s os.Signal) bool {
-	switch s {
-	case syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT:
-		return true
-	}
-	return false
-}
+func isForwarded(sig syscall.Signal) bool { return slices.Contains(forwarded[:], sig) }
 
 // receive deals with one signal that lockrun got.
 func (t *Tree) receive(sig syscall.Signal, now time.Duration) {

@@ -122,9 +122,6 @@ func startError(j *Job, executing bool, err error) error {
 	return &StartError{Path: j.Path, Code: codeOf(err), Err: err, Remedy: remedy}
 }
 
-// PID is COMMAND's process, and its process group.
-func (t *Tree) PID() int { return t.pid }
-
 // Stop asks for TERM now and KILL after the grace, but never later than the deadline says. It may be called by any
 // goroutine, any number of times (the first cause stays), and does not wait for anything.
 func (t *Tree) Stop(c Cause) {

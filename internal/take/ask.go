@@ -14,24 +14,22 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// abandonBound is how long giving back an unanswered acquire may take, so that an attempt without an answer ends within
+// quickAbandon is how long giving back an unanswered acquire may take, so that an attempt without an answer ends within
 // the backend timeout and one second.
-const abandonBound = 700 * time.Millisecond
+const quickAbandon = 700 * time.Millisecond
 
-// WithdrawBound is how long that may take once lockrun is told to end.
-const WithdrawBound = time.Second
+// AbandonTime is how long that may take once lockrun is told to end.
+const AbandonTime = time.Second
 
 // Asker asks one backend for one lease, again where nobody knows the answer, and waits where it is held.
 type Asker struct {
-	Backend backends.Backend
-	Request backends.Request
-	Wait    time.Duration // 0 refuses at once, WaitForever never gives up
-	Timeout time.Duration // bound on each exchange, and on all attempts that stay without an answer
-	Now     func() time.Duration
-	Waiting func(*backends.HeldError) // told once, before the first wait
-	Silent  func(error)               // told once, where the store stops answering a waiter; nil: an outage ends the wait
-
-	Kept error // out: why what a request may have taken was not given back after ctx had ended
+	Backend  backends.Backend
+	Request  backends.Request
+	Wait     time.Duration // 0 refuses at once, WaitForever never gives up
+	Timeout  time.Duration // bound on each exchange, and on all attempts that stay without an answer
+	Now      func() time.Duration
+	OnWait   func(*backends.HeldError) // told once, before the first wait
+	OnOutage func(error)               // told once, where the store stops answering a waiter; nil: an outage ends the wait
 }
 
 // Granted is a lease and when it was asked for.
@@ -49,26 +47,25 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 	if err := ctx.Err(); err != nil {
 		return Granted{}, err
 	}
-	start := a.Now()
+	start := a.Now() - a.Request.Waited // the wait for another store counts
 	refused, silent := false, false
 	for back := (Backoff{First: 25 * time.Millisecond, Most: time.Second}); ; {
 		if refused {
 			a.Request.Waited = a.Now() - start
 		}
-		a.Request.Last = a.over(start)
+		a.Request.Last = a.left(start) == 0
 		g, err := a.ask(ctx)
 		unknown := err != nil && !backends.Positive(err)
 		var held *backends.HeldError
 		switch {
 		case ctx.Err() != nil && (unknown || err == nil):
-			a.Kept = GiveBack(a.Backend, a.Request, WithdrawBound)
-			return Granted{}, cmp.Or(err, ctx.Err())
-		case unknown && (!refused || a.Silent == nil || backends.IsPermanent(err) || a.over(start)):
-			_ = GiveBack(a.Backend, a.Request, min(abandonBound, a.Timeout)) // the last resort: if it fails too, the lease runs out by itself
+			return Granted{}, cmp.Or(Abandon(a.Backend, a.Request, AbandonTime), err, ctx.Err())
+		case unknown && (!refused || a.OnOutage == nil || backends.IsPermanent(err) || a.left(start) == 0):
+			_ = Abandon(a.Backend, a.Request, min(quickAbandon, a.Timeout)) // the last resort: if it fails too, the lease runs out by itself
 			return g, err
 		case unknown:
 			if !silent {
-				a.Silent(err)
+				a.OnOutage(err)
 			}
 			silent = true
 			backends.Sleep(ctx, min(back.Next(), a.left(start)))
@@ -76,8 +73,8 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 		case !errors.As(err, &held) || a.Request.Last:
 			return g, err
 		}
-		if !refused && a.Waiting != nil {
-			a.Waiting(held)
+		if !refused && a.OnWait != nil {
+			a.OnWait(held)
 		}
 		refused = true
 		a.pause(ctx, start, back.Next())
@@ -86,9 +83,6 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 		}
 	}
 }
-
-// over tells whether the time to wait is.
-func (a *Asker) over(start time.Duration) bool { return a.left(start) == 0 }
 
 // left is what is left of the time to wait.
 func (a *Asker) left(start time.Duration) time.Duration {
@@ -160,12 +154,20 @@ func (a *Asker) once(ctx context.Context, bound time.Duration) (Granted, error) 
 	return g, nil
 }
 
-// GiveBack frees whatever a request may have taken, whether it was answered or not.
-func GiveBack(b backends.Backend, r backends.Request, bound time.Duration) error {
+// Abandon frees whatever a request may have taken, whether it was answered or not.
+func Abandon(b backends.Backend, r backends.Request, bound time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), bound)
 	defer cancel()
-	return backends.UntilAnswered(ctx, func() error { return b.Abandon(ctx, r) })
+	if err := backends.UntilAnswered(ctx, func() error { return b.Abandon(ctx, r) }); err != nil {
+		return AbandonError{err}
+	}
+	return nil
 }
+
+// AbandonError means that an unwanted lease may stay taken until it expires.
+type AbandonError struct{ Err error }
+
+func (e AbandonError) Error() string { return e.Err.Error() }
 
 // Backoff grows from first to most, jittered over its upper half, so that many hosts that were refused together do not
 // come back together.

@@ -200,7 +200,7 @@ func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 		}()
 		a := askFor(store.Open(), time.Minute, config.WaitForever)
 		told := 0
-		a.Waiting = func(*backends.HeldError) { told++ }
+		a.OnWait = func(*backends.HeldError) { told++ }
 		if _, err := a.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -215,7 +215,8 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 		store := newStore(nil, backends.Keep{})
 		hold(t, store.Open(), time.Hour)
 		b := &noisy{Backend: store.Open()}
-		a := askFor(b, time.Minute, 2*time.Minute)
+		a := askFor(b, time.Minute, 3*time.Minute)
+		a.Request.Waited = time.Minute // for another store
 		_, err := a.Acquire(t.Context())
 		if !errors.As(err, new(*backends.HeldError)) || a.Now() != 2*time.Minute {
 			t.Errorf("%v after %v, want a skip after two minutes", err, a.Now())
@@ -224,8 +225,8 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 			t.Errorf("asked %d times in two minutes, want about once a second", b.n)
 		}
 		recs, err := b.History(t.Context(), backends.Query{})
-		if err != nil || len(recs) != 1 || recs[0].Waited != 2*time.Minute {
-			t.Errorf("history %+v, %v; want one skip that waited two minutes", recs, err)
+		if err != nil || len(recs) != 1 || recs[0].Waited != 3*time.Minute {
+			t.Errorf("history %+v, %v; want one skip that waited three minutes", recs, err)
 		}
 	})
 }
@@ -254,7 +255,7 @@ func TestAWaiterSitsAnOutageOut(t *testing.T) {
 			time.AfterFunc(time.Minute, func() { _ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}) })
 			a := askFor(b, time.Minute, wait)
 			told := 0
-			a.Silent = func(error) { told++ }
+			a.OnOutage = func(error) { told++ }
 			if _, err := a.Acquire(t.Context()); err != nil {
 				t.Fatalf("wait %v: %v after %v", wait, err, a.Now())
 			}
@@ -271,7 +272,7 @@ func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
 		hold(t, store.Open(), time.Hour)
 		b := outage(store.Open(), time.Hour)
 		a := askFor(b, time.Minute, time.Minute)
-		a.Silent = func(error) {}
+		a.OnOutage = func(error) {}
 		_, err := a.Acquire(t.Context())
 		if !unknown(err) || !errors.Is(err, errSilence) || a.Now() < time.Minute || a.Now() > 66*time.Second || b.abandoned != 1 {
 			t.Errorf("%v after %v, abandoned %d times", err, a.Now(), b.abandoned)
@@ -304,7 +305,7 @@ func TestAWaiterIsNotKeptByWhatAskingCannotMend(t *testing.T) {
 			defer time.AfterFunc(c.patience, impatient).Stop()
 			a := askFor(b, time.Minute, config.WaitForever)
 			if !c.other {
-				a.Silent = func(error) {}
+				a.OnOutage = func(error) {}
 			}
 			_, err := a.Acquire(patience)
 			if !errors.Is(err, c.why) || a.Now() > c.within || b.abandoned != 1 {

@@ -62,7 +62,7 @@ func (s *Several) refused(ctx context.Context, r backends.Request, i int, err er
 	if i == 0 {
 		return err
 	}
-	_ = GiveBack(&Several{All: s.All[:i]}, r, abandonBound) // what is not given back runs out
+	_ = Abandon(&Several{All: s.All[:i]}, r, quickAbandon) // what is not given back runs out
 	var held *backends.HeldError
 	if errors.As(err, &held) {
 		held.Reason = strings.TrimPrefix(held.Reason+"; on "+s.All[i].Name(), "; ")

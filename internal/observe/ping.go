@@ -1,0 +1,61 @@
+package observe
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// ping posts body to base with path appended. It retries until ctx ends, which must have a deadline, so the body may arrive
+// twice. The error names only the server, because the rest of the URL may be secret.
+func ping(ctx context.Context, base, path string, body []byte) error {
+	to, err := url.Parse(base)
+	if err != nil {
+		return errors.New("the URL is not valid")
+	}
+	if path != "" {
+		to.Path, to.RawPath = strings.TrimRight(to.Path, "/")+path, strings.TrimRight(to.EscapedPath(), "/")+path
+	}
+	var last error
+	for pause := 200 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		retry, err := post(ctx, to, body)
+		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // a timeout explains less than an earlier error
+			last = err
+		}
+		if !retry || !backends.Sleep(ctx, pause) {
+			return last
+		}
+	}
+}
+
+// post tries once. It uses half of the remaining time, so that a dead connection leaves time for another.
+func post(ctx context.Context, to *url.URL, body []byte) (retry bool, err error) {
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, 50*time.Millisecond))
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(body))
+	if err != nil {
+		return false, errors.Unwrap(err) // without the URL
+	}
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", "lockrun")
+	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+	server := to.Scheme + "://" + to.Host
+	answer, err := client.Do(req)
+	if err != nil {
+		var why *backends.Error
+		errors.As(backends.Unreachable(ctx, server, err), &why)
+		return true, why.Err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode/100 == 2 {
+		return false, nil
+	}
+	return answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, errors.New(server + " answered " + answer.Status)
+}

@@ -1,0 +1,109 @@
+// Package process starts this program again as a helper process, and watches processes that are not our children.
+package process
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Helper is this program, started again for one task. It reads its orders from stdin, so ps shows no password, and writes one
+// answer to stdout. It sees the end of stdin when its parent hangs up or dies.
+type Helper struct {
+	Answered chan struct{} // closed when it has answered, or died without an answer
+	Exited   chan struct{}
+
+	cmd   *exec.Cmd
+	stdin io.WriteCloser
+}
+
+// Start runs this program with the arguments, environment, stderr and attributes of cmd, and sends it the orders. Do not read
+// answer until Answered is closed. If the helper dies, answer keeps its value.
+func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
+	cmd.Path = "/proc/self/exe" // works even if an upgrade has replaced the file
+	if runtime.GOOS != "linux" {
+		cmd.Path, cmd.Err = os.Executable()
+	}
+	stdin, inErr := cmd.StdinPipe()
+	stdout, outErr := cmd.StdoutPipe()
+	cmd.Err = cmp.Or(cmd.Err, inErr, outErr) // Start returns it, and closes the pipes
+	if err := cmd.Start(); err != nil {
+		return nil, ui.Cause(err)
+	}
+	h := &Helper{Answered: make(chan struct{}), Exited: make(chan struct{}), cmd: cmd, stdin: stdin}
+	go func() {
+		if h.Send(orders) == nil {
+			_ = json.NewDecoder(stdout).Decode(answer)
+		}
+		close(h.Answered)
+		_ = cmd.Wait()
+		close(h.Exited)
+	}()
+	return h, nil
+}
+
+// Send writes one more order.
+func (h *Helper) Send(order any) error { return json.NewEncoder(h.stdin).Encode(order) }
+
+// HangUp closes the helper's stdin. It may be called more than once.
+func (h *Helper) HangUp() { _ = h.stdin.Close() }
+
+// Kill kills the helper, but not its children.
+func (h *Helper) Kill() { _ = h.cmd.Process.Kill() }
+
+// Orders is what a helper calls first. It also names the process after its first argument, because top would show "exe".
+func Orders() *json.Decoder {
+	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) // prctl(2) would name only one thread
+	return json.NewDecoder(os.Stdin)
+}
+
+// Answer sends a helper's answer. The helper survives it if the parent is dead.
+func Answer(v any) {
+	text, _ := json.Marshal(v)
+	_ = ui.WriteRaw(1, string(text)+"\n")
+}
+
+// Detach replaces stdin, stdout and stderr with /dev/null, so that their readers do not wait for this process.
+func Detach() {
+	if null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0); err == nil {
+		defer null.Close()
+		for fd := range 3 {
+			_ = unix.Dup2(int(null.Fd()), fd)
+		}
+	}
+}
+
+// HideFiles keeps inherited descriptors from our children, which would otherwise hold the caller's lock files and pipes open.
+func HideFiles() {
+	open, _ := os.ReadDir("/dev/fd")
+	for _, e := range open {
+		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > 2 {
+			syscall.CloseOnExec(fd)
+		}
+	}
+}
+
+// StartOf returns the start time of a process, which distinguishes it from a later one with the same pid. It returns "" if the
+// process has exited. Only Linux reveals the time.
+func StartOf(pid int) string {
+	if runtime.GOOS != "linux" && syscall.Kill(pid, 0) != syscall.ESRCH {
+		return "unknown"
+	}
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]) // the name may contain anything
+	if len(f) < 20 || f[0][0] == 'Z' || f[0][0] == 'X' {
+		return ""
+	}
+	return string(f[19])
+}

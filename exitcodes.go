@@ -15,11 +15,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// lockrun's own exit codes. COMMAND's code is passed on untouched, 128+N where signal N ended it. Several of these are
-// the ones of sysexits.h, timeout(1) and the shell, so that they mean what people already know.
+// lockrun's own exit codes. They follow sysexits.h, timeout(1) and the shell where possible. The command's code is passed on
+// unchanged, as 128+N if signal N ended it.
 const (
 	codeOK            = 0
-	codeNo            = 1 // an asking or acting verb whose answer is no: not held, nothing to unlock
+	codeNo            = 1 // the answer is no: not held, nothing to unlock
 	codeUsage         = 64
 	codeUnavailable   = 69
 	codeInternal      = 70
@@ -32,7 +32,7 @@ const (
 	codeNotFound      = 127
 )
 
-// exitCodes are those that --exit-code can change, with what help says of them.
+// exitCodes are the codes that --exit-code can change.
 var exitCodes = []config.ExitCode{
 	{Name: "usage", Code: codeUsage, Help: "an option or a key is wrong, or options do not go together"},
 	{Name: "unavailable", Code: codeUnavailable, Help: "the store did not answer, so the command was not started"},
@@ -52,7 +52,7 @@ func codeNamed(name string) int {
 	return exitCodes[i].Code
 }
 
-// exitAs translates one of lockrun's own codes by --exit-code. COMMAND's own codes never come through here.
+// exitAs applies --exit-code to one of lockrun's own codes. Never call it with the command's.
 func exitAs(cfg *config.Config, code int) int {
 	for _, e := range exitCodes {
 		if to, ok := cfg.ExitCodes[e.Name]; ok && e.Code == code {
@@ -62,8 +62,7 @@ func exitAs(cfg *config.Config, code int) int {
 	return code
 }
 
-// codeOf is the truth table from an error of the backend to an exit code: what the store positively refused is told
-// apart from what nobody knows, which is never a skip.
+// codeOf returns the exit code for an error. Only a definite refusal is a skip; an unknown answer never is.
 func codeOf(err error) int {
 	var sig interrupted
 	switch {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/take"
 )
 
-// leaseState is where a lease stands as its holder sees it.
+// leaseState is the state of a lease as its holder sees it.
 //
 //	held ──unknown answer──▶ doubtful ──good renewal──▶ held
 //	  │                         │
@@ -25,8 +25,8 @@ type leaseState int
 const (
 	stateHeld     leaseState = iota // the last renewal was answered, and the lease is ours until its deadline
 	stateDoubtful                   // renewals go unanswered; still ours until the deadline of the last good one
-	stateLost                       // positively gone, or its deadline has passed
-	stateDone                       // given back, or about to be
+	stateLost                       // definitely gone, or its deadline has passed
+	stateDone                       // released, or about to be
 )
 
 // timing is what the deadlines of one lease are computed from.
@@ -38,8 +38,7 @@ type timing struct {
 	Timeout time.Duration // bound on one exchange with the store
 }
 
-// newTiming settles the timing of a granted lease. An explicit grace may fill the lease up to the last moment; clocks that
-// drift then take their part from it.
+// newTiming computes the timing of a lease. If an explicit grace fills the lease, it is shortened by the clock drift.
 func newTiming(g backends.Grant, cfg *config.Config) timing {
 	t := timing{TTL: g.TTL, Drift: g.Drift, Every: cfg.Heartbeat, Timeout: cfg.BackendTimeout}
 	t.Grace = min(cfg.Grace, t.TTL-t.Drift-t.Every)
@@ -48,8 +47,8 @@ func newTiming(g backends.Grant, cfg *config.Config) timing {
 	return t
 }
 
-// margin is kept free between KILL and the end of the lease: the time that the kernel, and a loaded machine, take to make
-// a killed tree really stop. A twentieth of the lease, at most a second; what an explicit grace leaves over bounds it.
+// margin is the gap between KILL and the end of the lease, because killed processes take time to stop on a busy host. It is a
+// twentieth of the lease and at most a second, or less if an explicit grace leaves no room.
 func (t timing) margin() time.Duration {
 	m := min(max(t.TTL/20, 20*time.Millisecond), time.Second)
 	if rest := (t.TTL - t.Drift - t.Grace - t.Every) / 2; rest < m {
@@ -58,16 +57,16 @@ func (t timing) margin() time.Duration {
 	return m
 }
 
-// deadlines are the moments, for a lease whose last good request was sent at sentAt, when TERM and KILL are due and when
-// the lease may pass to another.
+// deadlines returns when TERM and KILL are due, and when another run may get the lease. sentAt is when the last successful
+// request was sent.
 func (t timing) deadlines(sentAt time.Duration) (term, kill, until time.Duration) {
 	until = sentAt + t.TTL - t.Drift
 	kill = until - t.margin()
 	return kill - t.Grace, kill, until
 }
 
-// keeper keeps one lease alive and knows how long it may be relied on. It never touches the job: whoever supervises the
-// job is told each new deadline through onDeadline and acts on it alone, so that nothing here can delay a kill.
+// keeper renews a lease and knows how long it can be trusted. It never touches the job. The supervisor gets each new deadline
+// through onDeadline and enforces it alone, so nothing here can delay a kill.
 type keeper struct {
 	backends.Lease
 	askedAt    time.Duration // when the request was sent that the store granted
@@ -83,7 +82,7 @@ type keeper struct {
 	onLost func()        // nil until whenLost
 }
 
-// newKeeper starts from a grant that was asked for at sentAt. It does not renew until run is called.
+// newKeeper takes a lease that was requested at sentAt. Renewals begin with start.
 func newKeeper(lease backends.Lease, t timing, sentAt time.Duration, now func() time.Duration) *keeper {
 	return &keeper{
 		Lease: lease, askedAt: sentAt, t: t, now: now, sentAt: sentAt,
@@ -92,14 +91,14 @@ func newKeeper(lease backends.Lease, t timing, sentAt time.Duration, now func() 
 	}
 }
 
-// deadlines are those of the last good request.
+// deadlines returns the current deadlines.
 func (k *keeper) deadlines() (term, kill, until time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.t.deadlines(k.sentAt)
 }
 
-// current is the state now; a deadline that has passed is a loss even if nobody has noticed yet.
+// current returns the state. A deadline that has passed counts as a loss, even if no renewal has noticed yet.
 func (k *keeper) current() leaseState {
 	_, _, until := k.deadlines()
 	if k.now() >= until {
@@ -112,11 +111,10 @@ func (k *keeper) current() leaseState {
 
 var errDeadline = errors.New("no renewal was answered in time")
 
-// start has run called when the clock is to be looked at first, so that a job shorter than that costs no goroutine. A panic
-// there is the loss of the lease, since nobody renews it any more.
+// start begins the renewals from a timer, so a short job costs no goroutine. A panic loses the lease, since nobody renews it.
 func (k *keeper) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	first := time.AfterFunc(min(k.look(), k.t.Every), func() {
+	first := time.AfterFunc(min(k.checkEvery(), k.t.Every), func() {
 		defer caught.Panic(func(bug error) { k.to(stateLost, bug) })
 		k.run(ctx)
 	})
@@ -140,33 +138,32 @@ func (k *keeper) run(ctx context.Context) {
 	}
 }
 
-// await returns when due has come, or false when ctx ended first. Go's timers stand still while the host is suspended, and
-// the lease runs on: after waking up the renewal has to be sent at once, and not when the rest of a long sleep is over.
+// await waits until due, and returns false if ctx ends first. It sleeps in steps, because Go's timers stop while the host is
+// suspended and the lease does not.
 func (k *keeper) await(ctx context.Context, due time.Duration) bool {
 	for {
 		left := due - k.now()
 		if left <= 0 {
 			return ctx.Err() == nil
 		}
-		if !backends.Sleep(ctx, min(left, k.look())) {
+		if !backends.Sleep(ctx, min(left, k.checkEvery())) {
 			return false
 		}
 	}
 }
 
-// look is how often the clock is looked at between two renewals: seldom enough to cost nothing.
-func (k *keeper) look() time.Duration { return max(k.t.Every/4, time.Second) }
+// checkEvery is the length of those steps.
+func (k *keeper) checkEvery() time.Duration { return max(k.t.Every/4, time.Second) }
 
 // retryDelays start short, so that several renewals can be tried before TERM is due.
 func (k *keeper) retryDelays() take.Backoff {
 	return take.Backoff{First: min(max(k.t.Every/20, 10*time.Millisecond), 250*time.Millisecond), Most: k.t.Every}
 }
 
-// beat sends one renewal. Success moves the deadline, counted from before the request was sent: the store may have
-// counted from any moment after that. The three answers of backends.Lease.Renew become held, lost and doubtful.
+// beat sends one renewal. The new deadline counts from before the request, because the store may count from any later moment.
 func (k *keeper) beat(ctx context.Context) error {
 	sentAt := k.now()
-	ctx, cancel := context.WithTimeout(ctx, k.patience(sentAt))
+	ctx, cancel := context.WithTimeout(ctx, k.timeout(sentAt))
 	defer cancel()
 	err := k.Renew(ctx, k.t.TTL)
 	switch {
@@ -180,8 +177,8 @@ func (k *keeper) beat(ctx context.Context) error {
 	return err
 }
 
-// patience bounds one renewal, so that a store which swallows a request leaves time to ask again before TERM is due.
-func (k *keeper) patience(now time.Duration) time.Duration {
+// timeout limits one renewal, so that a lost request leaves time for another before TERM is due.
+func (k *keeper) timeout(now time.Duration) time.Duration {
 	term, _, until := k.deadlines()
 	left := (term - now) / 2
 	if left <= 0 {
@@ -190,8 +187,7 @@ func (k *keeper) patience(now time.Duration) time.Duration {
 	return min(k.t.Timeout, max(left, 20*time.Millisecond))
 }
 
-// renewed takes over a good answer, unless it came after the lease it extends had run out: such an answer may belong to
-// a lease that the store has re-granted in between, and the job is being killed by now anyway.
+// renewed moves the deadline, unless the answer came after the lease ran out. By then the job is being killed.
 func (k *keeper) renewed(sentAt time.Duration) {
 	now := k.now()
 	k.mu.Lock()
@@ -215,15 +211,14 @@ func (k *keeper) lastSent() time.Duration {
 	return k.sentAt
 }
 
-// stop ends the renewals for good, before a release. An answer still under way is ignored: the store compares the owner,
-// so a renewal that overtakes the release cannot bring the lease back. It returns the state that stop found.
+// stop ends the renewals and returns the state until then. A renewal in flight is harmless: it cannot revive a released lease.
 func (k *keeper) stop() leaseState {
 	was := k.current()
 	k.to(stateDone, nil)
 	return was
 }
 
-// to changes the state, once for each change, and tells it. lost and done are final.
+// to changes the state and calls the callbacks. lost and done are final.
 func (k *keeper) to(s leaseState, cause error) {
 	k.mu.Lock()
 	changed := k.state != s && k.state < stateLost
@@ -246,7 +241,7 @@ func (k *keeper) to(s leaseState, cause error) {
 	}
 }
 
-// why is what the last renewal without success was answered.
+// why returns the reason why the lease is lost or in doubt.
 func (k *keeper) why() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -256,7 +251,7 @@ func (k *keeper) why() error {
 	return k.cause
 }
 
-// whenLost has f called once the lease is lost: at once if it is already. f must not block.
+// whenLost calls f when the lease is lost, or now if it already is. It replaces the earlier callback. f must not block.
 func (k *keeper) whenLost(f func()) {
 	k.mu.Lock()
 	k.onLost = f

@@ -1,4 +1,4 @@
-// Lockrun runs a command under a lease, so that of many hosts, or of many crontab lines, one at a time runs it.
+// Lockrun runs a command under a lease, so that only one host or crontab line runs it at a time.
 //
 //	$ lockrun --key order-reconcile --ttl 45m -- ./reconcile
 //	$ lockrun status
@@ -8,17 +8,16 @@
 //	lockrun: skipped: "order-reconcile" is held by web-1 since 2026-11-30T01:00:00Z, until 2026-11-30T01:59:12Z
 //	75
 //
-// The lease is renewed while the command runs. Where it cannot be renewed the command is stopped, in time, before
-// another host may start it. The command's own exit code is passed on; lockrun's own codes, from 64 on, tell a skip (75)
-// from a fault (69). Nothing is printed that cron would send by mail, unless something went wrong.
+// lockrun renews the lease while the command runs. If it cannot, it stops the command before another host may start it. It
+// passes on the command's exit code. Its own codes start at 64, and distinguish a skip (75) from a fault (69). Under cron it
+// prints nothing unless something went wrong.
 //
 //	lockrun --key KEY [options] -- COMMAND [ARG...]
 //	lockrun status | history | logs | check | unlock | acquire | renew | release | init | doctor | pause | resume | metrics
 //	lockrun help [VERB]
 //
-// Leases live in an embedded store (SQLite) unless --backend names another. Each option is also a variable
-// (LOCKRUN_TTL) and a key of a configuration file. "lockrun help" tells all of them, README.md tells how they play
-// together, and docs/design.md what is promised and what is not.
+// Leases live in an embedded store (SQLite) unless --backend names another. Each option is also a variable (LOCKRUN_TTL) and a
+// key of a configuration file. See "lockrun help run" for the options, and docs/design.md for the guarantees.
 //
 //go:debug updatemaxprocs=0
 package main
@@ -32,6 +31,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/observe"
+	"github.com/lockrun/lockrun/internal/show"
 	"github.com/lockrun/lockrun/internal/supervise"
 	_ "github.com/lockrun/lockrun/internal/supervise/onecpu" // a start is a fifth quicker
 	"github.com/lockrun/lockrun/internal/ui"
@@ -69,7 +69,11 @@ type call struct {
 
 // verbs are what lockrun can be asked to do.
 var verbs = map[string]func(*call) int{
-	"run": doRun, "status": doStatus, "history": doHistory, "check": doCheck, "logs": doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
+	"run":     doRun,
+	"status":  func(c *call) int { return c.show(show.Status) },
+	"history": func(c *call) int { return c.show(show.History) },
+	"check":   func(c *call) int { return c.show(show.Check) },
+	"logs":    doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
 	"acquire": doAcquire, "renew": doRenew, "release": doRelease,
 	"unlock": doUnlock, "pause": doPause, "resume": doResume, "init": doInit,
 	"help": doHelp, "completion": doCompletion, "version": doVersion,
@@ -97,7 +101,6 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	return verbs[cfg.Verb](c)
 }
 
-// newUI is the voice of an invocation.
 func newUI(cfg *config.Config, f *os.File) *ui.Voice {
 	return ui.New(f, ui.Manner{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
 }
@@ -137,10 +140,9 @@ func doVersion(c *call) int {
 	return c.print(fmt.Sprintf("lockrun %s\n", version))
 }
 
-// manual is what lockrun tells of itself.
 func manual() help.Manual { return help.Manual{Version: version, ExitCodes: exitCodes} }
 
-// doHelp tells what lockrun, or one of its verbs, does.
+// doHelp prints the help for lockrun, or for one verb.
 func doHelp(c *call) int {
 	if len(c.cfg.Keys) == 0 {
 		return c.print(help.General)
@@ -156,7 +158,7 @@ func doHelp(c *call) int {
 	return codeUsage
 }
 
-// doCompletion prints a script that completes verbs, options and their words.
+// doCompletion prints the completion script for a shell.
 func doCompletion(c *call) int {
 	script := manual().Completion(c.cfg.Keys[0])
 	if script == "" {

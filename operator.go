@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"net"
@@ -22,8 +21,8 @@ import (
 	"github.com/lockrun/lockrun/internal/web"
 )
 
-// withBackend opens the store, lets do work with it within the backend timeout each, and turns an error into a line and
-// an exit code. do returns the code for when there is none.
+// withBackend opens the store and calls do, each within the backend timeout. It returns the exit code of do, or that of its
+// error.
 func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int, error)) int {
 	b, err := c.connect(context.Background())
 	if err != nil {
@@ -37,7 +36,7 @@ func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int
 	return exitAs(c.cfg, code)
 }
 
-// failed tells an error of the backend and gives its exit code.
+// failed prints an error and returns its exit code.
 func (c *call) failed(err error) int {
 	if c.cfg.Key != "" {
 		c.ui.Err("%v (key %q)", err, c.cfg.Key)
@@ -47,10 +46,9 @@ func (c *call) failed(err error) int {
 	return exitAs(c.cfg, codeOf(err))
 }
 
-// page is what the answer to c is printed on.
 func (c *call) page() *show.Page { return show.NewPage(c.io.Out, c.io.Env, c.cfg.JSON) }
 
-// show has an answer of the store printed. Some are a yes or a no.
+// show prints the answer of ask, and exits 1 if the answer is no.
 func (c *call) show(ask func(context.Context, backends.Backend, *config.Config, *show.Page) (bool, error)) int {
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
 		p, code := c.page(), codeOK
@@ -65,15 +63,6 @@ func (c *call) show(ask func(context.Context, backends.Backend, *config.Config, 
 	})
 }
 
-// doStatus tells who holds what. With keys it succeeds only where all of them are held.
-func doStatus(c *call) int { return c.show(show.Status) }
-
-// doHistory tells finished and refused runs, newest first.
-func doHistory(c *call) int { return c.show(show.History) }
-
-// doCheck tells which keys had no success lately.
-func doCheck(c *call) int { return c.show(show.Check) }
-
 // doLogs prints the last output of a run that did not succeed.
 func doLogs(c *call) int {
 	return c.show(func(ctx context.Context, b backends.Backend, cfg *config.Config, p *show.Page) (bool, error) {
@@ -85,8 +74,7 @@ func doLogs(c *call) int {
 	})
 }
 
-// doDoctor examines all stores that are configured, this host, and the settings of one job where a key says which. It
-// succeeds where no check failed; advice is no failure.
+// doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
 func doDoctor(c *call) int {
 	checks, err := (&doctor.Exam{Cfg: c.cfg, Env: c.io.Env, Open: c.open, ExitCode: codeNamed, Timing: timingOf}).Checks()
 	if err != nil {
@@ -98,10 +86,10 @@ func doDoctor(c *call) int {
 	}
 	p := c.page()
 	show.Findings(p, checks)
-	return exitAs(c.cfg, c.printed(p.Flush(), code))
+	return c.printed(p.Flush(), code)
 }
 
-// timingOf is what a run with this configuration may expect of its lease.
+// timingOf returns the timing that a run with this configuration would get.
 func timingOf(cfg *config.Config) doctor.Timing {
 	t := newTiming(backends.Grant{TTL: cfg.TTL, Drift: cfg.TTL/100 + 2*time.Millisecond}, cfg)
 	term, _, until := t.deadlines(0)
@@ -113,16 +101,23 @@ func doServe(c *call) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	b, err := c.connect(ctx)
-	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // any other error may pass, and until then the page shows it
+	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // other errors may be temporary, and the page shows them
 		return c.failed(err)
 	}
 	if err == nil {
 		_ = b.Close() // the page opens its own
 	}
+	if err := c.serve(ctx); !errors.Is(err, http.ErrServerClosed) {
+		c.ui.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
+		return codeNo
+	}
+	return codeOK
+}
+
+func (c *call) serve(ctx context.Context) error {
 	l, err := net.Listen("tcp", c.cfg.Listen)
 	if err != nil {
-		c.ui.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
-		return exitAs(c.cfg, codeNo)
+		return err
 	}
 	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
 		c.ui.Warn("everybody who can reach %s can read the page: it has no login", l.Addr())
@@ -133,11 +128,7 @@ func doServe(c *call) int {
 		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
-	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		c.ui.Err("stopped serving the page: %v", err)
-		return exitAs(c.cfg, codeNo)
-	}
-	return codeOK
+	return s.Serve(l)
 }
 
 // doMetrics prints what the page has at /metrics.
@@ -161,11 +152,14 @@ func doUnlock(c *call) int {
 	key := c.cfg.Keys[0]
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
 		broken, err := b.Break(ctx, key, c.cfg.Token, "broken by "+c.operator())
-		if errors.Is(err, backends.ErrNotHeld) {
-			c.ui.Err("%s", notBroken(key, c.cfg.Token))
+		switch notHeld := errors.Is(err, backends.ErrNotHeld); {
+		case notHeld && c.cfg.Token == 0:
+			c.ui.Err("nothing to unlock: %q is not held", key)
 			return codeNo, nil
-		}
-		if err != nil {
+		case notHeld:
+			c.ui.Err("nothing to unlock: %q has no lease with token %d; see lockrun status", key, c.cfg.Token)
+			return codeNo, nil
+		case err != nil:
 			return 0, err
 		}
 		for _, s := range broken {
@@ -173,13 +167,6 @@ func doUnlock(c *call) int {
 		}
 		return codeOK, nil
 	})
-}
-
-func notBroken(key string, token int64) string {
-	if token == 0 {
-		return fmt.Sprintf("nothing to unlock: %q is not held", key)
-	}
-	return fmt.Sprintf("nothing to unlock: %q has no lease with token %d; see lockrun status", key, token)
 }
 
 // doPause keeps a key from being acquired.
@@ -213,7 +200,7 @@ func doResume(c *call) int {
 	})
 }
 
-// operator names the person who pauses or unlocks, for those who meet it later.
+// operator returns the name to record for a pause or an unlock.
 func (c *call) operator() string {
 	if c.cfg.Named {
 		return c.cfg.Holder

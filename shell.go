@@ -39,9 +39,8 @@ func doAcquire(c *call) int {
 	})
 }
 
-// printToken prints the token by write(2). os.File would raise SIGPIPE where nobody reads stdout, which ends the process
-// with the lease taken and its token unknown. A stdout that was closed takes nothing either, although Go has opened
-// /dev/null in its place.
+// printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
+// although Go has opened /dev/null in its place.
 func (c *call) printToken(token int64) int {
 	err := errors.New("stdout is closed")
 	if fd := ui.FdOf(c.io.Out); fd >= 0 && !(fd == 1 && supervise.WasClosed(fd)) {
@@ -54,7 +53,7 @@ func (c *call) printToken(token int64) int {
 	return codeOK
 }
 
-// doRenew makes a lease last from now on.
+// doRenew restarts the TTL of a lease.
 func doRenew(c *call) int {
 	return c.withLease(func(ctx context.Context, b backends.Backend, l backends.Lease) error {
 		ttl := cmp.Or(c.cfg.TTL, l.Grant().TTL)
@@ -66,8 +65,7 @@ func doRenew(c *call) int {
 	})
 }
 
-// doRelease gives a lease back. A script that got this far has done what it took the lease for; one that has not ends
-// without releasing, and its minder, or the next holder, records a crash.
+// doRelease releases a lease and records a success. A script that fails exits without it, which is recorded as a crash.
 func doRelease(c *call) int {
 	return c.withLease(func(ctx context.Context, b backends.Backend, l backends.Lease) error {
 		at, err := b.Now(ctx)
@@ -83,7 +81,7 @@ func doRelease(c *call) int {
 	})
 }
 
-// withLease lets do work with the lease of --key and --token.
+// withLease calls do with the lease that --key and --token name.
 func (c *call) withLease(do func(context.Context, backends.Backend, backends.Lease) error) int {
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
 		l, err := b.Attach(ctx, c.cfg.Key, c.cfg.Token)

@@ -26,7 +26,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// drivers is the table of schemes. A driver is linked in by standing here, and in no other way.
+// drivers maps URL schemes to stores. This table is the only thing that links a store in.
 var drivers = map[string]backends.OpenFunc{
 	"sqlite":         lease.Over(sqlite.Open),
 	"redis":          lease.Over(redis.Open),
@@ -59,13 +59,13 @@ func (c *call) connect(ctx context.Context) (backends.Backend, error) {
 	return c.open(ctx, c.cfg)
 }
 
-// openBackend opens what cfg names. Verbs that only ask, or that pause, go to the first of several stores.
+// openBackend opens the stores that cfg names. Verbs that do not touch a lease use only the first one.
 func openBackend(ctx context.Context, cfg *config.Config) (backends.Backend, error) {
 	for _, later := range []*config.Store{cfg.Record, cfg.Fallback} {
 		if later == nil {
 			continue
 		}
-		b, err := openStore(ctx, cfg, *later) // no store touches anything yet, but each checks its URL
+		b, err := openStore(ctx, cfg, *later) // this only checks the URL
 		if codeOf(err) == codeUsage {
 			return nil, err
 		}
@@ -118,7 +118,7 @@ func openStore(ctx context.Context, cfg *config.Config, st config.Store) (_ back
 	})
 }
 
-// urlOf is the store's URL, that of the embedded default where there is none.
+// urlOf returns the store's URL, by default that of the embedded store.
 func urlOf(st config.Store) (*backends.URL, error) {
 	if st.URL != "" {
 		return backends.ParseURL(st.URL)
@@ -127,7 +127,7 @@ func urlOf(st config.Store) (*backends.URL, error) {
 	return &backends.URL{Scheme: "sqlite", Path: path}, err
 }
 
-// readOnlyVerb tells the verbs that only ask, and so need no right to write.
+// readOnlyVerb reports whether the verb needs no right to write.
 func readOnlyVerb(cfg *config.Config) bool {
 	switch cfg.Verb {
 	case "status", "history", "logs", "check", "doctor", "serve", "metrics":

@@ -1,6 +1,5 @@
-// Package caught turns a panic into an error. One in a goroutine ends the whole program at once, by Go's own exit code and a
-// trace. The goroutines that lockrun itself starts beside a run catch theirs: asking for the lease, the heartbeat, and each
-// observer. Those of client libraries cannot be caught from here; after one of theirs the guard stops COMMAND.
+// Package caught turns a panic into an error, so that a bug in one of lockrun's goroutines ends the run in order. It cannot
+// catch a panic in a goroutine of a client library. After one of those, the guard kills the job.
 package caught
 
 import (
@@ -15,16 +14,14 @@ func (e *Bug) Error() string {
 	return fmt.Sprintf("internal error, please report it: %v", e.what)
 }
 
-// Is tells whether err is a bug in lockrun, after which the part of it that err came from is not asked anything more:
-// nobody knows what it has left locked.
+// Is reports whether err was a panic. Stop using whatever it came from, because a mutex may still be locked.
 func Is(err error) bool {
-	var e *Bug
-	return errors.As(err, &e)
+	return errors.As(err, new(*Bug))
 }
 
-// Panic is deferred, and gives tell a panic of the goroutine.
-func Panic(tell func(error)) {
+// Panic must be deferred. It passes a panic of the goroutine to report.
+func Panic(report func(error)) {
 	if r := recover(); r != nil {
-		tell(&Bug{r})
+		report(&Bug{r})
 	}
 }

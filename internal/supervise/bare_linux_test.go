@@ -93,7 +93,7 @@ func TestProcOfAnotherNamespace(t *testing.T) {
 		if rep.Cause != CauseDeadline || rep.Gone || rep.Left != 1 {
 			t.Errorf("%+v", rep)
 		}
-		if !strings.Contains(strings.Join(rep.Unprotected, "\n"), "that of another PID namespace") {
+		if !strings.Contains(strings.Join(rep.Unprotected, "\n"), "belongs to another PID namespace") {
 			t.Errorf("%q", rep.Unprotected)
 		}
 	})

@@ -46,7 +46,7 @@ func wrap(t *testing.T, cmd *exec.Cmd, before string) *exec.Cmd {
 	return sh
 }
 
-// COMMAND has to find the same as it does without lockrun in between, whatever that is.
+// The command has to find the same as it does without lockrun in between, whatever that is.
 func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("sh", "-c", "exec 9</dev/null; ulimit -Sn 777").Run(); err != nil {
@@ -110,7 +110,7 @@ func TestChildGetsTheSignalMask(t *testing.T) {
 	}
 	want := fmt.Sprintf("%016x", blockedMask())
 	if got := statusLine(contents(log), "SigBlk"); got != want {
-		t.Errorf("blocked in COMMAND: %s, in lockrun's parent: %s", got, want)
+		t.Errorf("blocked in the command: %s, in lockrun's parent: %s", got, want)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestStatusOfOthersIsNotStolen(t *testing.T) {
 	}
 }
 
-// A guard that has died by then does not take COMMAND with it.
+// A guard that has died by then does not take the command with it.
 func TestSpawnBesideADeadGuard(t *testing.T) {
 	t.Parallel()
 	var p [2]int

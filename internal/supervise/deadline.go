@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// Deadline is when the tree has to be dead. It starts as never, and it belongs to one Tree at a time. Its methods may be
-// called by any goroutine and never block, before Start and after Wait too.
+// Deadline is when the tree must be dead. The zero value means never. It belongs to one Tree at a time. Any goroutine may set
+// it at any time, without blocking.
 type Deadline struct {
 	mu    sync.Mutex // held only over a few instructions and a write that cannot block
 	set   bool
@@ -27,8 +27,8 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	defer d.mu.Unlock()
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
-	d.tell()
-	// Only now: between a look at the clock and the write this process may have waited for the processor.
+	d.send()
+	// Read the clock after the write, because this process may have been descheduled in between.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}
@@ -37,7 +37,7 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	}
 }
 
-// get returns the times, which are far away where there is no deadline.
+// get returns never if there is no deadline.
 func (d *Deadline) get() (term, kill time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -47,8 +47,8 @@ func (d *Deadline) get() (term, kill time.Duration) {
 	return d.term, d.kill
 }
 
-// tell writes the present deadline to the guard.
-func (d *Deadline) tell() {
+// send writes the current deadline to the guard.
+func (d *Deadline) send() {
 	at := int64(-1)
 	if d.set {
 		at = millis(d.kill)
@@ -63,10 +63,10 @@ func (d *Deadline) attach(fd int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.guard = fd
-	d.tell()
+	d.send()
 }
 
-// wakes names the loop that a new deadline wakes up.
+// wakes sets the loop that a new deadline wakes up.
 func (d *Deadline) wakes(s *Signals) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,13 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// standardPath is searched where PATH is not set, as execvp(3) does.
+// standardPath is searched if PATH is not set, as in execvp(3).
 const standardPath = "/bin:/usr/bin"
 
-// Find says which file cmd names, searching PATH of env as execvp(3) and the shells do (an empty element is the working
-// directory), and looks for what would keep it from being executed, so that this is known before a lease is taken. The
-// error is a *StartError. As in bash, 127 means that the command, or the interpreter its first line names, is not there,
-// and 126 that it cannot be executed. What only the kernel can judge, such as another CPU's code, Start reports.
+// Find searches the PATH of env like execvp(3), and checks that the file can be executed, so that most failures show before a
+// lease is taken. The error is a *StartError. Start reports what only the kernel can judge, such as code for another CPU.
 func Find(cmd string, env []string) (string, error) {
 	if cmd == "" {
 		return "", &StartError{Path: `""`, Code: 127, Err: fs.ErrNotExist}
@@ -62,7 +60,7 @@ func searchPath(env []string) string {
 	return path
 }
 
-// check looks for everything that can be seen from outside.
+// check finds the problems that show without executing the file.
 func check(path string) error {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -80,7 +78,7 @@ func check(path string) error {
 		return &StartError{Path: path, Code: 126, Err: unix.EACCES} // as the kernel says of pipes and devices
 	}
 	if err := unix.Faccessat(unix.AT_FDCWD, path, unix.X_OK, unix.AT_EACCESS); err != nil {
-		return &StartError{Path: path, Code: 126, Err: err, Remedy: "make it executable for this user (chmod +x), or start it by its interpreter"}
+		return &StartError{Path: path, Code: 126, Err: err, Remedy: "make it executable for this user (chmod +x), or run it with its interpreter"}
 	}
 	if interp := interpreter(path); interp != "" && missing(interp) {
 		return &StartError{Path: path, Code: 127, Err: fmt.Errorf("its interpreter %s: %w", interp, unix.ENOENT), Remedy: "install that, or correct the first line"}
@@ -108,7 +106,7 @@ func interpreter(path string) string {
 	return string(fields[0])
 }
 
-// codeOf is the exit code for an error of execve(2) or of a look at the file.
+// codeOf returns the exit code for an error of execve(2) or stat(2).
 func codeOf(err error) int {
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) {
 		return 127

@@ -1,8 +1,7 @@
 //go:build linux
 
-// The guard: a process beside COMMAND that outlives lockrun by a moment. It reads what lockrun tells it from a pipe that
-// only lockrun can write to. When the pipe ends, lockrun has died, and the whole tree has to die with it; when the
-// deadline passes, lockrun was frozen, and the tree has to die all the same. guard.go describes the messages.
+// The guard is a process that outlives lockrun by a moment. It reads messages from a pipe that only lockrun can write to. It
+// kills the tree if the pipe ends (lockrun has died) or the deadline passes (lockrun is frozen). See guard.go.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -24,9 +23,8 @@
 
 enum { PATIENCE_MS = 20, MOST_FDS = 16 };
 
-// ---- How it comes into being, in two steps. A job that is over within milliseconds needs no second program executed
-// beside it, yet it needs somebody who outlives lockrun. So at first the guard is a process that shares lockrun's memory,
-// and sleeps; it is a tenth quicker. When lockrun dies, or else soon, it executes the program and has memory of its own.
+// ---- The start, in two steps. At first the guard shares lockrun's memory and sleeps, which makes a short run a tenth faster.
+// It calls exec after 20 ms, or as soon as lockrun dies.
 
 static struct {
 	char marker[512];
@@ -47,7 +45,7 @@ static int place(void) {
 	return 0;
 }
 
-// become runs with every signal blocked. What it calls may change nothing in the memory but errno, and that only by failing.
+// become runs with all signals blocked. It shares lockrun's memory, so it may change nothing but errno.
 static int become(void *unused) {
 	static char *argv[] = {GUARD_NAME, NULL}, *envp[] = {start.marker, NULL};
 	struct timespec patience = {0, PATIENCE_MS * 1000000L};
@@ -56,9 +54,9 @@ static int become(void *unused) {
 		_exit(127);
 	lockrun_spread_self();
 	prctl(PR_SET_NAME, GUARD_NAME); // no target for pkill lockrun
-	syscall(SYS_ppoll, &end, 1, &patience, NULL, 0); // the library's poll would take notes in lockrun's memory
+	syscall(SYS_ppoll, &end, 1, &patience, NULL, 0); // libc's poll would write to lockrun's memory
 	execve("/proc/self/exe", argv, envp);
-	execve((const char *)getauxval(AT_EXECFN), argv, envp); // where /proc is not mounted
+	execve((const char *)getauxval(AT_EXECFN), argv, envp); // if /proc is not mounted
 	_exit(127);
 }
 
@@ -71,14 +69,14 @@ int lockrun_spawn_guard(const char *marker, const int *fds, int n) {
 	start.n = n;
 	sigset_t all, old;
 	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old); // it stays so, over the execution too
+	pthread_sigmask(SIG_SETMASK, &all, &old); // the guard keeps this mask, across exec too
 	pid_t pid = clone(become, stack + sizeof stack, CLONE_VM | SIGCHLD, NULL);
 	int err = errno;
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
 	return pid < 0 ? -err : pid;
 }
 
-// ---- Its life as a program.
+// ---- After the exec.
 
 static struct tree tree = {.lockrun_lives = 1};
 static int64_t deadline = -1; // in milliseconds on the boot clock; negative: none
@@ -90,10 +88,10 @@ int64_t lockrun_now_ms(void) {
 	return ts.tv_sec * INT64_C(1000) + ts.tv_nsec / 1000000;
 }
 
-// detach gives up whatever a process that nobody knows of must not hold on to.
+// detach lets go of everything that the guard has inherited and does not need.
 static void detach(int nfds) {
 	prctl(PR_SET_NAME, GUARD_NAME);
-	// It sleeps until it has to be quick. Where that may not be asked for, it is as quick as its host lets it be.
+	// The guard must be quick once it wakes. This fails without privileges, which is harmless.
 	setpriority(PRIO_PROCESS, 0, -20);
 	if (chdir("/")) // a working directory keeps its file system from being unmounted
 		errno = 0;
@@ -102,7 +100,7 @@ static void detach(int nfds) {
 			close(fd);
 }
 
-// listen_for waits for news, at most so long. It returns -1 when lockrun is gone.
+// listen_for waits up to ms for messages. It returns -1 if lockrun is gone.
 static int listen_for(int64_t ms) {
 	struct pollfd p = {0, POLLIN, 0};
 	struct { int64_t kind, value; } m[64];
@@ -127,8 +125,8 @@ static int listen_for(int64_t ms) {
 	return n == 0 ? -1 : 0;
 }
 
-// give_terminal_back undoes what lockrun cannot undo any more. The foreground may be COMMAND's group, or one that a shell in
-// the job has made; that is known while those in it are found, and is nobody's once they are gone.
+// give_terminal_back does that for a dead lockrun. The foreground may be the command's group, another group of the tree, or a
+// group that no longer exists.
 static void give_terminal_back(void) {
 	int fg, tty = open("/dev/tty", O_RDWR | O_CLOEXEC | O_NOCTTY);
 	if (tty >= 0 && !ioctl(tty, TIOCGPGRP, &fg) &&
@@ -137,8 +135,8 @@ static void give_terminal_back(void) {
 	close(tty);
 }
 
-// kill_all kills until two looks in a row find nothing, or a living lockrun has moved the deadline. It returns -1 when
-// lockrun is gone. What cannot be killed keeps the guard, and with it the proof that the holder is not dead yet.
+// kill_all kills until two scans in a row find nothing, or lockrun moves the deadline. It returns -1 if lockrun is gone. While
+// a process survives, the guard stays, so the store still sees the holder as alive.
 static int kill_all(void) {
 	int64_t passed = deadline;
 	tree_strike(&tree);
@@ -159,8 +157,8 @@ static int kill_all(void) {
 	return 0;
 }
 
-// watch returns when lockrun is gone. It looks at the tree soon after the start, when a job builds it up (`su - user -c job`
-// makes a process that nothing but its parent ties to the job), and then more and more seldom.
+// watch returns when lockrun is gone. It scans the tree often at first, and then less and less: `su - user -c job` makes a
+// process that only its parent ties to the job.
 static void watch(void) {
 	for (int64_t pause = PATIENCE_MS, next = 0;;) {
 		int64_t now = lockrun_now_ms();
@@ -169,7 +167,7 @@ static void watch(void) {
 			next = now + pause;
 			pause = pause < 8000 ? 2 * pause : 15000;
 		}
-		// A deadline that has passed is looked for in the pipe first: lockrun may have moved it in time.
+		// Read the pipe before acting on a deadline, because lockrun may have moved it in time.
 		if (listen_for((deadline >= 0 && deadline < next ? deadline : next) - now) < 0)
 			return;
 		if (deadline >= 0 && lockrun_now_ms() >= deadline && kill_all() < 0)
@@ -185,8 +183,8 @@ void lockrun_guard(const char *marker) {
 		snprintf(tree.mark, sizeof tree.mark, "LOCKRUN_OWNER=%s", marker + owner);
 	detach(nfds);
 	watch();
-	// The pipe ends somewhat before lockrun's exit is complete. A group that is stopped when its last tie to the session
-	// dies gets HUP and CONT from the kernel, and would run apart while it is being counted.
+	// The pipe ends shortly before lockrun has exited. If we stopped the group now, the kernel would send it HUP and CONT when it
+	// becomes orphaned, and it would scatter during the scan.
 	for (int i = 0; i < 200 && getppid() == tree.lockrun; i++)
 		usleep(500);
 	tree.lockrun_lives = 0;

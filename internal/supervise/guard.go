@@ -15,21 +15,21 @@ import (
 // the pipe, and then come those to keep. Each message is two integers of 64 bits in the machine's order, so that a write is
 // never split: the kind and a value. The end of the pipe means that lockrun has died.
 //
-// The first guard is started before COMMAND: a COMMAND that froze or killed lockrun before there was a guard would run past
-// the lease. COMMAND's process itself says in the pipe who it is, before it executes anything.
+// The guard starts before the command, which could otherwise freeze lockrun and run past the lease. The command's process
+// writes its own pid to the pipe before it calls exec.
 const (
 	guardMarker = "LOCKRUN_GUARD="
 	guardName   = "job-guard"
 
 	msgDeadline       = 1 // the tree has to be dead by then, in milliseconds of the boot clock; negative: never
 	msgStandDown      = 2 // leave without doing anything
-	msgCommandStarted = 3 // COMMAND's number, and its group's
-	msgCommandEnded   = 4 // COMMAND was reaped: its number is no longer to be trusted
+	msgCommandStarted = 3 // the command's pid, which is also its group
+	msgCommandEnded   = 4 // the command was reaped, so its pid may be reused
 
 	messageSize = 16
 )
 
-// writeMessage never blocks. That a guard is dead is noticed elsewhere.
+// writeMessage never blocks. reap notices a dead guard.
 func writeMessage(fd, kind int, value int64) {
 	var b [messageSize]byte
 	binary.NativeEndian.PutUint64(b[:], uint64(kind))
@@ -37,7 +37,7 @@ func writeMessage(fd, kind int, value int64) {
 	unix.Write(fd, b[:])
 }
 
-// guard is lockrun's side of it. All of it belongs to the loop.
+// guard is lockrun's handle on the guard. Only the loop uses it.
 type guard struct {
 	pid    int // 0: none runs
 	pipe   int // where we write; 0: none
@@ -47,13 +47,13 @@ type guard struct {
 // maxGuardDeaths bounds the attempts on a system where no guard can live.
 const maxGuardDeaths = 10
 
-// protect starts a guard for the tree as it is now, and says so if there is none.
+// protect starts a guard, and warns if it cannot.
 func (t *Tree) protect() {
 	if !guarded {
 		return
 	}
 	if err := t.startGuard(); err != nil {
-		t.warnf("no guard could be started (%v): if lockrun is killed, what COMMAND started may run on", err)
+		t.warnf("no guard could be started (%v): if lockrun is killed, the command's children may keep running", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func (t *Tree) startGuard() error {
 func (t *Tree) guardDied(st syscall.WaitStatus) {
 	t.dropGuard()
 	if t.guard.deaths++; t.guard.deaths >= maxGuardDeaths {
-		t.warnf("the guard died again and again: if lockrun is killed too, what COMMAND started may run on")
+		t.warnf("the guard keeps dying: if lockrun is killed too, the command's children may keep running")
 		return
 	}
 	if st.Signaled() {
@@ -100,8 +100,8 @@ func (t *Tree) dropGuard() {
 	t.guard.pid, t.guard.pipe = 0, 0
 }
 
-// dismissGuard ends the guard, and leaves it to Close to reap it: it takes its time to die, which lockrun has better use
-// for. It is killed rather than told; the message is for the case that lockrun itself is killed in between.
+// dismissGuard kills the guard. Close reaps it later, so the release need not wait. The message covers the case that lockrun
+// is killed between the two steps.
 func (t *Tree) dismissGuard() {
 	if t.guard.pid == 0 {
 		return

@@ -262,7 +262,7 @@ func TestGuardBeforeItsExecution(t *testing.T) {
 		if guard != 0 && line != "" && !strings.HasPrefix(line, guardName) {
 			early++
 		}
-		for n, pid := range map[string]int{"COMMAND": near, "what left its session": far} {
+		for n, pid := range map[string]int{"the command": near, "what left its session": far} {
 			eventually(t, n+" is dead", func() bool { return !alive(pid) })
 		}
 		eventually(t, "the guard is gone", func() bool { return guard == 0 || !alive(guard) })
@@ -281,11 +281,11 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer null.Close()
-	cmd.ExtraFiles = []*os.File{null, null} // inherited by lockrun and COMMAND, and not by the guard
+	cmd.ExtraFiles = []*os.File{null, null} // inherited by lockrun and the command, and not by the guard
 	s := start(t, cmd, p.Report)
 	child := awaitPID(t, log)
 	if got := len(descriptors(child)); got < 5 {
-		t.Errorf("COMMAND has %d descriptors: the test shows nothing", got)
+		t.Errorf("the command has %d descriptors: the test shows nothing", got)
 	}
 	guard := awaitGuard(t, s.Process.Pid)
 	eventually(t, "the guard is a program of its own", func() bool {
@@ -308,7 +308,7 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	}
 	sid1, _ := unix.Getsid(guard)
 	if sid2, _ := unix.Getsid(child); sid1 != sid2 {
-		t.Errorf("session %d, COMMAND's is %d", sid1, sid2)
+		t.Errorf("session %d, the command's is %d", sid1, sid2)
 	}
 	line := contents(fmt.Sprintf("/proc/%d/cmdline", guard))
 	if strings.Contains(line, "lockrun") || strings.Contains(line, "supervise") || strings.Contains(line, "sleep") {
@@ -382,7 +382,7 @@ func TestKeptDescriptorIsGivenUp(t *testing.T) {
 	}
 }
 
-// Without a guard the kernel is the last to see to it that COMMAND does not run on.
+// Without a guard the kernel is the last to see to it that the command does not run on.
 func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -392,10 +392,10 @@ func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	s.Process.Signal(syscall.SIGSTOP) // so that it does not start another
 	syscall.Kill(guard, syscall.SIGKILL)
 	s.Process.Kill()
-	eventually(t, "COMMAND is dead", func() bool { return !alive(pid) })
+	eventually(t, "the command is dead", func() bool { return !alive(pid) })
 }
 
-// The kernel kills COMMAND when the thread that started it ends; so that thread must not end.
+// The kernel kills the command when the thread that started it ends; so that thread must not end.
 func TestThreadsComeAndGo(t *testing.T) {
 	t.Parallel()
 	for _, procs := range []int{1, 2, 8} {
@@ -414,8 +414,8 @@ func TestThreadsComeAndGo(t *testing.T) {
 	}
 }
 
-// A COMMAND that freezes lockrun with its first breath is stopped at the deadline all the same, and one that kills lockrun
-// takes its detached descendants along: the guard is there before COMMAND is.
+// A command that freezes lockrun with its first breath is stopped at the deadline all the same, and one that kills lockrun
+// takes its detached descendants along: the guard is there before the command is.
 func TestGuardIsThereBeforeCommand(t *testing.T) {
 	t.Parallel()
 	needsGuard(t)

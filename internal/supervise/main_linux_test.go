@@ -21,7 +21,7 @@ import (
 // The tests watch real processes: this test binary, executed again in one of these roles.
 const (
 	roleVariable = "LOCKRUN_TEST_ROLE"
-	childRole    = "LOCKRUN_TEST_CHILD_ROLE" // becomes the role of COMMAND
+	childRole    = "LOCKRUN_TEST_CHILD_ROLE" // becomes the role of the command
 )
 
 var roles = map[string]func(args []string){

@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-// What lockrun tells its guard, and how a guard calls itself; guard.go describes it.
+// The guard's messages and name; see guard.go.
 enum { MSG_DEADLINE = 1, MSG_STAND_DOWN = 2, MSG_COMMAND_STARTED = 3, MSG_COMMAND_ENDED = 4 };
 #define GUARD_NAME "job-guard"
 #define GUARD_MARKER "LOCKRUN_GUARD="
@@ -24,7 +24,7 @@ void lockrun_spread_self(void);
 // lockrun_spawn executes a program as a new process in a process group of its own, as if the Go runtime had never been
 // there. blob holds path, argc arguments and envc variables, each ended by NUL. tty is the descriptor of the terminal
 // whose foreground the group gets, or -1. guard is the pipe to the guard, or 0. out and err_out become its descriptors 1
-// and 2. Nothing is executed from the deadline on. It returns the pid, or the negative errno; *executing tells whether it was
+// and 2. Nothing is executed from the deadline on. It returns the pid, or the negative errno; *executing reports whether it was
 // the execution that failed.
 int lockrun_spawn(char *blob, int argc, int envc, int tty, int guard, int out, int err_out, int64_t deadline, int *executing);
 
@@ -35,7 +35,7 @@ int64_t lockrun_now_ms(void);
 // guard is fds[i]; it gets no other. It returns the pid or the negative errno.
 int lockrun_spawn_guard(const char *marker, const int *fds, int n);
 
-// lockrun_guard is the guard's whole life.
+// lockrun_guard is the guard's main function.
 void lockrun_guard(const char *marker) __attribute__((noreturn));
 
 // lockrun_catch makes the signal write its number, as one byte, to the descriptor given to lockrun_catch_to.
@@ -53,21 +53,21 @@ int lockrun_tcsetpgrp(int tty, int pgrp);
 struct tree {
 	int lockrun, own_pgrp; // lockrun's process and group
 	int lockrun_lives;     // orphans of the tree are its children
-	int child;             // COMMAND, and its group; 0 until it is started
-	int child_lives;       // its number cannot be anybody else's yet
+	int child;             // the command, and its group; 0 until it is started
+	int child_lives;       // its pid cannot have been reused yet
 	char mark[160];        // LOCKRUN_OWNER=..., as in the environment of the job; "" without
 };
 
-// tree_look finds the members. It knows those of the last look again, whatever became of their parents.
+// tree_look finds the members. Those from the last scan stay members, even if their parents have died.
 void tree_look(struct tree *t, int deep);
 
-// tree_strike kills what it can find at once, without a look that might hang in a sick process.
+// tree_strike kills what it can find without reading environments, which might hang.
 void tree_strike(struct tree *t);
 
 // tree_kill kills what is left and returns how many there were; zombies do not count.
 int tree_kill(struct tree *t);
 
-// tree_has_group tells whether this was the process group of one of those whom the last look has met.
+// tree_has_group reports whether a member was in this process group at the last scan.
 int tree_has_group(int pgrp);
 
 #endif

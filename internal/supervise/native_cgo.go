@@ -23,14 +23,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// guarded tells whether this build has a guard, and passes on every ignored signal as lockrun's parent left it.
+// guarded means that this build has a guard, and passes on all ignored signals.
 const guarded = true
 
-// spawnGivesTerminal tells whether spawn itself puts COMMAND in the foreground, before it runs.
+// spawnGivesTerminal means that spawn puts the command in the foreground before it runs.
 const spawnGivesTerminal = true
 
-// spawn executes the job in a process group of its own. With tty, the group gets the terminal's foreground before it
-// runs. The guard behind the pipe is told of it before that, too. Nothing is executed from by on. executing tells which step failed.
+// spawn executes the job in its own process group. Before the exec, the group gets the terminal tty and the guard gets the
+// pid. Nothing is executed after the time by. executing reports whether it got as far as the exec.
 func spawn(j *Job, tty, guard int, by time.Duration) (pid int, executing bool, err error) {
 	blob := append([]byte(j.Path), 0)
 	for _, s := range slices.Concat(j.Argv, j.Env) {
@@ -60,17 +60,16 @@ func spawnGuard(marker string, fds []int) (int, error) {
 	return int(n), nil
 }
 
-// WasClosed tells whether a standard descriptor was not open when the program was executed. Go's runtime opens /dev/null
-// there before anybody can look, so that what is written to it seems to arrive. A build without C cannot know, and says
-// no.
+// WasClosed reports whether a standard descriptor was closed when lockrun started. Go's runtime hides that by opening
+// /dev/null there.
 func WasClosed(fd int) bool { return fd >= 0 && fd <= 2 && C.lockrun_closed()>>fd&1 != 0 }
 
-// origin is what lockrun's parent left to it.
+// origin is the state that lockrun inherited.
 type origin struct{ ignoredSet uint64 }
 
 func readOrigin() origin { return origin{uint64(C.lockrun_ignored())} }
 
-// ignored tells whether the signal was ignored when lockrun was started.
+// ignored reports whether the signal was ignored when lockrun was started.
 func (o origin) ignored(sig syscall.Signal) bool { return o.ignoredSet>>(sig-1)&1 != 0 }
 
 func (s *Signals) catchTo()                 { C.lockrun_catch_to(C.int(s.w)) }
@@ -78,8 +77,7 @@ func (s *Signals) catch(sig syscall.Signal) { C.lockrun_catch(C.int(sig)) }
 
 func (s *Signals) release(sig syscall.Signal) { C.lockrun_default(C.int(sig)) }
 
-// keepIgnored undoes what the Go runtime did to signals that lockrun's parent wants ignored: a TERM, for example, would
-// end this process. It leaves alone what the runtime needs.
+// keepIgnored ignores the signals again that lockrun inherited as ignored, except those that the Go runtime needs.
 func (s *Signals) keepIgnored() {
 	for sig := unix.SIGHUP; sig <= unix.SIGSYS; sig++ {
 		switch sig {

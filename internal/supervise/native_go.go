@@ -47,7 +47,7 @@ type origin struct{ caught chan os.Signal }
 
 func readOrigin() origin { return origin{} }
 
-// ignored knows what the runtime leaves ignored.
+// ignored knows only HUP and INT, because the runtime overwrites the others.
 func (o *origin) ignored(sig syscall.Signal) bool {
 	return (sig == unix.SIGHUP || sig == unix.SIGINT) && signal.Ignored(sig)
 }
@@ -61,8 +61,8 @@ func (s *Signals) catchTo() {
 	}()
 }
 
-// catch leaves TSTP alone: os/signal could not bring its default action back, without which lockrun cannot be stopped
-// like one job. The price is that Ctrl-Z in a pipeline does not reach COMMAND.
+// catch leaves TSTP alone, because os/signal cannot restore the default action that suspend needs. As a result, Ctrl-Z in a
+// pipeline does not reach the command.
 func (s *Signals) catch(sig syscall.Signal) {
 	if sig != unix.SIGTSTP {
 		signal.Notify(s.caught, sig)

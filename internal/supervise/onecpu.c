@@ -30,15 +30,14 @@ void lockrun_confine(void) {
 	CPU_SET(cpu, &one);
 	confined = !sched_setaffinity(0, sizeof one, &one);
 
-	// A thread of the runtime looks every 20 us whether the others need help, which on one processor takes it from them.
-	// The threads inherit this; for those of the runtime a millisecond is near enough for good.
+	// The runtime's monitor thread wakes every 20 us, which on one processor slows the others. Threads inherit this slack and keep
+	// it; a millisecond is precise enough for them.
 	slack = prctl(PR_GET_TIMERSLACK);
 	if (confined)
 		prctl(PR_SET_TIMERSLACK, LAZY_NS);
 }
 
-// spread_one undoes it for a thread, unless somebody else has decided about that thread meanwhile. It returns whether
-// there was something to undo.
+// spread_one unpins a thread, unless somebody else has changed its affinity. It returns whether it did.
 static int spread_one(pid_t tid) {
 	cpu_set_t now;
 	if (sched_getaffinity(tid, sizeof now, &now) || !CPU_EQUAL(&now, &one))
@@ -53,7 +52,7 @@ void lockrun_spread_self(void) {
 	prctl(PR_SET_TIMERSLACK, slack);
 }
 
-// forget_code lets go of the pages of an object that are never written to. They stay in the page cache.
+// forget_code drops an object's read-only pages. They stay in the page cache.
 static int forget_code(struct dl_phdr_info *o, size_t size, void *data) {
 	uintptr_t page = sysconf(_SC_PAGESIZE);
 	for (int i = 0; i < o->dlpi_phnum; i++) {
@@ -66,8 +65,7 @@ static int forget_code(struct dl_phdr_info *o, size_t size, void *data) {
 }
 
 void lockrun_spread(void) {
-	// Again until nothing is found: a thread that was still confined may have made another one meanwhile. Bounded, for
-	// one processor may by now be all that there is.
+	// Repeat, because a pinned thread may have started another meanwhile. The limit is for a cpuset that has shrunk to one.
 	for (int found = confined, pass = 0; found && pass < 8; pass++) {
 		found = 0;
 		DIR *d = opendir("/proc/self/task");

@@ -28,8 +28,8 @@ static struct {
 	int closed; // bit n: descriptor n, of 0 to 2, was not open
 } origin;
 
-// disposition asks the kernel, past the C library, which hides the two or three signals it has for itself: under GNU make
-// they are ignored. The kernel's structure begins with the handler.
+// disposition bypasses libc, which hides the signals that it reserves for itself. GNU make leaves those ignored. The handler
+// is the first field of the kernel's structure.
 static int disposition(int sig, void (*set)(int), void (**get)(int)) {
 	void (*sa[16])(int) = {set}, (*old[16])(int);
 	int err = syscall(SYS_rt_sigaction, sig, get ? NULL : sa, old, 8);
@@ -38,8 +38,8 @@ static int disposition(int sig, void (*set)(int), void (**get)(int)) {
 	return err;
 }
 
-// A constructor runs before the Go runtime. The guard ends in here, which is why it has a fraction of the memory that a
-// second Go process would need. Its environment is the marker alone, which nobody has by accident.
+// A constructor runs before the Go runtime. The guard never returns from here, so it needs far less memory than a Go process.
+// Its environment is just the marker, which cannot happen by accident.
 __attribute__((constructor)) static void record_origin(void) {
 	if (environ && environ[0] && !environ[1] && !strncmp(environ[0], GUARD_MARKER, sizeof GUARD_MARKER - 1))
 		lockrun_guard(environ[0] + sizeof GUARD_MARKER - 1);
@@ -92,8 +92,8 @@ static pid_t spawn_child(char *path, char **argv, char **envp, int tty, int guar
 		return pid;
 	if (setpgid(0, 0) < 0)
 		goto fail;
-	// KILL cuts COMMAND's descendants off before the guard can see whose they were; it knows them from before.
-	// A filter may forbid prctl; the guard is then all that protects, and Unprotected says so.
+	// This orphans the command's children, but the guard knows them from its last scan. If a seccomp filter forbids prctl, the
+	// guard alone kills the command.
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	if (getppid() != parent)
 		_exit(127); // lockrun died before the line above, so that nobody would send the signal
@@ -101,8 +101,7 @@ static pid_t spawn_child(char *path, char **argv, char **envp, int tty, int guar
 		pid_t self = getpid();
 		ioctl(tty, TIOCSPGRP, &self); // TTOU is still blocked
 	}
-	// A full pipe or a dead guard is not COMMAND's concern; guard.go explains the message. To ignore PIPE forgets the one
-	// that a dead guard has left pending, which would end COMMAND before it begins.
+	// A dead guard must not kill the command: ignoring PIPE discards the signal that the write has left pending.
 	int64_t started[2] = {MSG_COMMAND_STARTED, getpid()};
 	if (guard > 0 && write(guard, started, sizeof started) < 0)
 		disposition(SIGPIPE, SIG_IGN, NULL);
@@ -110,7 +109,7 @@ static pid_t spawn_child(char *path, char **argv, char **envp, int tty, int guar
 	restore_origin();
 	if ((out != 1 && dup2(out, 1) < 0) || (err_out != 2 && dup2(err_out, 2) < 0))
 		goto fail;
-	// Lockrun may have been frozen since it looked. This process is not, whatever becomes of lockrun.
+	// lockrun may have been frozen since it checked the deadline.
 	if (lockrun_now_ms() >= deadline) {
 		errno = ETIME;
 		goto fail;

@@ -75,10 +75,10 @@ func statusOf(pid int, name string) string {
 	return statusLine(contents("/proc/"+strconv.Itoa(pid)+"/status"), name)
 }
 
-// awaitChild finds COMMAND, by its parent.
+// awaitChild finds the command, by its parent.
 func awaitChild(t *testing.T, parent int) (child int) {
 	t.Helper()
-	eventually(t, "COMMAND runs", func() bool {
+	eventually(t, "the command runs", func() bool {
 		all := lookAround()
 		for _, p := range all {
 			if p.ppid == parent && p.pid != guardOf(parent) {

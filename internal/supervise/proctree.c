@@ -37,8 +37,8 @@ static ssize_t slurp(const char *path, char *buf, size_t size) {
 	return have;
 }
 
-// is_guard tells the guard of a lockrun within the job, which is left to its work: only that one can find processes that
-// carry the inner owner's mark. Anybody may have the name, and would outlive the lease by being spared.
+// is_guard recognises the guard of a lockrun inside the job. We spare it, because only it can find the processes with the
+// inner owner's mark. The name is not enough, since any process can take it.
 static int is_guard(int pid, const char *stat) {
 	char path[40], ours[1024], its[1024];
 	snprintf(path, sizeof path, "/proc/%d/exe", pid);
@@ -48,7 +48,7 @@ static int is_guard(int pid, const char *stat) {
 	return n > 0 && n == readlink(path, its, sizeof its) && !memcmp(ours, its, n);
 }
 
-// look reads one process. It returns 0 for one that is gone, or dead but for its parent's interest.
+// look reads one process. It returns 0 if the process is gone or a zombie.
 static int look(int pid, struct proc *p) {
 	char path[40], buf[1024], state;
 	int threads;
@@ -60,7 +60,7 @@ static int look(int pid, struct proc *p) {
 		return 0;
 	p->pid = pid;
 	p->guard = is_guard(pid, buf);
-	// The state is the main thread's. It may be a zombie while others work on, or still let go of what they have.
+	// The state is that of the main thread, which may be a zombie while other threads run.
 	return (state != 'Z' || threads > 1) && state != 'X';
 }
 
@@ -71,7 +71,7 @@ static int is_member(int pid, unsigned long long start) {
 	return 0;
 }
 
-// carries_mark reads the environment, which may hang in a process whose memory is locked: never the first thing to do.
+// carries_mark reads the environment. That can hang if the process's memory is locked, so never do it before the first kill.
 static int carries_mark(struct tree *t, int pid) {
 	static char buf[4 << 20]; // twice what the kernel allows; what is not used costs nothing
 	char path[40];
@@ -94,7 +94,7 @@ static int room_for_one(struct list *l) {
 	return 1;
 }
 
-// read_all lists all processes, but for ours and lockrun's. A /proc of another PID namespace would show strangers.
+// read_all lists all processes except the guard and lockrun. It ignores a /proc of another PID namespace.
 static void read_all(struct tree *t) {
 	char self[16] = "";
 	DIR *d = readlink("/proc/self", self, sizeof self - 1) > 0 && atoi(self) == getpid() ? opendir("/proc") : NULL;
@@ -112,7 +112,7 @@ void tree_look(struct tree *t, int deep) {
 	read_all(t);
 	for (int i = 0; i < all.n; i++) {
 		struct proc *p = &all.p[i];
-		// Processes in lockrun's own group were started by lockrun, or before it; they are no part of the job.
+		// Processes in lockrun's own group were started by lockrun, or before it; they are not part of the job.
 		p->member = is_member(p->pid, p->start) || (t->child_lives && (p->pid == t->child || p->pgrp == t->child)) ||
 			    (t->lockrun_lives && p->ppid == t->lockrun && p->pgrp != t->own_pgrp) ||
 			    (deep && carries_mark(t, p->pid));
@@ -129,7 +129,7 @@ void tree_look(struct tree *t, int deep) {
 	}
 }
 
-// signal_members looks at each again, since its number may have passed to another.
+// signal_members checks first that each pid has not been reused.
 static void signal_members(int sig) {
 	struct proc now;
 	for (int i = 0; i < members.n; i++)
@@ -138,16 +138,15 @@ static void signal_members(int sig) {
 }
 
 void tree_strike(struct tree *t) {
-	// Stopped first: a parent that is dead no longer tells whose child a process was, and a tree that is stopped does
-	// not grow while it is being counted. Those who have left the group are known from the last look: on a busy host,
-	// reading all of /proc takes longer than the margin between KILL and the end of the lease.
+	// Stop before killing: a dead parent no longer leads to its children, and a stopped tree cannot grow during the scan. Start
+	// with the members from the last scan, because on a busy host a new one takes longer than the lease has left.
 	if (t->child_lives)
 		kill(-t->child, SIGSTOP);
 	signal_members(SIGSTOP);
 	tree_look(t, 0);
 	if (t->child_lives) {
 		kill(-t->child, SIGKILL);
-		setpriority(PRIO_PGRP, t->child, -20); // dying takes the processor, too
+		setpriority(PRIO_PGRP, t->child, -20); // exiting needs processor time too
 	}
 	signal_members(SIGKILL);
 }

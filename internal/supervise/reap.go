@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reap takes note of everything that happened to our children. It never blocks, and never waits for "any child": that
-// would steal the status of a process that os/exec started.
+// reap collects the status of the command and the guard, without blocking. Waiting for any child would steal the status of a
+// process that os/exec started.
 func (t *Tree) reap() {
 	if !t.ended {
 		t.reapCommand()
@@ -45,12 +45,12 @@ func (t *Tree) reapCommand() {
 	}
 }
 
-// orphans buries what was left to us, as the subreaper or as PID 1, and returns who of it lives. Children in lockrun's own
-// group were started by another part of the program, which waits for them, or before lockrun was.
+// orphans reaps the dead orphans that we have inherited, and returns the living. It skips children in lockrun's own group,
+// which are not part of the job.
 func (t *Tree) orphans() []int {
 	for {
 		var living []int
-		buried := false // what a dead one leaves behind becomes our child, too
+		buried := false // a dead orphan's children become ours too
 		for _, pid := range t.children() {
 			if pid == t.pid && !t.ended || pid == t.guard.pid {
 				continue

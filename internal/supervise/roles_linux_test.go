@@ -15,7 +15,7 @@ import (
 )
 
 // churn makes threads come and go (a goroutine that ends on a locked thread takes it along) and keeps the processors so
-// busy that the loop, woken all the time, is moved from thread to thread. A COMMAND whose thread ended would be killed.
+// busy that the loop, woken all the time, is moved from thread to thread. A command whose thread ended would be killed.
 func churn(s *Signals) {
 	for range 4 {
 		go func() {
@@ -140,7 +140,7 @@ func roleBlock(args []string) {
 	panic(syscall.Exec(args[0], args, append(os.Environ(), roleVariable+"=run")))
 }
 
-// rolePending receives signals before it starts anything: one of two is consumed, the other is for COMMAND.
+// rolePending receives signals before it starts anything: one of two is consumed, the other is for the command.
 func rolePending(args []string) {
 	s := must(Listen())
 	syscall.Kill(os.Getpid(), syscall.SIGUSR1)

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Catching signals without os/signal, which costs two threads and a goroutine that a wrapper started each minute can do
-// without: the handler writes the number into a pipe that the one loop of the supervisor polls.
+// os/signal would cost two threads at each start. This handler just writes the signal's number to the pipe that the supervisor
+// polls.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <pthread.h>

@@ -12,12 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forwarded is what reaches COMMAND through lockrun. Never URG, with which Go's runtime interrupts its own threads.
+// forwarded lists the signals that lockrun passes on. It must not have URG, which Go's runtime sends to its own threads.
 var forwarded = [...]syscall.Signal{
 	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT,
 }
 
-// asksStop tells whether the signal asks for the end of the tree.
+// asksStop reports whether the signal asks for the end of the tree.
 func asksStop(sig syscall.Signal) bool {
 	switch sig {
 	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM:
@@ -26,9 +26,8 @@ func asksStop(sig syscall.Signal) bool {
 	return false
 }
 
-// Signals are the signals that lockrun passes on. There is one per process. Each one arrives as a byte in a pipe; a
-// zero is a wake-up and no signal. As long as a Tree is being waited for the bytes are the loop's, and before and after
-// they go to the channel of C, if anybody asked for it.
+// Signals receives the process's signals. Each arrives as a byte in a pipe; a zero is only a wake-up. While a Tree runs, its
+// loop reads the pipe. Before and after, signals go to the channel of C.
 type Signals struct {
 	r, w int
 	origin
@@ -40,9 +39,8 @@ type Signals struct {
 	busy    bool // a Tree reads the pipe
 }
 
-// Listen starts catching HUP INT QUIT TERM USR1 USR2 WINCH CONT, except those that were ignored when lockrun was
-// started, which stay so. It is called once, before the lease is asked for, so that nothing is lost. Nobody else may
-// ask for these signals, or for CHLD and TSTP, by os/signal.
+// Listen catches the forwarded signals, except those that lockrun inherited as ignored. Call it once. Do not use os/signal for
+// these signals, or for CHLD and TSTP.
 func Listen() (*Signals, error) {
 	var p [2]int
 	if err := pipe(&p); err != nil {
@@ -61,8 +59,7 @@ func Listen() (*Signals, error) {
 	return s, nil
 }
 
-// C is where signals arrive while no Tree is being waited for: before Start and after Wait. It is always the same
-// channel. One that nobody took from it before Start is forwarded after Start.
+// C returns the channel that receives signals while no Tree runs. Start forwards those that are still in it.
 func (s *Signals) C() <-chan syscall.Signal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +80,7 @@ func (s *Signals) startPump() {
 	}()
 }
 
-// deliver moves what has arrived into the channel; false: the pipe is a Tree's now.
+// deliver moves signals from the pipe to the channel. It returns false if a Tree has the pipe.
 func (s *Signals) deliver(pump bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,11 +164,10 @@ func (s *Signals) drain() (list []syscall.Signal) {
 	return list
 }
 
-// poll waits until the descriptor can be read, for at most so many milliseconds (-1: without end). It may also return for
-// no reason.
+// poll waits up to ms milliseconds (-1: for ever) until fd is readable. It may return early.
 func poll(ms, fd int) { unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, ms) }
 
-// wake makes whoever reads the pipe look up. It never blocks: a full pipe wakes as well.
+// wake wakes the reader of the pipe. It never blocks, and a full pipe wakes the reader anyway.
 func (s *Signals) wake() { s.post(0) }
 
 func (s *Signals) post(sig syscall.Signal) { unix.Write(s.w, []byte{byte(sig)}) }
@@ -194,7 +190,7 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 	}
 }
 
-// forward passes a signal on, once. Whether COMMAND obeys is its own affair; what outlives it is stopped by over.
+// forward passes a signal on, once. The command may ignore it. If it exits, over stops what it leaves behind.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	t.pass(sig)
 	if !asksStop(sig) {
@@ -212,7 +208,7 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	}
 }
 
-// pass sends to COMMAND's group, or to those of it who outlived COMMAND.
+// pass signals the command's group, or what is left of it.
 func (t *Tree) pass(sig syscall.Signal) {
 	if !t.ended {
 		t.signalGroup(sig)
@@ -223,4 +219,16 @@ func (t *Tree) pass(sig syscall.Signal) {
 			p.signal(sig)
 		}
 	}
+}
+
+// pipe holds off forks in other goroutines until both ends are close-on-exec.
+func pipe(p *[2]int) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := unix.Pipe(p[:]); err != nil {
+		return err
+	}
+	unix.CloseOnExec(p[0])
+	unix.CloseOnExec(p[1])
+	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each signal reaches COMMAND exactly once, in a session of lockrun's own as in the caller's.
+// Each signal reaches the command exactly once, in a session of lockrun's own as in the caller's.
 func TestForwardsEachSignalOnce(t *testing.T) {
 	t.Parallel()
 	for name, attr := range map[string]*syscall.SysProcAttr{
@@ -37,13 +37,13 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 				t.Errorf("%+v", rep)
 			}
 			if got := contents(log); got != want {
-				t.Errorf("COMMAND got %q, want %q", strings.Fields(got), strings.Fields(want))
+				t.Errorf("the command got %q, want %q", strings.Fields(got), strings.Fields(want))
 			}
 		})
 	}
 }
 
-// A whole group that is signalled (as by a terminal whose foreground lockrun's group is) does not include COMMAND.
+// A whole group that is signalled (as by a terminal whose foreground lockrun's group is) does not include the command.
 func TestSignalToTheGroupArrivesOnce(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -62,11 +62,11 @@ func TestSignalToTheGroupArrivesOnce(t *testing.T) {
 	syscall.Kill(awaitChild(t, s.Process.Pid), syscall.SIGKILL)
 	s.end()
 	if got := contents(log); got != want {
-		t.Errorf("COMMAND got %q", got)
+		t.Errorf("the command got %q", got)
 	}
 }
 
-// What nobody took from the channel before the start is COMMAND's.
+// What nobody took from the channel before the start is the command's.
 func TestSignalBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	for _, where := range []string{"in the channel", "in the pipe"} {
@@ -75,12 +75,12 @@ func TestSignalBeforeTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := strings.TrimSpace(string(out)); got != "140 hangup" {
-			t.Errorf("%s: code of COMMAND, and the signal after Wait: %q", where, got)
+			t.Errorf("%s: code of the command, and the signal after Wait: %q", where, got)
 		}
 	}
 }
 
-// A stop asked of lockrun is a stop of the tree: what outlives COMMAND after it is stopped, whatever the policy says.
+// A stop asked of lockrun is a stop of the tree: what outlives the command after it is stopped, whatever the policy says.
 func TestAfterTermNothingIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGHUP} {
@@ -105,7 +105,7 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 	}
 }
 
-// COMMAND that goes on after a TERM is not hurried.
+// The command that goes on after a TERM is not hurried.
 func TestTermLeavesTheRestToCommand(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// judge compares the clock with what was asked for, and stops or kills where it is time. It waits for nothing.
+// judge stops or kills the tree if it is time. It never waits.
 func (t *Tree) judge(now time.Duration) {
 	term, kill := t.deadline.get()
 	due := t.due(now, term)
 	if due != CauseNone && !t.ended {
 		t.reapCommand() // it may have ended by itself while lockrun was frozen, even since the last look
 	}
-	if due != CauseNone && t.liable(due, now, kill) {
+	if due != CauseNone && t.applies(due, now, kill) {
 		if t.cause == CauseNone || t.cause == CauseSignal {
 			t.cause = due
 		}
@@ -28,7 +28,7 @@ func (t *Tree) judge(now time.Duration) {
 	}
 }
 
-// due is the reason for which the tree has to be stopped by now.
+// due returns the reason to stop the tree now, if there is one.
 func (t *Tree) due(now, term time.Duration) Cause {
 	switch {
 	case now >= term:
@@ -41,27 +41,27 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// liable tells whether there is something that the reason applies to. COMMAND may have ended by itself before, and been
-// found only now because lockrun was frozen; or the guard has done lockrun's work meanwhile.
-func (t *Tree) liable(due Cause, now, kill time.Duration) bool {
+// applies reports whether the cause counts. While lockrun was frozen, the command may have exited by itself, or the guard may
+// have killed it.
+func (t *Tree) applies(due Cause, now, kill time.Duration) bool {
 	if !t.ended || t.stopping || due == CauseDeadline && now >= kill && t.status.Signaled() && t.status.Signal() == unix.SIGKILL {
 		return true
 	}
 	return t.job.Descendants != Leave && t.countLeft() > 0
 }
 
-// stop sends TERM to the whole tree; KILL follows by the clock.
+// stop sends TERM to the whole tree. judge sends KILL later.
 func (t *Tree) stop(now time.Duration) {
 	if t.stopping {
 		return
 	}
 	t.stopping, t.stopAt = true, now
 	t.signalTree(unix.SIGTERM)
-	t.signalTree(unix.SIGCONT) // what is stopped cannot obey
+	t.signalTree(unix.SIGCONT) // a stopped process cannot act on TERM
 	t.stopped = false
 }
 
-// killTree sends KILL to whatever there is, again and again, because what is being killed may be starting something.
+// killTree sends KILL repeatedly, because the tree may be forking.
 func (t *Tree) killTree(now time.Duration) {
 	if !t.killing {
 		t.killing, t.killAt, t.pause = true, now, time.Millisecond
@@ -73,8 +73,8 @@ func (t *Tree) killTree(now time.Duration) {
 	t.pause = min(2*t.pause, 50*time.Millisecond)
 }
 
-// signalTree sends to the group at once, and then to whoever has left it. COMMAND's number stands for the group only
-// while COMMAND has not been reaped; afterwards it may have passed to somebody else, so members are signalled one by one.
+// signalTree signals the group, and then the processes that have left it. Once the command is reaped its pid may be reused, so
+// members are then signalled one by one.
 func (t *Tree) signalTree(sig syscall.Signal) {
 	if !t.ended {
 		t.signalGroup(sig)
@@ -87,13 +87,13 @@ func (t *Tree) signalTree(sig syscall.Signal) {
 }
 
 func (t *Tree) signalGroup(sig syscall.Signal) {
-	// COMMAND may have joined another group; it is still to get what was sent to it.
+	// The command may have joined another group.
 	if unix.Kill(-t.pid, sig) == unix.ESRCH {
 		unix.Kill(t.pid, sig)
 	}
 }
 
-// over tells whether there is nothing more to wait for. After COMMAND has ended it decides what becomes of the others.
+// over reports whether there is nothing left to wait for. It also applies the policy for descendants.
 func (t *Tree) over(now time.Duration) bool {
 	if !t.ended {
 		return t.hopeless(now)
@@ -110,30 +110,30 @@ func (t *Tree) over(now time.Duration) bool {
 		t.stop(now)
 	case t.job.Descendants == Leave:
 		t.gone = true
-		tell := t.job.Notice // whoever starts a daemon on purpose wants no mail from cron
+		say := t.job.Notice // starting a daemon on purpose should not cause mail from cron
 		if t.self == 1 {
-			tell = t.job.Warn
+			say = t.job.Warn
 		}
-		if tell != nil {
-			tell(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.fate()))
+		if say != nil {
+			say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.fate()))
 		}
 		return true
 	}
 	return false
 }
 
-// fate is what becomes of those who are left when lockrun ends.
+// fate says what happens to the remaining processes when lockrun exits.
 func (t *Tree) fate() string {
 	if t.self == 1 {
 		return "will be killed, because lockrun is PID 1"
 	}
 	if t.left == 1 {
-		return "runs on"
+		return "is still running"
 	}
-	return "run on"
+	return "are still running"
 }
 
-// hopeless tells whether KILL has had all the time that it could need.
+// hopeless reports whether KILL has had enough time.
 func (t *Tree) hopeless(now time.Duration) bool {
 	if !t.killing || now < t.killAt+unkillable {
 		return false

@@ -129,7 +129,7 @@ func TestFrozenLockrunIsNoRespite(t *testing.T) {
 	}
 }
 
-// COMMAND that ended by itself in time was not stopped by a deadline that passed while lockrun was frozen.
+// The command that ended by itself in time was not stopped by a deadline that passed while lockrun was frozen.
 func TestFrozenLockrunBlamesNobody(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -137,7 +137,7 @@ func TestFrozenLockrunBlamesNobody(t *testing.T) {
 		Term: 1500 * time.Millisecond, Kill: 1600 * time.Millisecond})
 	pid := awaitPID(t, log)
 	s.Process.Signal(syscall.SIGSTOP)
-	eventually(t, "COMMAND has ended", func() bool { return !alive(pid) })
+	eventually(t, "the command has ended", func() bool { return !alive(pid) })
 	time.Sleep(1800 * time.Millisecond) // the deadline has passed by then
 	s.Process.Signal(syscall.SIGCONT)
 	if rep := s.end(); rep.Code != 4 || rep.Cause != CauseNone || !rep.Gone {
@@ -146,7 +146,7 @@ func TestFrozenLockrunBlamesNobody(t *testing.T) {
 }
 
 func TestFate(t *testing.T) {
-	for left, want := range map[int]string{1: "a process runs on", 2: "2 processes run on"} {
+	for left, want := range map[int]string{1: "a process is still running", 2: "2 processes are still running"} {
 		tree := Tree{left: left}
 		if got := plural(left) + " " + tree.fate(); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -282,7 +282,7 @@ func TestChainIsNotTakenForGone(t *testing.T) {
 	}
 }
 
-// Lockrun may have been frozen just before it starts COMMAND, and by now another host has the lease.
+// Lockrun may have been frozen just before it starts the command, and by now another host has the lease.
 func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	if rep := run(t, plan{Argv: []string{"sh", "-c", "exit 4"}, Kill: time.Nanosecond}); rep.Error == "" || rep.Ended {

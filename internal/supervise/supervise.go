@@ -1,30 +1,29 @@
 //go:build unix
 
-// Package supervise runs one command as a tree of processes that can be stopped as a whole, and says when it is gone.
+// Package supervise runs a command as a tree of processes, stops the tree as a whole, and reports when it is gone.
 //
-// # What holds
+// # Guarantees
 //
-// COMMAND gets a process group of its own and, apart from that, the world as lockrun found it. The tree is everything
-// that descends from it. On Linux lockrun is a subreaper, so that a descendant cannot leave the tree by losing its
-// parent; when lockrun dies the kernel kills COMMAND, and a guard (a second process, see guard.go) the rest. The
-// guard knows the deadline too, for the case that lockrun alone is frozen.
+// The command gets its own process group, and everything else as lockrun inherited it. The tree is the command and all its
+// descendants. On Linux lockrun is a subreaper, so orphans stay in the tree. If lockrun dies, the kernel kills the command and
+// a second process, the guard, kills the rest. The guard also enforces the deadline if lockrun is frozen.
 //
-// # What does not
+// # Limits
 //
-// Other systems have neither subreapers nor a parent-death signal; [Unprotected] says what is missing where lockrun
-// runs. A descendant that left the group, dropped LOCKRUN_OWNER from its environment and has not been seen by the guard
-// yet (it looks often at first, each 15 s at least) survives a SIGKILL of lockrun, not an orderly stop. A process of another user, as one that is setuid, can neither be killed
-// nor seen dead by an unprivileged lockrun.
+// Other systems lack subreapers; [Unprotected] lists what is missing. A descendant survives a SIGKILL of lockrun if it has
+// left the group, has dropped LOCKRUN_OWNER from its environment, and is newer than the guard's last scan (at most 15 s ago).
+// An unprivileged lockrun cannot kill a process of another user, such as a setuid program.
 //
 // # One loop
 //
-// Wait is a single loop over poll(2): signals arrive as bytes in a pipe, and so do wake-ups from other goroutines. The
-// way to the kill has no other goroutine, lock or channel in it.
+// Wait is a single loop over poll(2). Signals and wake-ups from other goroutines arrive as bytes in a pipe. The kill depends
+// on no other goroutine.
 package supervise
 
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"time"
 )
 
@@ -37,20 +36,17 @@ type Job struct {
 	Owner       string        // the value of LOCKRUN_OWNER: unique to this run; "" if there is none
 	Grace       time.Duration // between TERM and KILL
 	Timeout     time.Duration // longest run of the tree, by the boot clock; 0: none
-	Descendants Policy        // what becomes of those that outlive COMMAND
+	Descendants Policy        // what happens to processes that outlive the command
 
-	// Stdout and Stderr are what COMMAND gets there; nil: lockrun's own.
+	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
-	// Keep are descriptors that the guard holds open until it has done its work, as proof that the holder of a lease
-	// is not quite dead. They have to stay open until Wait returns, since a guard may have to be replaced.
+	// Keep lists files that the guard holds open until the tree is dead, to show the store that the holder is alive. They must
+	// stay open until Wait returns, because the guard may have to be replaced.
 	Keep []*os.File
 
-	// Warn tells a person something that is no error, in one line without prefix. It stands in the way of the kill, so
-	// it must not block. Nil: nobody is told.
-	Warn func(string)
-	// Notice is the same for what is as it should be.
-	Notice func(string)
+	// Warn and Notice print one line. They may be nil. They must not block, because that would delay the kill.
+	Warn, Notice func(string)
 }
 
 // fdOr is the descriptor of a file, or own if there is none.
@@ -61,11 +57,11 @@ func fdOr(f *os.File, own int) int {
 	return int(f.Fd())
 }
 
-// Policy is what becomes of descendants that outlive COMMAND when nobody asked for a stop.
+// Policy says what happens to processes that outlive a command that exited by itself.
 type Policy int
 
 const (
-	Leave Policy = iota // they run on, and a warning says so
+	Leave Policy = iota // they keep running, and a notice says so
 	Wait                // they are waited for; signals, timeout and deadline still act on them
 	Kill                // TERM, grace, KILL
 )
@@ -74,9 +70,9 @@ const (
 type Cause int
 
 const (
-	CauseNone     Cause = iota // COMMAND ended by itself
-	CauseSignal                // TERM, INT, QUIT or HUP was asked of lockrun and passed on; any later cause replaces it
-	CauseDeadline              // it had to be dead by then
+	CauseNone     Cause = iota // the command ended by itself
+	CauseSignal                // lockrun forwarded TERM, INT, QUIT or HUP; any later cause replaces it
+	CauseDeadline              // the Deadline came
 	CauseTimeout               // Job.Timeout
 	CauseLost                  // a Stop: the lease was lost
 )
@@ -85,14 +81,14 @@ func (c Cause) String() string {
 	return [...]string{"none", "signal", "deadline", "timeout", "lost"}[c]
 }
 
-// Result tells how a job ended.
+// Result describes how a job ended.
 type Result struct {
-	Code  int   // COMMAND's exit code, or 128+N when signal N ended it; meaningless when Ended is false
-	Ended bool  // COMMAND itself was reaped
+	Code  int   // the command's exit code, or 128+N when signal N ended it; meaningless when Ended is false
+	Ended bool  // the command itself was reaped
 	Cause Cause // why it was stopped, if it was
 
-	// Gone is the proof that every descendant is dead, or was left running as Leave says. Without it the lease must
-	// not be given back: something that survived SIGKILL may still be at work.
+	// Gone means that every descendant is dead, or was left running on purpose. Do not release the lease without it: a process
+	// that survived SIGKILL may still be working.
 	Gone bool
 	Left int // how many were left running, or could not be seen dead
 }
@@ -100,7 +96,7 @@ type Result struct {
 // Gap is a protection that is missing where lockrun runs.
 type Gap struct {
 	What   string // what is not protected, in one sentence
-	Remedy string // what would mend it
+	Remedy string // how to fix it
 }
 
 // StartError means that the command was not started.
@@ -109,7 +105,7 @@ type StartError struct {
 	Code int    // 126: it is there but cannot be executed; 127: it, or the interpreter it names, is not there
 	Err  error
 
-	Remedy string // what to do about it; "" where the cause says it all
+	Remedy string // what to do about it; may be empty
 }
 
 func (e *StartError) Error() string {
@@ -122,3 +118,20 @@ func (e *StartError) Error() string {
 
 // Unwrap returns the cause.
 func (e *StartError) Unwrap() error { return e.Err }
+
+// Unprotected lists the guarantees that this system or build cannot give.
+func Unprotected() (list []Gap) {
+	if runtime.GOOS != "linux" {
+		return []Gap{{"on this system lockrun cannot find processes that leave the command's process group, " +
+			"and if lockrun is killed, the command's children keep running", "run the job on Linux if that matters"}}
+	}
+	if !guarded {
+		list = append(list, Gap{"this build (without cgo) has no guard: if lockrun is killed, the command's children keep running, " +
+			"and if lockrun alone is frozen, the command may outlive the lease", "use a lockrun that was built with a C compiler"})
+	}
+	if !procIsOurs() {
+		list = append(list, Gap{"/proc is not mounted, or belongs to another PID namespace, so lockrun cannot find processes " +
+			"that leave the command's process group", "mount a /proc (unshare --mount-proc)"})
+	}
+	return list
+}

@@ -12,25 +12,25 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// terminal is the controlling terminal, and whose turn it is. COMMAND is in a group of its own, so it may only read from
-// the terminal, or change it, while that group is the foreground group.
+// terminal is the controlling terminal. The command has its own group, so it can only use the terminal while that group is in
+// the foreground.
 //
-// Where lockrun is the whole foreground job, COMMAND's group takes its place from the start, and Ctrl-C and Ctrl-Z reach
-// COMMAND from the kernel, once, without lockrun. Where others are in lockrun's group (a pipeline, a script) they would
-// lose the terminal by that; COMMAND gets it when it is stopped for want of it.
+// If lockrun is the whole foreground job, the command gets the terminal from the start, and the kernel sends it Ctrl-C and
+// Ctrl-Z directly. In a pipeline or a script that would take the terminal from the others, so the command gets it on first
+// use.
 type terminal struct {
 	fd    int // 0: there is none
 	own   int // lockrun's group
-	job   int // COMMAND's group
+	job   int // the command's group
 	eager bool
-	given bool // COMMAND's group has been put in the foreground
+	given bool // the command's group has been put in the foreground
 
-	suspended bool          // lockrun has stopped itself, and waits for the CONT that it got back with
+	suspended bool          // lockrun has stopped itself, and has not seen CONT yet
 	resumeBy  time.Duration // when to conclude that the system did not let it stop
 }
 
-// orphanPatience is how long after waking up the signal that woke lockrun may take to arrive. Without one lockrun was
-// never stopped: the terminal's driver does not stop a group that nobody could continue.
+// orphanPatience is how long CONT may take to arrive after lockrun wakes up. If none comes, lockrun was never stopped: the
+// kernel does not stop an orphaned group.
 const orphanPatience = 100 * time.Millisecond
 
 func (tt *terminal) open(own int) {
@@ -60,7 +60,7 @@ func inPipeline() bool {
 	return false
 }
 
-// foreground is the group that has the terminal; 0 where that cannot be told.
+// foreground returns the group that has the terminal, or 0.
 func (tt *terminal) foreground() int {
 	if tt.fd == 0 {
 		return 0
@@ -74,7 +74,7 @@ func (tt *terminal) foreground() int {
 
 func (tt *terminal) inForeground() bool { return tt.fd > 0 && tt.foreground() == tt.own }
 
-// started notes COMMAND's group. Where the build could not do so before COMMAND ran, it gets the terminal now.
+// started records the command's group, and gives it the terminal if spawn could not.
 func (tt *terminal) started(job int, wanted bool) {
 	tt.job = job
 	if wanted {
@@ -93,7 +93,7 @@ func (tt *terminal) give() bool {
 	return true
 }
 
-// giveBack makes lockrun's group the foreground group again, if COMMAND's is it, or one that died with it.
+// giveBack takes the terminal back from the command's group, or from a group that has died.
 func (tt *terminal) giveBack() {
 	fg := tt.foreground()
 	if fg > 0 && fg != tt.own && (tt.given && fg == tt.job || unix.Kill(-fg, 0) == unix.ESRCH) {
@@ -108,7 +108,7 @@ func (tt *terminal) dueAt() time.Duration {
 	return never
 }
 
-// onStop deals with COMMAND having been stopped.
+// onStop deals with the command having been stopped.
 func (t *Tree) onStop(sig syscall.Signal) {
 	if t.tty.fd == 0 || t.stopping {
 		return
@@ -126,16 +126,15 @@ func (t *Tree) onStop(sig syscall.Signal) {
 	case unix.SIGTSTP:
 		t.suspend(sig)
 	case unix.SIGSTOP:
-		// Whoever stops the foreground job of a shell gets the shell's prompt; with COMMAND alone stopped nobody
-		// would have the terminal.
+		// Stop too, so that the shell takes the terminal back and shows its prompt.
 		if fg == t.pid {
 			t.suspend(unix.SIGTSTP)
 		}
 	}
 }
 
-// suspend stops lockrun as COMMAND was stopped, and whoever else is in its group, so that the shell sees one job. The
-// guard runs on and knows the deadline.
+// suspend stops lockrun's group the way the command was stopped, so that the shell sees one job. The guard keeps running and
+// enforces the deadline.
 //
 // The kernel may choose another thread to take the signal, so that this one runs on for a moment: the default action
 // stays in place until resume, and nothing here relies on having been stopped.
@@ -149,8 +148,7 @@ func (t *Tree) suspend(sig syscall.Signal) {
 	unix.Kill(0, sig)
 }
 
-// resumeOrphan lets COMMAND go on although nobody sent CONT, because lockrun was not stopped in the first place. A
-// moment that was slept through tells that it was, and that CONT is about to be found in the pipe.
+// resumeOrphan continues the command if the kernel did not stop lockrun. If we overslept, it did, and CONT is on its way.
 func (t *Tree) resumeOrphan(now time.Duration) {
 	switch late := now - t.tty.resumeBy; {
 	case !t.tty.suspended || late < 0:
@@ -161,8 +159,7 @@ func (t *Tree) resumeOrphan(now time.Duration) {
 	}
 }
 
-// resume lets COMMAND go on: lockrun got CONT, or could not stop. The terminal is handed over first, so that COMMAND
-// does not trip over it.
+// resume continues the command. It hands over the terminal first, or the command would be stopped again.
 func (t *Tree) resume() {
 	if t.tty.suspended {
 		t.tty.suspended = false
@@ -175,7 +172,7 @@ func (t *Tree) resume() {
 	t.stopped = false
 }
 
-// catchTSTP makes a Ctrl-Z that the terminal sends to lockrun's group reach COMMAND's too, or undoes that.
+// catchTSTP makes a Ctrl-Z that the terminal sends to lockrun's group reach the command's too, or undoes that.
 func (t *Tree) catchTSTP(yes bool) {
 	switch {
 	case t.tty.fd == 0 || t.signals.ignored(unix.SIGTSTP):

@@ -126,7 +126,7 @@ func TestPromptFromTheTerminal(t *testing.T) {
 	s.owned()
 }
 
-// One Ctrl-C is one INT, whether the terminal's driver sends it to COMMAND or to lockrun.
+// One Ctrl-C is one INT, whether the terminal's driver sends it to the command or to lockrun.
 func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, suffix := range []string{"", " | cat"} {
@@ -143,7 +143,7 @@ func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 			syscall.Kill(pid, syscall.SIGTERM)
 			s.owned()
 			if got := contents(log); got != "INT\nINT\nINT\n" {
-				t.Errorf("COMMAND got %q", got)
+				t.Errorf("the command got %q", got)
 			}
 		})
 	}
@@ -163,10 +163,10 @@ func TestCtrlZAndForeground(t *testing.T) {
 			for range 3 {
 				s.key(ctrlZ)
 				s.await("Stopped")
-				eventually(t, "COMMAND is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
+				eventually(t, "the command is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
 				s.owned()
 				s.send("fg")
-				eventually(t, "COMMAND goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
+				eventually(t, "the command goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
 			}
 			s.send("b")
 			s.await("second <b>")
@@ -175,19 +175,19 @@ func TestCtrlZAndForeground(t *testing.T) {
 	}
 }
 
-// In the background COMMAND may not read; the shell sees one job that wants the terminal.
+// In the background the command may not read; the shell sees one job that wants the terminal.
 func TestBackgroundJobWantsTheTerminal(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
 	pidfile := filepath.Join(s.dir, "pid")
 	s.send(s.lockrun(`echo $$ >`+pidfile+`; read x </dev/tty; echo "got <$x>"; exit 7`) + " &")
 	pid := awaitPID(t, pidfile)
-	eventually(t, "COMMAND is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
+	eventually(t, "the command is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
 	s.send("while ! jobs | grep -q Stopped; do sleep 0.02; done; jobs; echo look'ed'")
 	s.await("Stopped")
 	s.await("looked")
 	s.send("fg")
-	eventually(t, "COMMAND goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
+	eventually(t, "the command goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
 	s.send("there")
 	s.await("got <there>")
 	s.owned()
@@ -205,18 +205,18 @@ func TestCtrlZAndBackground(t *testing.T) {
 	// A shell that is stopped in the middle of vfork does not count as stopped, so this one must not fork.
 	s.send(s.lockrun(`echo $$ >` + pidfile + `; read x <` + end + `; echo fin"ished"`))
 	pid := awaitPID(t, pidfile)
-	eventually(t, "COMMAND has the terminal", func() bool { return hasTerminal(pid) }) // without C it comes a moment later
+	eventually(t, "the command has the terminal", func() bool { return hasTerminal(pid) }) // without C it comes a moment later
 	s.key(ctrlZ)
 	s.await("Stopped")
 	s.send("bg")
-	eventually(t, "COMMAND goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
+	eventually(t, "the command goes on", func() bool { return statusOf(pid, "State")[0] != 'T' })
 	s.owned()
 	write(t, end, "\n", 0o600)
 	s.await("finished")
 	s.owned()
 }
 
-// Others in lockrun's group keep the terminal as long as COMMAND does not ask for it.
+// Others in lockrun's group keep the terminal as long as the command does not ask for it.
 func TestPipelineKeepsTheTerminal(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
@@ -227,7 +227,7 @@ func TestPipelineKeepsTheTerminal(t *testing.T) {
 	s.owned()
 }
 
-// A script is not a shell with job control; COMMAND gets the terminal when it reads, and the script gets it back.
+// A script is not a shell with job control; the command gets the terminal when it reads, and the script gets it back.
 func TestScriptGetsTheTerminalBack(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
@@ -246,9 +246,9 @@ func TestScriptGetsTheTerminalBack(t *testing.T) {
 func TestTerminalComesBack(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(lockrun, child int){
-		"COMMAND killed": func(_, child int) { syscall.Kill(child, syscall.SIGKILL) },
-		"TERM":           func(lockrun, _ int) { syscall.Kill(lockrun, syscall.SIGTERM) },
-		"lockrun killed": func(lockrun, _ int) { syscall.Kill(lockrun, syscall.SIGKILL) },
+		"the command killed": func(_, child int) { syscall.Kill(child, syscall.SIGKILL) },
+		"TERM":               func(lockrun, _ int) { syscall.Kill(lockrun, syscall.SIGTERM) },
+		"lockrun killed":     func(lockrun, _ int) { syscall.Kill(lockrun, syscall.SIGKILL) },
 	} {
 		for _, how := range []string{"", "sh "} {
 			t.Run(name+" "+how, func(t *testing.T) {
@@ -261,14 +261,14 @@ func TestTerminalComesBack(t *testing.T) {
 				}
 				s.send(line)
 				var child, parent int
-				eventually(t, "COMMAND runs", func() bool {
+				eventually(t, "the command runs", func() bool {
 					n, _ := fmt.Sscan(contents(pidfile), &child, &parent)
 					return n == 2
 				})
 				awaitGuard(t, parent)
-				eventually(t, "COMMAND has the terminal", func() bool { return hasTerminal(child) })
+				eventually(t, "the command has the terminal", func() bool { return hasTerminal(child) })
 				end(parent, child)
-				eventually(t, "COMMAND is dead", func() bool { return !alive(child) })
+				eventually(t, "the command is dead", func() bool { return !alive(child) })
 				if how != "" {
 					s.send("typed")
 					s.await("outer <typed>")
@@ -284,7 +284,7 @@ func TestTerminalComesBack(t *testing.T) {
 const readsOnceItCan = `until set -- $(cat /proc/$$/stat); [ "$5" = "$8" ]; do [ "$8" != -1 ] || exit; sleep 0.02; done; read y; echo "outer <$y>"
 `
 
-// A COMMAND that is a shell gives the terminal to a group of its own making. It comes back all the same.
+// A command that is a shell gives the terminal to a group of its own making. It comes back all the same.
 func TestTerminalComesBackFromAShellsJob(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
@@ -306,7 +306,7 @@ func TestTerminalComesBackFromAShellsJob(t *testing.T) {
 	s.owned()
 }
 
-// hasTerminal tells whether the process is in the foreground group of its terminal.
+// hasTerminal reports whether the process is in the foreground group of its terminal.
 func hasTerminal(pid int) bool {
 	text := contents(fmt.Sprintf("/proc/%d/stat", pid))
 	f := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
@@ -325,7 +325,7 @@ func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	// stopped.
 	s.send(s.wrap(plan{Argv: []string{"sh", s.dir + "/job"}, Report: rep, Term: 6 * time.Second, Kill: 7 * time.Second}))
 	pid := awaitPID(t, pidfile)
-	eventually(t, "COMMAND has the terminal", func() bool { return hasTerminal(pid) }) // without C it comes a moment later
+	eventually(t, "the command has the terminal", func() bool { return hasTerminal(pid) }) // without C it comes a moment later
 	s.key(ctrlZ)
 	s.await("Stopped")
 	eventually(t, "the guard has killed it", func() bool { return !alive(pid) })
@@ -338,7 +338,7 @@ func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 }
 
 // lockrun as the leader of the session, as in a container with a terminal: nobody could continue a stopped lockrun, so
-// Ctrl-Z stops COMMAND only for a moment.
+// Ctrl-Z stops the command only for a moment.
 func TestSessionLeaderIsNotStopped(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -353,7 +353,7 @@ func TestSessionLeaderIsNotStopped(t *testing.T) {
 	s := &session{t: t, tty: tty, cmd: cmd, dir: dir}
 	go s.read()
 	pid := awaitPID(t, dir+"/pid")
-	eventually(t, "COMMAND has the terminal", func() bool { return hasTerminal(pid) })
+	eventually(t, "the command has the terminal", func() bool { return hasTerminal(pid) })
 	s.key(ctrlZ)
 	s.await("^Z")
 	s.send("more")

@@ -87,7 +87,7 @@ func TestZombieWithLivingThreads(t *testing.T) {
 	})
 }
 
-// A renewal that comes when the deadline has passed does not undo it: the guard may have killed COMMAND.
+// A renewal that comes when the deadline has passed does not undo it: the guard may have killed the command.
 func TestDeadlineThatHasPassedStays(t *testing.T) {
 	d, now := new(Deadline), boottime.Now()
 	d.Set(now-time.Second, now-time.Millisecond)

@@ -20,8 +20,8 @@ import (
 const (
 	never = time.Duration(math.MaxInt64)
 
-	// unkillable is how long after KILL a tree may take to die before Wait gives up on it. What is still there then
-	// hangs in the kernel, on a dead file server for example, and may do so for ever.
+	// unkillable is how long Wait waits after KILL. A process that lasts longer is stuck in the kernel, for example on a dead file
+	// server, and may never die.
 	unkillable = 5 * time.Second
 )
 
@@ -54,12 +54,12 @@ type Tree struct {
 	killAt    time.Duration // when KILL was first sent
 	nextRound time.Duration // when to look again whether KILL has worked
 	pause     time.Duration
-	thread    int // the one that started COMMAND and the guard
+	thread    int // the one that started the command and the guard
 }
 
-// Start starts the job. The error is a *StartError when COMMAND could not be executed, and nothing is left behind then.
+// Start starts the job. The error is a *StartError when the command could not be executed, and nothing is left behind then.
 //
-// The calling goroutine keeps its thread until it has called Wait, which it must: the kernel kills COMMAND when the
+// The calling goroutine keeps its thread until it has called Wait, which it must: the kernel kills the command when the
 // thread that started it ends (golang/go#27505), and a goroutine that ends takes a locked thread with it.
 func Start(j Job, s *Signals, d *Deadline) (*Tree, error) {
 	t := &Tree{job: j, signals: s, deadline: d, self: os.Getpid(), ownGroup: unix.Getpgrp()}
@@ -73,7 +73,7 @@ func Start(j Job, s *Signals, d *Deadline) (*Tree, error) {
 
 	runtime.LockOSThread()
 	t.thread = threadID()
-	// Before COMMAND, so that there is no moment in which nobody would stop it: it may well stop or kill lockrun itself.
+	// Before the command, so that there is no moment in which nobody would stop it: it may well stop or kill lockrun itself.
 	t.protect()
 	if err := t.spawn(); err != nil {
 		t.dismissGuard()
@@ -107,7 +107,7 @@ func (t *Tree) spawn() error {
 	return nil
 }
 
-// startError finds out what an error of execve meant. ENOENT is said of the file as well as of its interpreter.
+// startError explains a failed spawn. ENOENT may refer to the file or to its interpreter.
 func startError(j *Job, executing bool, err error) error {
 	if !executing {
 		return &StartError{Path: j.Path, Code: 126, Err: fmt.Errorf("no process could be started: %w", err)}
@@ -130,14 +130,13 @@ func (t *Tree) Stop(c Cause) {
 	}
 }
 
-// Wait runs the tree to its end and returns once it is gone, or once that cannot be shown. It is called once, by the
-// goroutine that called Start.
+// Wait supervises the tree until it is gone or cannot be killed. The goroutine that called Start must call it, once.
 func (t *Tree) Wait() Result {
 	defer runtime.UnlockOSThread()
 	for {
 		t.reap()
-		// The clock comes before everything else: after a late wake-up nothing may keep the kill waiting. It is read after
-		// the reaping, in which lockrun may have been stopped together with its job for any time.
+		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may have suspended
+		// lockrun for any length of time.
 		now := boottime.Now()
 		t.judge(now)
 		for _, sig := range t.held {
@@ -152,8 +151,8 @@ func (t *Tree) Wait() Result {
 	}
 }
 
-// sleep waits for a signal, a wake-up, or the next moment at which something is due. A time-out of poll stands still while
-// the host is suspended, so the loop looks at the clock each second.
+// sleep waits for a signal, a wake-up or the next deadline. It wakes each second, because the timeout of poll stops while the
+// host is suspended.
 func (t *Tree) sleep(now time.Duration) {
 	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt())
 	term, kill := t.deadline.get()
@@ -175,7 +174,7 @@ func (t *Tree) nextRoundAt() time.Duration {
 	return never
 }
 
-// finish gives back what the tree had.
+// finish dismisses the guard, and hands back the terminal and the signals.
 func (t *Tree) finish() Result {
 	t.dismissGuard()
 	t.tty.giveBack()
@@ -190,8 +189,7 @@ func (t *Tree) finish() Result {
 	return r
 }
 
-// Close waits until the guard, which is dying when Wait returns, is gone too. It is the last thing to do, and may be done
-// again.
+// Close reaps the guard. Call it after Wait; calling it again is harmless.
 func (t *Tree) Close() {
 	if t.dismissed != 0 {
 		wait4(t.dismissed, nil, 0)

@@ -14,9 +14,8 @@ func threadID() int { return unix.Gettid() }
 // becomeSubreaper makes orphans of the tree children of lockrun, so that none gets out of sight.
 func becomeSubreaper() { unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// countLeft is how many descendants live after COMMAND has ended. A living descendant has a living ancestor that is our
-// child, because we are a subreaper; so no child means no descendant. A look at all of /proc alone would not do: it takes
-// its time, in which a process that forks and ends has been passed by.
+// countLeft counts the descendants that outlive the command. We are a subreaper, so without children we have no descendants. A
+// scan of /proc alone could miss a process that forks and exits during the scan.
 func (t *Tree) countLeft() int {
 	if !procIsOurs() {
 		return t.countBlind()
@@ -27,7 +26,7 @@ func (t *Tree) countLeft() int {
 	return max(1, len(t.descendants()))
 }
 
-// countBlind does without /proc. Only without a guard do "no children" and "nobody left" mean the same.
+// countBlind works without /proc. It dismisses the guard, so that any remaining child belongs to the job.
 func (t *Tree) countBlind() int {
 	t.dismissGuard()
 	t.Close()
@@ -40,9 +39,8 @@ func (t *Tree) countBlind() int {
 	return 1
 }
 
-// children are ours, dead ones included. COMMAND and the guard belong to the thread that started them, and orphans are given
-// to the main thread. What the kernel prints can miss an entry only if one before it is just being reaped, which nobody but
-// us does.
+// children lists our children, including zombies. The command and the guard belong to the thread that started them, and
+// orphans to the main thread. The kernel's list is complete unless a child is being reaped, which only we do.
 func (t *Tree) children() []int {
 	list := childrenOf(nil, t.self)
 	if t.thread != t.self {
@@ -66,13 +64,13 @@ func childrenOf(list []int, thread int) []int {
 	return list
 }
 
-// descendants are the living processes of the tree, COMMAND included.
+// descendants are the living processes of the tree, the command included.
 func (t *Tree) descendants() (list []proc) {
 	all, in := lookAround(), map[int]bool{t.self: true}
 	for grew := true; grew; {
 		grew = false
 		for _, p := range all {
-			// Children in lockrun's own group were started by lockrun, or before it; they are no part of the job.
+			// Children in lockrun's own group were started by lockrun, or before it; they are not part of the job.
 			if in[p.pid] || !in[p.ppid] || p.pid == t.guard.pid || p.ppid == t.self && p.pgrp == t.ownGroup {
 				continue
 			}
@@ -89,9 +87,8 @@ type proc struct {
 	start           string // in clock ticks after boot
 }
 
-// procIsOurs tells whether /proc shows processes by the numbers that they have here. In a PID namespace that was made without
-// a /proc of its own (unshare --pid without --mount-proc) it shows other processes, or ours by other numbers, and is as good
-// as none.
+// procIsOurs reports whether /proc belongs to our PID namespace. After unshare --pid without --mount-proc, its pids are
+// useless.
 func procIsOurs() bool {
 	self, err := os.Readlink("/proc/self")
 	return err == nil && self == strconv.Itoa(os.Getpid())
@@ -118,8 +115,8 @@ func lookAround() (list []proc) {
 	return list
 }
 
-// look reads one process; false for one that is gone, or dead but for its parent's interest. A process is dead when its last
-// thread has ended: the state is that of the main thread, which may be a zombie while others work on.
+// look reads one process, and returns false if it is gone or a zombie. The state is that of the main thread, so a "zombie"
+// with other threads is still alive.
 func look(pid int) (proc, bool) {
 	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	f := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:])) // the name may hold anything
@@ -132,7 +129,7 @@ func look(pid int) (proc, bool) {
 	return p, true
 }
 
-// signal looks again first, since the number may have passed to another.
+// signal checks first that the pid has not been reused.
 func (p proc) signal(sig syscall.Signal) {
 	if again, ok := look(p.pid); ok && again.start == p.start {
 		unix.Kill(p.pid, sig)

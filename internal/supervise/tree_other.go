@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Where there is neither a subreaper nor /proc, the tree is COMMAND's process group, and nothing else can be seen.
+// Without a subreaper and /proc, the tree is just the command's process group.
 
 func threadID() int { return 0 }
 
@@ -25,7 +25,7 @@ func (t *Tree) countLeft() int {
 	return 1
 }
 
-// descendants stand for the group: what is sent to them reaches all of it.
+// descendants returns one entry that stands for the whole group.
 func (t *Tree) descendants() []proc {
 	if t.ended && t.countLeft() > 0 {
 		return []proc{{pgrp: t.pid}}

@@ -1,4 +1,4 @@
-// Package take asks stores for a lease: again while nobody knows the answer, in time while another has it, and several at once.
+// Package take asks stores for a lease. It retries unknown answers, waits for a held lease, and combines several stores.
 package take
 
 import (
@@ -14,22 +14,22 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// quickAbandon is how long giving back an unanswered acquire may take, so that an attempt without an answer ends within
-// the backend timeout and one second.
+// quickAbandon limits the cleanup after an unanswered request, so that the attempt ends within the backend timeout plus a
+// second.
 const quickAbandon = 700 * time.Millisecond
 
-// AbandonTime is how long that may take once lockrun is told to end.
+// AbandonTime limits that cleanup after a signal.
 const AbandonTime = time.Second
 
-// Asker asks one backend for one lease, again where nobody knows the answer, and waits where it is held.
+// Asker asks one backend for one lease.
 type Asker struct {
 	Backend  backends.Backend
 	Request  backends.Request
 	Wait     time.Duration // 0 refuses at once, WaitForever never gives up
-	Timeout  time.Duration // bound on each exchange, and on all attempts that stay without an answer
+	Timeout  time.Duration // limits one request, including its retries
 	Now      func() time.Duration
-	OnWait   func(*backends.HeldError) // told once, before the first wait
-	OnOutage func(error)               // told once, where the store stops answering a waiter; nil: an outage ends the wait
+	OnWait   func(*backends.HeldError) // called once, before the first wait
+	OnOutage func(error)               // called once if the store goes down during the wait; if nil, that ends the wait
 }
 
 // Granted is a lease and when it was asked for.
@@ -38,11 +38,10 @@ type Granted struct {
 	SentAt time.Duration
 }
 
-// Acquire returns a lease, or the refusal, or an error that means "not known". ctx ends the exchange under way and the wait; there
-// is no lease then. Whatever a request without an answer may have taken is given back, as far as the store can be reached.
+// Acquire returns a lease, a refusal, or an error that means "not known". If ctx ends, there is no lease. It tries to abandon
+// whatever an unanswered request may have taken.
 //
-// A first attempt without an answer is the last one. A waiter, who knows from an earlier answer that the store and its key
-// are there, sits an outage out for as long as it would have waited anyway.
+// It gives up if the first request gets no answer. Once it is waiting, it keeps waiting through an outage.
 func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 	if err := ctx.Err(); err != nil {
 		return Granted{}, err
@@ -61,7 +60,7 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 		case ctx.Err() != nil && (unknown || err == nil):
 			return Granted{}, cmp.Or(Abandon(a.Backend, a.Request, AbandonTime), err, ctx.Err())
 		case unknown && (!refused || a.OnOutage == nil || backends.IsPermanent(err) || a.left(start) == 0):
-			_ = Abandon(a.Backend, a.Request, min(quickAbandon, a.Timeout)) // the last resort: if it fails too, the lease runs out by itself
+			_ = Abandon(a.Backend, a.Request, min(quickAbandon, a.Timeout)) // if this fails too, the lease expires
 			return g, err
 		case unknown:
 			if !silent {
@@ -84,7 +83,7 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 	}
 }
 
-// left is what is left of the time to wait.
+// left returns how much longer to wait.
 func (a *Asker) left(start time.Duration) time.Duration {
 	if a.Wait == config.WaitForever {
 		return config.WaitForever
@@ -92,8 +91,7 @@ func (a *Asker) left(start time.Duration) time.Duration {
 	return max(a.Wait-(a.Now()-start), 0)
 }
 
-// pause waits until the key may be free, the time to wait is over, or ctx ends; never longer than the backend
-// needs to tell, and d where it cannot tell.
+// pause waits until the key may be free, the wait is over, or ctx ends. If the store cannot notify us, it sleeps for d.
 func (a *Asker) pause(ctx context.Context, start, d time.Duration) {
 	left := a.left(start)
 	w, ok := a.Backend.(backends.Waiter)
@@ -111,16 +109,11 @@ func (a *Asker) pause(ctx context.Context, start, d time.Duration) {
 	}
 }
 
-// ask sends one acquire, and the same again with the same owner while the answer is not known and the backend timeout
-// lasts. It gives nothing back: whoever asks again finds by its owner what an unanswered try has taken.
-//
-//	nil                           the lease is ours
-//	*HeldError, *DoneError, ...   the store positively refused: final here
-//	permanent                     not known, and asking again is useless
-//	anything else                 not known: ask again
+// ask sends a request, and repeats it until the answer is known, the error is permanent, or the backend timeout is over. The
+// owner stays the same, so a repetition finds the lease that an unanswered request has taken.
 func (a *Asker) ask(ctx context.Context) (Granted, error) {
 	giveUp := a.Now() + a.Timeout
-	var why error // the last try is often cut short, and an earlier one says more than that it was
+	var why error // the last try often just times out, so an earlier error explains more
 	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		g, err := a.once(ctx, giveUp-a.Now())
 		if err == nil || backends.Positive(err) {
@@ -136,7 +129,7 @@ func (a *Asker) ask(ctx context.Context) (Granted, error) {
 	}
 }
 
-// once is one exchange. A grant whose lease has already run out on its way is no grant.
+// once sends one request. It rejects a lease that expired before the answer arrived.
 func (a *Asker) once(ctx context.Context, bound time.Duration) (Granted, error) {
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
@@ -169,11 +162,11 @@ type AbandonError struct{ Err error }
 
 func (e AbandonError) Error() string { return e.Err.Error() }
 
-// Backoff grows from first to most, jittered over its upper half, so that many hosts that were refused together do not
-// come back together.
+// Backoff doubles from First to Most. Jitter takes up to half off, so that hosts that were refused together do not retry
+// together.
 type Backoff struct{ First, Most, cur time.Duration }
 
-// Next is the next pause.
+// Next returns the next delay.
 func (b *Backoff) Next() time.Duration {
 	if b.cur == 0 {
 		b.cur = b.First

@@ -13,16 +13,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Several are the stores of a run that names more than one --backend. All of them have to grant. What a user is shown (token,
-// slot, status, history, done-marks, pauses) is the first one's.
+// Several combines the stores of a run with more than one --backend. All of them must grant the lease. Token, slot, status,
+// history, done-marks and pauses come from the first.
 type Several struct {
 	backends.Backend // the first
 	All              []backends.Backend
 	refuser          int // which one refused last
 }
 
-// part is r as store i is asked it. Run ids are the first store's alone: a done-mark that another has written could not be
-// taken back when the first says that the lease was lost.
+// part returns the request for store i. Only the first gets the run id: a done-mark in another could not be undone if the
+// first then reports the lease as lost.
 func part(r backends.Request, i int) backends.Request {
 	if i > 0 {
 		r.RunID, r.Last = "", false
@@ -30,7 +30,7 @@ func part(r backends.Request, i int) backends.Request {
 	return r
 }
 
-// share is the time for one of n stores, so that a silent one leaves some to the others.
+// share gives one of n stores its part of the time, so that a silent store leaves some for the others.
 func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -39,8 +39,8 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// Acquire asks one store after the other. If one refuses, the leases before it are given back at once, so that nobody holds
-// one store while waiting for another. After an unknown answer the caller asks again, or abandons all.
+// Acquire asks the stores in order. If one refuses, it abandons the earlier leases, so that no run holds one store while it
+// waits for another. After an unknown answer, the caller asks again or abandons all.
 func (s *Several) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
 	var held leases
 	for i, b := range s.All {
@@ -56,13 +56,13 @@ func (s *Several) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 	return held, nil
 }
 
-// refused gives back what the stores before i have granted, and has the first record the refusal if it is the last word.
+// refused abandons the leases before store i. If the run gives up, the first store records the refusal.
 func (s *Several) refused(ctx context.Context, r backends.Request, i int, err error) error {
 	s.refuser = i
 	if i == 0 {
 		return err
 	}
-	_ = Abandon(&Several{All: s.All[:i]}, r, quickAbandon) // what is not given back runs out
+	_ = Abandon(&Several{All: s.All[:i]}, r, quickAbandon) // if this fails, they expire
 	var held *backends.HeldError
 	if errors.As(err, &held) {
 		held.Reason = strings.TrimPrefix(held.Reason+"; on "+s.All[i].Name(), "; ")
@@ -87,7 +87,7 @@ func (s *Several) Wait(ctx context.Context, r backends.Request) error {
 	return err
 }
 
-// Abandon gives back in reverse order.
+// Abandon goes in reverse order.
 func (s *Several) Abandon(ctx context.Context, r backends.Request) error {
 	var errs []error
 	for i, b := range slices.Backward(s.All) {
@@ -98,7 +98,7 @@ func (s *Several) Abandon(ctx context.Context, r backends.Request) error {
 	return errors.Join(errs...)
 }
 
-// Attach finds the lease by the first store's token, and what belongs to it in the others by who holds it.
+// Attach finds the lease by its token in the first store, and by its holder in the others.
 func (s *Several) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
 	first, err := s.Backend.Attach(ctx, key, token)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *Several) Attach(ctx context.Context, key string, token int64) (backends
 	return held, nil
 }
 
-// Break breaks the lease in the first store, and what belongs to it in the others.
+// Break breaks the lease in the first store, and the same run's leases in the others.
 func (s *Several) Break(ctx context.Context, key string, token int64, by string) ([]backends.State, error) {
 	broken, err := s.Backend.Break(ctx, key, token, by)
 	for _, st := range broken {
@@ -144,7 +144,7 @@ func (s *Several) Break(ctx context.Context, key string, token int64, by string)
 	return broken, err
 }
 
-// tokenIn is the token that b gave to the run which another store shows like this; ErrLost if it has no lease there.
+// tokenIn returns the token that b gave to the run described by like, or ErrLost.
 func tokenIn(ctx context.Context, b backends.Backend, like backends.State) (int64, error) {
 	states, err := b.Status(ctx, like.Key)
 	if err != nil {
@@ -167,7 +167,7 @@ func (s *Several) Close() error {
 	return errors.Join(errs...)
 }
 
-// leases are one of each store, in the order in which they were taken. They are lost as soon as one of them is.
+// leases has one lease for each store, in order. Losing one loses all.
 type leases []heldIn
 
 type heldIn struct {
@@ -175,7 +175,7 @@ type heldIn struct {
 	store string
 }
 
-// on says in which store a lease is lost.
+// on adds the store's name to ErrLost.
 func (h heldIn) on(err error) error {
 	if errors.Is(err, backends.ErrLost) {
 		return fmt.Errorf("%w (on %s)", err, h.store)
@@ -183,7 +183,7 @@ func (h heldIn) on(err error) error {
 	return err
 }
 
-// Grant is the first store's, which may be relied on for no longer than any other.
+// Grant returns the first store's grant, with the largest drift of all.
 func (l leases) Grant() backends.Grant {
 	g := l[0].Grant()
 	for _, h := range l[1:] {
@@ -202,7 +202,7 @@ func (l leases) Files() (all []*os.File) {
 	return all
 }
 
-// Renew renews one lease after the other. A store that does not answer keeps no loss in another from being noticed.
+// Renew goes on after a store that does not answer, so that it still notices a loss in another.
 func (l leases) Renew(ctx context.Context, ttl time.Duration) (unknown error) {
 	for i, h := range l {
 		ctx, cancel := share(ctx, len(l)-i)

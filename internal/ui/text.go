@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 )
 
-// Quoted shows what a user wrote, cut where it is long.
+// Quoted quotes user input, and shortens it if it is long.
 func Quoted(s string) string {
 	if len(s) > 60 {
 		s = s[:60] + "..."
@@ -21,13 +21,13 @@ func Quoted(s string) string {
 	return strconv.Quote(s)
 }
 
-// Duration tells a duration with two units at most, as people say it: 44m12s, 1d3h, 250ms.
+// Duration formats d with at most two units: 44m12s, 1d3h, 250ms.
 func Duration(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d < 0 {
 		return "-" + Duration(-d)
 	}
-	// A duration that rounds up to the next unit is told in that one: 1h, not 60m.
+	// Round first, to get 1h instead of 60m.
 	if r := d.Round(10 * time.Millisecond); r < time.Minute {
 		switch {
 		case d < time.Millisecond:
@@ -54,7 +54,7 @@ func twoUnits(a int, unitA string, b int, unitB string) string {
 	return fmt.Sprintf("%d%s%d%s", a, unitA, b, unitB)
 }
 
-// Cause is the cause without the path, which the message has already.
+// Cause strips the path from an error, for a message that already has it.
 func Cause(err error) error {
 	var p *os.PathError
 	if errors.As(err, &p) {
@@ -63,8 +63,7 @@ func Cause(err error) error {
 	return err
 }
 
-// OneLine makes text safe to print: whatever a holder, a reason or a server put into it can neither begin a line of its
-// own nor move a terminal's cursor. Everything that is not printable is written as Go would quote it.
+// OneLine escapes unprintable characters, so that untrusted text can neither start a new line nor control a terminal.
 func OneLine(s string) string {
 	if clean(s) {
 		return s
@@ -86,9 +85,8 @@ func OneLine(s string) string {
 	return b.String()
 }
 
-// JSON is one line of JSON that is safe to print. encoding/json escapes line breaks and the ASCII control characters; of
-// the rest that a terminal obeys, or shows as something else (DEL, U+009B, which begins a sequence as ESC [ does, and what
-// turns the direction of writing), it escapes none.
+// JSON encodes v as one line that is safe to print. Unlike encoding/json, it also escapes DEL, U+009B (which acts like ESC [)
+// and the characters that change the direction of text.
 func JSON(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil || clean(string(b)) {

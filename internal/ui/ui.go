@@ -1,7 +1,8 @@
-// Package ui is how lockrun speaks to people: the messages on stderr, and the form that values have in them and in listings.
+// Package ui prints lockrun's messages, and formats values for people.
 package ui
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"sync"
@@ -13,33 +14,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Voice is the program's voice. It speaks on stderr only, in lines that begin with "lockrun: ", in lower case, without a
-// full stop, one line a message; an error's line says what was tried, where, why it failed and what to do about it.
+// Voice prints messages on stderr. A message is one line in lower case, without a full stop. An error says what happened,
+// where, and what to do.
 //
-// It is quiet: cron mails whatever a job prints, so a run that went well, a skip and a done say nothing unless a person
-// is looking (a terminal) or asked (--verbose).
+// cron mails all output, so a success or a skip prints nothing, except on a terminal or with --verbose.
 //
-// Saying something never delays or kills lockrun. Lines go through a bounded queue to one writer, which is started by
-// the first message, so that a silent run pays for nothing; where the queue is full because nobody reads stderr, the
-// line is dropped. All methods are safe for concurrent use.
+// Printing never delays or kills lockrun. The first message starts a writer with a bounded queue. If nobody reads stderr and
+// the queue is full, messages are dropped. All methods are safe for concurrent use.
 type Voice struct {
 	Manner
-	File *os.File // kept, because a file that nobody refers to is closed
-	fd   int      // -1 where there is nowhere to write
+	File *os.File // a reference keeps the garbage collector from closing it
+	fd   int      // -1 without a file
 	tty  bool
 
-	once  sync.Once
-	ready atomic.Bool // the writer runs
-	lines chan string
-	idle  chan chan struct{} // flush requests
+	once   sync.Once
+	ready  atomic.Bool // the writer runs
+	writes chan func()
 }
 
 const (
-	queue    = 256                    // lines that may wait for a slow reader
-	patience = 250 * time.Millisecond // how long an exit waits for a reader that does not read
+	queue     = 256                    // lines that may wait for a slow reader
+	flushTime = 250 * time.Millisecond // how long an exit waits for a reader that does not read
 )
 
-// Manner is how a voice speaks.
+// Manner holds the options of a Voice.
 type Manner struct {
 	JSON    bool   // one object a line
 	Quiet   bool   // errors only
@@ -47,27 +45,23 @@ type Manner struct {
 	Key     string // goes into each JSON object
 }
 
-// New returns the voice of one invocation, writing to f, which is not closed and may be broken or nobody's.
+// New returns a Voice that writes to f, which may be nil or broken.
 func New(f *os.File, m Manner) *Voice {
 	u := &Voice{Manner: m, File: f, fd: FdOf(f)}
 	u.tty = u.fd >= 0 && isatty.IsTerminal(uintptr(u.fd))
 	return u
 }
 
-// FdOf is the file's descriptor, -1 where it has none. File.Fd would switch a descriptor that others share to blocking
-// mode.
+// FdOf returns the file's descriptor, or -1. File.Fd would switch a shared descriptor to blocking mode.
 func FdOf(f *os.File) int {
 	n := -1
-	if f == nil {
-		return n
-	}
 	if conn, err := f.SyscallConn(); err == nil {
 		_ = conn.Control(func(fd uintptr) { n = int(fd) })
 	}
 	return n
 }
 
-// Err says why lockrun did not do what it was asked for. It is told even with --quiet.
+// Err says why lockrun failed, even with --quiet.
 func (u *Voice) Err(format string, a ...any) { u.say("error", format, a...) }
 
 // Warn says what went wrong without changing the outcome; --quiet silences it.
@@ -84,18 +78,18 @@ func (u *Voice) Notice(format string, a ...any) {
 	}
 }
 
-// Watched tells whether notices are told, for what costs something to find out.
+// Watched reports whether notices are printed.
 func (u *Voice) Watched() bool { return u.Verbose || u.tty && !u.Quiet }
 
-// Info is told with --verbose only.
+// Info prints only with --verbose.
 func (u *Voice) Info(format string, a ...any) {
 	if u.Verbose {
 		u.say("info", format, a...)
 	}
 }
 
-// said is one line of --log-format json.
-type said struct {
+// jsonLine is one line of --log-format json.
+type jsonLine struct {
 	Time  string `json:"time"`
 	Level string `json:"level"`
 	Key   string `json:"key,omitempty"`
@@ -103,71 +97,48 @@ type said struct {
 }
 
 func (u *Voice) say(level, format string, a ...any) {
-	if u.fd < 0 {
-		return
-	}
 	text := fmt.Sprintf(format, a...)
 	line := "lockrun: " + OneLine(text)
 	switch {
 	case u.JSON:
-		b, err := JSON(said{Time: time.Now().UTC().Format(time.RFC3339Nano), Level: level, Key: u.Key, Msg: text})
-		if err != nil {
-			return
-		}
+		b, _ := JSON(jsonLine{Time: time.Now().UTC().Format(time.RFC3339Nano), Level: level, Key: u.Key, Msg: text})
 		line = string(b)
 	case level == "warning":
 		line = "lockrun: warning: " + OneLine(text)
 	}
 	u.once.Do(u.start)
 	select {
-	case u.lines <- line + "\n":
-	default: // nobody reads: the message is worth less than the job
+	case u.writes <- func() { _ = WriteRaw(u.fd, line+"\n") }:
+	default: // nobody is reading, and the job matters more than the message
 	}
 }
 
 func (u *Voice) start() {
-	u.lines = make(chan string, queue)
-	u.idle = make(chan chan struct{}, 1)
-	go u.write()
+	u.writes = make(chan func(), queue)
+	go func() {
+		for write := range u.writes {
+			write()
+		}
+	}()
 	u.ready.Store(true)
 }
 
-func (u *Voice) write() {
-	for {
-		select {
-		case l := <-u.lines:
-			_ = WriteRaw(u.fd, l) // nobody is left to be told
-		case done := <-u.idle:
-			for len(u.lines) > 0 {
-				_ = WriteRaw(u.fd, <-u.lines)
-			}
-			close(done)
-		}
-	}
-}
-
-// Flush waits until everything said so far is written, or 250 ms have passed because nobody reads it. It is free where
-// nothing was said.
+// Flush waits until all messages are written, but gives up on a reader that does not read.
 func (u *Voice) Flush() {
 	if !u.ready.Load() {
 		return
 	}
-	done, limit := make(chan struct{}), time.NewTimer(patience)
-	defer limit.Stop()
+	ctx, written := context.WithTimeout(context.Background(), flushTime)
+	defer written()
 	select {
-	case u.idle <- done:
-	case <-limit.C:
-		return
-	}
-	select {
-	case <-done:
-	case <-limit.C:
+	case u.writes <- written:
+		<-ctx.Done()
+	case <-ctx.Done():
 	}
 }
 
-// WriteRaw writes by write(2): os.File.Write would raise SIGPIPE on descriptors 1 and 2 when the reader is gone, which
-// ends a Go program. A descriptor that its other users made non-blocking is waited for; any other error ends it, with what
-// was written until then.
+// WriteRaw calls write(2) directly, because os.File raises SIGPIPE on stdout and stderr if the reader is gone. It waits if
+// another process has made the descriptor non-blocking.
 func WriteRaw(fd int, s string) error {
 	for b := []byte(s); len(b) > 0; {
 		n, err := syscall.Write(fd, b)

@@ -40,14 +40,14 @@ endif
 TESTFLAGS ?=
 # Extra flags for the attacks: make torture TORTUREFLAGS='-on redis -seed 7'
 TORTUREFLAGS ?=
-# Extra flags for the comparison: make bench-peers PEERSFLAGS='-only frozen,killed -faults 5'
-PEERSFLAGS ?=
+# Extra flags for the measurements: make bench BENCHFLAGS='-only start,memory'
+BENCHFLAGS ?=
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore.
 TEST := $(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test
 
-.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench bench-peers dist package-test torture mutants clean help
+.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench dist package-test torture mutants clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -103,11 +103,8 @@ cross: # other systems compile; Windows, where nothing would be protected, is re
 		CGO_ENABLED=0 GOOS=$${to%/*} GOARCH=$${to#*/} $(GO) build -o /dev/null . ; done
 	{ ! GOOS=windows $(GO) build ./internal/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 
-bench: build ## lockrun beside flock, see bench/README.md
-	$(GO) run ./bench -lockrun ./lockrun
-
-bench-peers: build ## lockrun beside flock, etcdctl, SET NX, Redisson, ShedLock and Curator, with their real servers
-	CC='$(BUILD_CC)' $(GO) run ./bench/peers -lockrun ./lockrun $(PEERSFLAGS)
+bench: build ## measure lockrun and its peers (BENCHFLAGS=-update rewrites the tables of bench/README.md)
+	$(GO) run ./bench -lockrun '$(abspath $(OUT))' $(BENCHFLAGS)
 
 dist: ## archives, deb, rpm, apk, checksums and bills of materials for all systems, unpublished, into dist/
 	cd packaging && $(GO) build -o ../dist-tools/ github.com/goreleaser/goreleaser/v2

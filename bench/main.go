@@ -1,106 +1,114 @@
-// Command bench measures what lockrun costs beside flock(1), as ratios within one run, because milliseconds differ from
-// machine to machine and from minute to minute. Both commands of a pair are started by the same few lines, in turns.
+// Command bench measures lockrun and its peers on real servers, and prints the tables of bench/README.md.
+// Run it on Linux, from the root of the repository:
 //
-//	go run ./bench -lockrun ./lockrun
+//	make bench BENCHFLAGS='-only start,memory'
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime/debug"
+	"runtime"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// bench is one measurement of the machine it runs on.
+// tb is the scope of a measurement. As in a test, Fatalf ends it, and whatever it started is cleaned up.
+type tb = testserver.TB
+
+// bench is one run of this program.
 type bench struct {
-	lockrun, flock, yes, sleep string // programs, as absolute paths
-	before                     string // an earlier lockrun; "" for none
-	dir                        string // where stores and lock files live
-	runs                       int
-	burst                      int
-	hold                       time.Duration
-	keys, records              int
+	lockrun string
+	against string // another build of lockrun, or ""
+	sizes
+	out    io.Writer
+	failed atomic.Bool
+}
+
+type sizes struct {
+	runs      int // of each command that is timed
+	rounds    int // of each measurement with contenders
+	handovers int
+	burst     int // processes that try one key
+	queue     int // processes that wait for one key
+	crowd     int // connections that try one key
+	records   int // in the history
+}
+
+var (
+	full  = sizes{runs: 300, rounds: 3, handovers: 9, burst: 200, queue: 100, crowd: 1000, records: 1_000_000}
+	quick = sizes{runs: 10, rounds: 1, handovers: 3, burst: 10, queue: 20, crowd: 150, records: 3000}
+)
+
+// allParts names the tables in the order in which they are printed.
+const allParts = "start,memory,crowd,history,handover,peers,faults"
+
+var parts = map[string]func(*bench){
+	"start":    (*bench).start,
+	"memory":   (*bench).memory,
+	"crowd":    (*bench).crowds,
+	"history":  (*bench).history,
+	"handover": (*bench).handover,
+	"peers":    (*bench).compare,
+	"faults":   (*bench).faults,
 }
 
 func main() {
-	b := &bench{}
-	flag.StringVar(&b.lockrun, "lockrun", "./lockrun", "the program to measure")
-	flag.StringVar(&b.before, "before", "", "an earlier lockrun, for observers to compare with")
-	flag.IntVar(&b.runs, "n", 300, "runs of each command of a pair")
-	flag.IntVar(&b.burst, "burst", 200, "starts at one instant")
-	flag.DurationVar(&b.hold, "hold", time.Minute, "how long the idle CPU is watched")
-	flag.IntVar(&b.keys, "keys", 100_000, "keys of the grown store")
-	flag.IntVar(&b.records, "records", 1_000_000, "history records of the grown store")
-	only := flag.String("only", "start,init,skip,stores,burst,memory,idle,waiting,growth,observers", "what to measure")
+	var report strings.Builder
+	b := &bench{sizes: full, out: io.MultiWriter(os.Stdout, &report)}
+	flag.StringVar(&b.lockrun, "lockrun", "./lockrun", "the `program` to measure")
+	flag.StringVar(&b.against, "against", "", "another `build` of lockrun, which gets a column in the start table")
+	flag.BoolFunc("quick", "use small counts, to check that everything works", func(string) error { b.sizes = quick; return nil })
+	only := flag.String("only", allParts, "the `tables` to print")
+	update := flag.Bool("update", false, "also write the tables into bench/README.md")
 	flag.Parse()
-	if err := b.all(strings.Split(*only, ",")); err != nil {
+
+	err := b.run(strings.Split(*only, ","))
+	if *update {
+		err = errors.Join(err, updateReadme("bench/README.md", report.String()))
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-// all measures what was asked for and prints one table.
-func (b *bench) all(only []string) error {
-	debug.SetGCPercent(-1) // a collection in the middle of a run would be counted as the command's
-	if err := b.prepare(); err != nil {
-		return err
+func (b *bench) run(names []string) error {
+	if i := slices.IndexFunc(names, func(name string) bool { return parts[name] == nil }); i >= 0 {
+		return fmt.Errorf("unknown table %q; choose from %s", names[i], allParts)
 	}
-	defer os.RemoveAll(b.dir)
-	measures := map[string]func() ([]row, error){
-		"start": b.start, "init": b.inits, "skip": b.skip, "stores": b.stores, "burst": b.bursts, "memory": b.memory, "idle": b.idle, "waiting": b.waiting, "growth": b.growth, "observers": b.observers,
+	fmt.Fprintf(b.out, "<!--date-->\nMeasured on %s, with %d cores.\n\n", time.Now().Format(time.DateOnly), runtime.NumCPU())
+	for _, name := range names {
+		fmt.Fprintf(b.out, "<!--%s-->\n", name)
+		parts[name](b)
+		fmt.Fprintln(b.out)
 	}
-	fmt.Println("| measure | lockrun | peer | ratio |")
-	fmt.Println("|---|---|---|---|")
-	for _, name := range only {
-		f := measures[name]
-		if f == nil {
-			return fmt.Errorf("nothing is called %q", name)
-		}
-		rows, err := f()
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		for _, r := range rows {
-			fmt.Println(r)
-		}
+	if b.failed.Load() {
+		return errors.New("some measurements failed; see the messages above")
 	}
 	return nil
 }
 
-// prepare finds the programs and makes a folder beside this one, so that a real file system is measured, not /tmp.
-func (b *bench) prepare() (err error) {
-	for name, to := range map[string]*string{"flock": &b.flock, "true": &b.yes, "sleep": &b.sleep, b.lockrun: &b.lockrun} {
-		if *to, err = exec.LookPath(name); err != nil {
-			return err
-		}
-		if *to, err = filepath.Abs(*to); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll("bench/out", 0o755); err != nil {
+// updateReadme replaces each paragraph of the file that starts with the same line as a paragraph of the report.
+func updateReadme(file, report string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
 		return err
 	}
-	if b.dir, err = os.MkdirTemp("bench/out", ""); err != nil {
-		return err
+	paragraphs := strings.Split(string(text), "\n\n")
+	for table := range strings.SplitSeq(report, "\n\n") {
+		marker, _, _ := strings.Cut(table, "\n")
+		for i, p := range paragraphs {
+			if marker != "" && strings.HasPrefix(p, marker) {
+				paragraphs[i] = table
+			}
+		}
 	}
-	b.dir, err = filepath.Abs(b.dir)
-	return err
+	return os.WriteFile(file, []byte(strings.Join(paragraphs, "\n\n")), 0o644)
 }
-
-// row is one line of the table.
-type row struct{ what, ours, peer, ratio string }
-
-func (r row) String() string {
-	return fmt.Sprintf("| %s | %s | %s | %s |", r.what, r.ours, r.peer, r.ratio)
-}
-
-// versus is a row of two durations.
-func versus(what string, ours, peer time.Duration) row {
-	return row{what, ms(ours), ms(peer), fmt.Sprintf("%.2f", float64(ours)/float64(peer))}
-}
-
-func ms(d time.Duration) string { return fmt.Sprintf("%.2f ms", float64(d)/float64(time.Millisecond)) }

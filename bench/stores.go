@@ -1,38 +1,93 @@
 package main
 
-// stores is what a run costs more when its lease or its record is in more than one store, against the same run with one.
-func (b *bench) stores() ([]row, error) {
-	url := func(name string) string { return "sqlite://" + b.at(name) }
-	variants := []struct {
-		what, store string
-		options     []string
-	}{
-		{"", "one.db", nil},
-		{"`--record` in the store of the lease", "same.db", []string{"--record", url("same.db")}},
-		{"`--record` in another file", "lease.db", []string{"--record", url("record.db")}},
-		{"two backends, both files", "first.db", []string{"-b", url("first.db"), "-b", url("second.db")}},
-		{"`--ttl auto`, with a history of a hundred", "auto.db", []string{"--ttl", "auto"}},
-		{"`--on-unavailable fallback`, not needed", "main.db", []string{"--on-unavailable", "fallback", "--fallback", url("fallback.db")}},
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/redis"
+	"github.com/lockrun/lockrun/backends/sqldb"
+	"github.com/lockrun/lockrun/backends/sqlite"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// wrapper is a command line that runs a job under a lock, without the job.
+type wrapper []string
+
+func (w wrapper) around(job ...string) []string { return slices.Concat([]string(w), job) }
+
+// key is the name of every lock here. Each measurement has its own server.
+const key = "benchkey"
+
+// lockrunOn initializes a store, and returns the command line that runs a job on it.
+func lockrunOn(t tb, program, url string, options ...string) wrapper {
+	output(t, program, "init", "--backend", url)
+	return slices.Concat([]string{program, "--backend", url, "--key", key}, options, []string{"--"})
+}
+
+func flock(t tb, options ...string) wrapper {
+	need(t, "flock")
+	return slices.Concat([]string{"flock"}, options, []string{filepath.Join(tempDir(t), key)})
+}
+
+type server interface {
+	Freeze()
+	Thaw()
+}
+
+// startStore starts an empty store. The server is nil if there is no single one.
+func startStore(t tb, name string) (url string, s server) {
+	switch name {
+	case "SQLite":
+		return "sqlite://" + filepath.Join(tempDir(t), "lockrun.db"), nil
+	case "Redis":
+		s := testserver.StartRedis(t, testserver.RedisConfig{})
+		return s.URL(), s
+	case "Redis quorum":
+		return testserver.StartQuorum(t, 3, testserver.RedisConfig{}).URL(), nil
+	case "PostgreSQL":
+		s := testserver.StartPostgres(t, testserver.PostgresConfig{})
+		return s.URL(), s
+	case "etcd":
+		s := testserver.StartEtcd(t)
+		return "etcd://" + s.Addr() + "/bench", s
+	case "ZooKeeper":
+		s := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{})
+		return s.URL("/bench"), s
+	case "Kafka":
+		s := testserver.StartKafka(t, testserver.KafkaConfig{})
+		return s.URL("bench"), s
+	case "NATS":
+		s := testserver.StartNATS(t)
+		return "nats://" + s.Addr() + "/bench", s
+	case "Kubernetes":
+		s := testserver.StartKubernetes(t)
+		os.Unsetenv("KUBERNETES_SERVICE_HOST") // inside a pod, lockrun would use the real cluster
+		os.Setenv("KUBECONFIG", s.Admin())
+		return "kubernetes://default", s
 	}
-	var all []*command
-	for _, v := range variants {
-		c, err := commandOf(b.at(v.store), b.lockrun, append(append([]string{"--key", "k"}, v.options...), "--", b.yes)...)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	codes := make([]int, len(all))
-	if _, err := inTurns(100, codes, all...); err != nil { // makes the stores, and the history
-		return nil, err
-	}
-	m, err := inTurns(b.runs, codes, all...)
-	if err != nil {
-		return nil, err
-	}
-	var rows []row
-	for i, v := range variants[1:] {
-		rows = append(rows, versus("a run with "+v.what+", against one without", m[i+1], m[0]))
-	}
-	return rows, nil
+	panic("unknown store " + name)
+}
+
+func storeURL(t tb, name string) string {
+	url, _ := startStore(t, name)
+	return url
+}
+
+var drivers = map[string]func(*backends.URL, backends.Options) (backends.Store, error){
+	"sqlite": sqlite.Open, "redis": redis.Open, "postgres": sqldb.Open,
+}
+
+// openStore opens a store in this process. It connects at the first request.
+func openStore(t tb, url string) backends.Store {
+	u, err := backends.ParseURL(url)
+	must(t, err)
+	s, err := drivers[u.Scheme](u, backends.Options{}.WithDefaults())
+	must(t, err)
+	return s
+}
+
+func request(key string) backends.Request {
+	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", Host: "host", PID: 1, TTL: patience, Slots: 1}
 }

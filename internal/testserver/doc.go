@@ -16,36 +16,3 @@
 // A new kind of server is an own type around [Process]: prepare gives it its port and folder, program says how to start it,
 // and run starts it. See prometheus.go.
 package testserver
-
-import "time"
-
-// TB is what the package needs of a test. *testing.T and *testing.B have it, and a program that measures can bring its
-// own, which testing.TB does not allow.
-type TB interface {
-	Helper()
-	Logf(format string, args ...any)
-	Fatalf(format string, args ...any) // does not return
-	Skipf(format string, args ...any)  // does not return
-	Failed() bool
-	Cleanup(func())
-}
-
-// patience bounds every wait for a server. Only where something is broken it is reached, so a busy machine has time.
-const patience = 3 * time.Minute
-
-// await calls check until it returns nil, and ends the test with its last error after patience.
-func await(t TB, what string, check func() error) {
-	t.Helper()
-	if err := poll(check); err != nil {
-		t.Fatalf("%s: still not after %v: %v", what, patience, err)
-	}
-}
-
-// poll is await for those who can do something about a failure.
-func poll(check func() error) error {
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		if err := check(); err == nil || time.Now().After(deadline) {
-			return err
-		}
-	}
-}

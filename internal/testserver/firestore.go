@@ -3,7 +3,6 @@ package testserver
 import (
 	"fmt"
 	"net/http"
-	"strings"
 )
 
 // Firestore is Google's own emulator of it. It keeps everything in memory, so that a restart loses it.
@@ -31,7 +30,7 @@ func (f *Firestore) URL(collection string) string {
 // Clear removes every document of the project that URL names.
 func (f *Firestore) Clear() {
 	f.t.Helper()
-	if err := f.ask(http.MethodDelete, "/emulator/v1/projects/lockrun-test/databases/(default)/documents", ""); err != nil {
+	if _, err := call(http.MethodDelete, f.Addr(), "/emulator/v1/projects/lockrun-test/databases/(default)/documents", ""); err != nil {
 		f.t.Fatalf("emptying %s: %v", f.name, err)
 	}
 }
@@ -45,27 +44,9 @@ func (f *Firestore) warmUp() error {
 		{"batchGet", `{"documents":["` + database + `/a/b"]}`},
 		{"runQuery", `{"structuredQuery":{"from":[{"collectionId":"a"}],"orderBy":[{"field":{"fieldPath":"c"}}]}}`},
 	} {
-		if err := f.ask(http.MethodPost, "/v1/"+database+":"+ask[0], ask[1]); err != nil {
+		if _, err := call(http.MethodPost, f.Addr(), "/v1/"+database+":"+ask[0], ask[1]); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (f *Firestore) ask(method, path, body string) error {
-	req, err := http.NewRequest(method, "http://"+f.Addr()+path, strings.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Authorization", "Bearer owner")
-	c := http.Client{Timeout: patience}
-	r, err := c.Do(req)
-	if err != nil {
-		return err
-	}
-	defer r.Body.Close()
-	if r.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", path, r.Status)
-	}
-	return err
 }

@@ -3,13 +3,10 @@ package testserver
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 )
 
 // PrometheusConfig is what a Prometheus scrapes and judges.
@@ -54,21 +51,6 @@ func (c PrometheusConfig) text() string {
 		fmt.Fprintf(&b, "  - {job_name: %q, static_configs: [{targets: [%q]}]}\n", job, target)
 	}
 	return b.String()
-}
-
-// get asks a server that speaks HTTP, and wants the status 200.
-func get(addr, path string) ([]byte, error) {
-	client := http.Client{Timeout: 10 * time.Second}
-	r, err := client.Get("http://" + addr + path)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	if err == nil && r.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", r.Status, body)
-	}
-	return body, err
 }
 
 // Sample is one series of a query's result, at one moment.

@@ -67,31 +67,28 @@ func TestServersDieWithTheTestProcess(t *testing.T) {
 	}
 }
 
-// recorder is a TB that remembers how a test was ended.
-type recorder struct {
-	TB
-	said string
+// ending calls f and describes how it ended.
+func ending(f func(TB)) string {
+	switch err := Run(f); {
+	case err == nil:
+		return ""
+	case errors.Is(err, ErrSkipped):
+		return err.Error()
+	default:
+		return "failed: " + err.Error()
+	}
 }
 
-func (r *recorder) Fatalf(format string, args ...any) { r.end("failed: "+format, args) }
-func (r *recorder) Skipf(format string, args ...any)  { r.end("skipped: "+format, args) }
-
-func (r *recorder) end(format string, args []any) {
-	r.said = fmt.Sprintf(format, args...)
-	panic(r)
-}
-
-// ending calls f and returns how it ended the test.
-func ending(t *testing.T, f func(TB)) (said string) {
-	r := &recorder{TB: t}
-	defer func() {
-		if v := recover(); v != nil && v != any(r) {
-			panic(v)
-		}
-		said = r.said
-	}()
-	f(r)
-	return said
+func TestRunCleansUpInReverseOrder(t *testing.T) {
+	order := ""
+	said := ending(func(t TB) {
+		t.Cleanup(func() { order += "b" })
+		t.Cleanup(func() { order += "a" })
+		t.Fatalf("no server")
+	})
+	if said != "failed: no server" || order != "ab" {
+		t.Errorf("%q, cleanups %q", said, order)
+	}
 }
 
 func TestNeed(t *testing.T) {
@@ -99,7 +96,7 @@ func TestNeed(t *testing.T) {
 		{"true", "sh", ""}, {"", "nosuch", "skipped: nosuch is missing"}, {"true", "nosuch", "failed: nosuch is missing"},
 	} {
 		t.Setenv("CI", c.ci)
-		said := ending(t, func(tb TB) { Need(tb, c.program) })
+		said := ending(func(tb TB) { Need(tb, c.program) })
 		if testing.Short() {
 			c.want = "skipped: needs " + c.program
 		}
@@ -111,7 +108,7 @@ func TestNeed(t *testing.T) {
 
 func TestServerThatCannotStartShowsItsLog(t *testing.T) {
 	Need(t, "redis-server")
-	said := ending(t, func(tb TB) { StartRedis(tb, RedisConfig{Args: []string{"--no-such-option", "1"}}) })
+	said := ending(func(tb TB) { StartRedis(tb, RedisConfig{Args: []string{"--no-such-option", "1"}}) })
 	if !strings.HasPrefix(said, "failed") || !strings.Contains(said, "no-such-option") {
 		t.Error(said)
 	}

@@ -1,5 +1,5 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
-  <!-- The JVM's lock libraries, only to be measured beside lockrun. Nothing of it becomes part of lockrun. -->
+  <!-- The lock libraries that lockrun is compared with. They are not part of lockrun. -->
   <modelVersion>4.0.0</modelVersion>
   <groupId>lockrun.bench</groupId>
   <artifactId>peers</artifactId>
@@ -17,14 +17,14 @@
       <version>6.3.0</version>
     </dependency>
     <dependency>
-      <groupId>org.apache.curator</groupId>
-      <artifactId>curator-recipes</artifactId>
-      <version>5.7.1</version>
+      <groupId>com.zaxxer</groupId>
+      <artifactId>HikariCP</artifactId>
+      <version>5.1.0</version>
     </dependency>
     <dependency>
-      <groupId>org.mariadb.jdbc</groupId>
-      <artifactId>mariadb-java-client</artifactId>
-      <version>3.5.3</version>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <version>42.7.5</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

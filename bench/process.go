@@ -1,0 +1,169 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// patience is how long a command may take before it counts as hanging.
+const patience = 90 * time.Second
+
+// tempDir is not below /tmp, which may be in memory and would flatter SQLite.
+func tempDir(t tb) string {
+	cache, err := os.UserCacheDir()
+	must(t, err)
+	must(t, os.MkdirAll(cache, 0o755))
+	dir, err := os.MkdirTemp(cache, "lockrun-bench-")
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return dir
+}
+
+func open(t tb, path string) *os.File {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	must(t, err)
+	t.Cleanup(func() { f.Close() })
+	return f
+}
+
+// output runs a command that is not timed, and returns what it printed.
+func output(t tb, argv ...string) string {
+	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%q: %v: %s", argv, err, out)
+	}
+	return string(out)
+}
+
+// command starts copies of a program in one process group. It avoids os/exec, whose overhead would be added to both sides
+// of a ratio and make it look better.
+type command struct {
+	t                     tb
+	path                  string
+	argv, env             []string
+	stdin, stdout, stderr *os.File
+	group                 int // the pid of the first copy
+	running               int
+}
+
+func newCommand(t tb, argv []string) *command {
+	path, err := exec.LookPath(argv[0])
+	must(t, err)
+	null := open(t, os.DevNull)
+	c := &command{t: t, path: path, argv: argv, stdin: null, stdout: null, stderr: open(t, filepath.Join(tempDir(t), "stderr"))}
+	c.env = []string{"PATH=/usr/bin:/bin", "HOME=/", "KUBECONFIG=" + os.Getenv("KUBECONFIG")} // loading a locale would slow flock down
+	t.Cleanup(c.kill)
+	return c
+}
+
+func (c *command) start(copies int) {
+	files := []uintptr{c.stdin.Fd(), c.stdout.Fd(), c.stderr.Fd()}
+	c.group = 0
+	for range copies {
+		pid, err := syscall.ForkExec(c.path, c.argv, &syscall.ProcAttr{Env: c.env, Files: files, Sys: &syscall.SysProcAttr{Setpgid: true, Pgid: c.group}})
+		must(c.t, err)
+		c.running++
+		if c.group == 0 {
+			c.group = pid
+		}
+	}
+}
+
+// wait waits until this many copies have exited. It checks their code, because a command that fails looks fast.
+func (c *command) wait(copies, code int) {
+	group := c.group
+	defer time.AfterFunc(patience, func() { _ = syscall.Kill(-group, syscall.SIGKILL) }).Stop()
+	for range copies {
+		if got := c.reap(); got != code {
+			c.fail(fmt.Sprintf("exited %d, want %d", got, code))
+		}
+	}
+}
+
+func (c *command) reap() (code int) {
+	var status syscall.WaitStatus
+	for {
+		if _, err := syscall.Wait4(-c.group, &status, 0, nil); err != syscall.EINTR {
+			must(c.t, err)
+			c.running--
+			return status.ExitStatus()
+		}
+	}
+}
+
+func (c *command) kill() {
+	for c.running > 0 {
+		_ = syscall.Kill(-c.group, syscall.SIGKILL)
+		c.reap()
+	}
+}
+
+func (c *command) fail(what string) {
+	stderr, _ := os.ReadFile(c.stderr.Name())
+	c.t.Fatalf("%q %s: %s", c.argv, what, stderr)
+}
+
+// timed returns a sampler that starts copies of a command at once, and waits until all have exited with code.
+func timed(t tb, argv []string, copies, code int) func() time.Duration {
+	c := newCommand(t, argv)
+	return func() time.Duration {
+		began := time.Now()
+		c.start(copies)
+		c.wait(copies, code)
+		return time.Since(began)
+	}
+}
+
+// holder is a tool with a job that prints its pid, and then sleeps until finish is called or this program ends.
+type holder struct {
+	*command
+	printed *os.File
+	gate    *os.File // a named pipe, because not every tool passes stdin on
+	job     int
+}
+
+func newHolder(t tb, wrap wrapper) *holder {
+	gate := filepath.Join(tempDir(t), "gate")
+	must(t, syscall.Mkfifo(gate, 0o600))
+	h := &holder{command: newCommand(t, wrap.around("/bin/sh", "-c", `exec <"$0"; echo $$; read line`, gate)), gate: open(t, gate)}
+	var err error
+	h.printed, h.stdout, err = os.Pipe()
+	must(t, err)
+	t.Cleanup(func() { h.printed.Close(); h.stdout.Close() })
+	return h
+}
+
+// hold returns once the job runs.
+func hold(t tb, wrap wrapper) *holder {
+	h := newHolder(t, wrap)
+	h.start(1)
+	h.awaitJob()
+	return h
+}
+
+func (h *holder) awaitJob() {
+	if !h.startsWithin(patience) {
+		h.fail("did not start its job")
+	}
+}
+
+func (h *holder) startsWithin(d time.Duration) bool {
+	must(h.t, h.printed.SetReadDeadline(time.Now().Add(d)))
+	line := make([]byte, 32)
+	n, _ := h.printed.Read(line) // a write this small arrives in one piece
+	_, err := fmt.Sscan(string(line[:n]), &h.job)
+	return err == nil
+}
+
+func (h *holder) finish() { fmt.Fprintln(h.gate) }
+
+// alive counts a zombie as dead.
+func alive(pid int) bool {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return err == nil && !strings.Contains(string(stat), ") Z ")
+}

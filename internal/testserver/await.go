@@ -1,0 +1,50 @@
+package testserver
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// patience limits every wait for a server. It is long, so that only a broken server reaches it, and not a busy machine.
+const patience = 3 * time.Minute
+
+// await calls check until it returns nil. After patience, it fails the test with the last error.
+func await(t TB, what string, check func() error) {
+	t.Helper()
+	if err := poll(check); err != nil {
+		t.Fatalf("waited %v for %s: %v", patience, what, err)
+	}
+}
+
+// poll is like await, but returns the error.
+func poll(check func() error) error {
+	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+		if err := check(); err == nil || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+// call sends an HTTP request. Any status but 200 is an error.
+func call(method, addr, path, body string) ([]byte, error) {
+	req, err := http.NewRequest(method, "http://"+addr+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", "Bearer owner") // the Firestore emulator's admin; other servers ignore it
+	r, err := (&http.Client{Timeout: patience / 4}).Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Body.Close()
+	reply, err := io.ReadAll(r.Body)
+	if err == nil && r.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s: %s", path, r.Status, reply)
+	}
+	return reply, err
+}
+
+func get(addr, path string) ([]byte, error) { return call("GET", addr, path, "") }

@@ -16,8 +16,7 @@ import (
 	"time"
 )
 
-// Certs is a certificate that server and clients show each other, made for this test. It has signed itself, so it is its own
-// authority. It is good for localhost and 127.0.0.1.
+// Certs is a self-signed certificate for localhost and 127.0.0.1. It serves as server certificate, client certificate and CA.
 type Certs struct{ File, KeyFile string }
 
 // NewCerts makes a certificate. Two of them do not trust each other.
@@ -38,7 +37,7 @@ func (c *Certs) make() error {
 	}
 	serial := big.NewInt(time.Now().UnixNano())
 	cert := &x509.Certificate{
-		// Kubernetes takes the common name for the user's. Without the number two authorities would look alike.
+		// Kubernetes uses the common name as the user name. The serial number keeps two CAs distinct.
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "client", SerialNumber: serial.String()},
 		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -50,12 +49,12 @@ func (c *Certs) make() error {
 	return errors.Join(err1, err2, writePEM(c.File, "CERTIFICATE", public), writePEM(c.KeyFile, "PRIVATE KEY", private))
 }
 
-// writePEM writes a file that every user can read, as servers run as users of their own. The key is worth nothing.
+// writePEM writes a world-readable file, because some servers run as their own user. The key protects nothing.
 func writePEM(file, kind string, der []byte) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o644)
 }
 
-// both is one file with key and certificate, which is how Java wants them.
+// both returns one file with the key and the certificate, as Java expects.
 func (c *Certs) both() string {
 	key, _ := os.ReadFile(c.KeyFile)
 	cert, _ := os.ReadFile(c.File)
@@ -64,7 +63,7 @@ func (c *Certs) both() string {
 	return file
 }
 
-// Query is the part of a backend's URL that names the files. Only a server that asks clients for a certificate needs the last two.
+// Query returns the URL parameters ca, cert and key.
 func (c *Certs) Query() string {
 	return url.Values{"ca": {c.File}, "cert": {c.File}, "key": {c.KeyFile}}.Encode()
 }

@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Cluster is a Redis Cluster whose nodes call each other failed after a second of silence.
+// Cluster is a Redis Cluster with a node timeout of one second.
 type Cluster struct {
 	Nodes []*Redis
 	t     TB
 }
 
-// StartCluster starts three masters with a replica each, and returns when every node calls the cluster good.
+// StartCluster starts three masters with one replica each, and waits until the cluster is healthy.
 func StartCluster(t TB, config RedisConfig) *Cluster {
 	t.Helper()
 	Need(t, "redis-server", "redis-cli")
@@ -34,10 +34,10 @@ func StartCluster(t TB, config RedisConfig) *Cluster {
 	return c
 }
 
-// AwaitGood waits until every running node calls the cluster good, and its replicas follow.
+// AwaitGood waits until every running node reports a healthy cluster, and all replicas are connected.
 func (c *Cluster) AwaitGood() {
 	c.t.Helper()
-	await(c.t, "the cluster being good", func() error {
+	await(c.t, "a healthy cluster", func() error {
 		for _, r := range c.running() {
 			reply, err := r.Do("CLUSTER", "INFO")
 			info, replication := fmt.Sprint(reply), map[string]string{}
@@ -62,16 +62,16 @@ func (c *Cluster) running() (all []*Redis) {
 	return all
 }
 
-// URL is how lockrun is told of the cluster.
+// URL returns the backend URL of the cluster.
 func (c *Cluster) URL() string { return redisURL("redis+cluster", "", c.Nodes...) }
 
-// MasterOf is the node that serves a key at this moment, hash tags included. It waits while there is none.
+// MasterOf returns the node that serves a key, and waits if there is none.
 func (c *Cluster) MasterOf(key string) *Redis {
 	c.t.Helper()
 	return c.NewMasterOf(key, nil)
 }
 
-// NewMasterOf is MasterOf, but waits until it is another than old.
+// NewMasterOf is like MasterOf, but waits for a node other than old.
 func (c *Cluster) NewMasterOf(key string, old *Redis) (master *Redis) {
 	c.t.Helper()
 	await(c.t, "a master for "+key, func() error {
@@ -98,8 +98,7 @@ func (c *Cluster) masterBy(r *Redis, key string) *Redis {
 	return byPort(c.Nodes, port)
 }
 
-// Failover puts the replica of a key's master in its place, and returns the new master when all nodes agree. The old one
-// stays as a replica.
+// Failover promotes the replica of a key's master, and returns it once all nodes agree. The old master becomes a replica.
 func (c *Cluster) Failover(key string) *Redis {
 	c.t.Helper()
 	old := c.MasterOf(key)

@@ -1,18 +1,17 @@
-// Package testserver starts real servers for tests and measurements: Redis alone, under sentinels, as a cluster and for a
-// quorum, MariaDB alone and as a Galera cluster, MySQL, PostgreSQL, Kafka, ZooKeeper, etcd, and what stands in for clouds.
+// Package testserver starts real servers for tests and benchmarks: one for each store, alone or as a cluster, and emulators
+// of the cloud services.
 //
 //	r := testserver.StartRedis(t, testserver.RedisConfig{})
 //	r.URL()                 // redis://127.0.0.1:17042
-//	r.Freeze(); r.Thaw()    // connects, but nothing answers
-//	r.Kill(); r.Restart()   // kill -9, and again at the same address
+//	r.Freeze(); r.Thaw()    // accepts connections, but does not answer
+//	r.Kill(); r.Restart()   // kill -9, then start at the same address
 //
-// A [Proxy] in front of a server loses replies, swallows requests, resets, delays and refuses.
+// A [Proxy] in front of a server drops, delays, resets or refuses traffic.
 //
-// Every server has a loopback port and a folder of its own, answers before its start function returns, and ends with the
-// test, or with the test process, however that ends. When a test fails, the end of each server's log is shown.
+// Each server gets its own loopback port and folder, and is ready when its start function returns. It stops when the test
+// ends or the test process dies. A failed test shows the end of each server's log.
 //
-// The start functions skip a test under -short, and where the program is missing; see [Need].
+// The start functions skip the test under -short, or if the program is missing; see [Need].
 //
-// A new kind of server is an own type around [Process]: prepare gives it its port and folder, program says how to start it,
-// and run starts it. See prometheus.go.
+// To add a server, call prepare for a port and a folder, set its command line, and call run. See consul.go.
 package testserver

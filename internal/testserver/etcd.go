@@ -11,13 +11,13 @@ type Etcd struct {
 	certs *Certs // nil: without TLS
 }
 
-// StartEtcd starts one server. Its election time-out is half a second, so that it grants leases from a second on.
+// StartEtcd starts one server.
 func StartEtcd(t TB) *Etcd {
 	t.Helper()
 	return StartEtcds(t, 1, nil)[0]
 }
 
-// StartEtcds starts a cluster of n servers, which speak TLS with their clients if there are certificates, and want one of them.
+// StartEtcds starts a cluster of n servers. With certs, they require TLS and a client certificate.
 func StartEtcds(t TB, n int, certs *Certs) []*Etcd {
 	t.Helper()
 	Need(t, "etcd")

@@ -11,11 +11,11 @@ import (
 	"syscall"
 )
 
-// freePort gives a TCP port that is this test's until it ends. It keeps the UDP port of the same number, by which other test
-// processes see that.
+// freePort reserves a TCP port until the test ends. It binds the UDP port of the same number, so that other test processes see the
+// reservation.
 //
-// The port is below those that the kernel lends to outgoing connections (from 32768 on Linux): one of these could take it while
-// its server is down for a restart. So is the port 10,000 above, which the nodes of a Redis Cluster use as well.
+// The port is below the ephemeral range, so that no outgoing connection takes it while its server restarts. So is port+10000,
+// which Redis Cluster and Consul also use.
 func freePort(t TB) int {
 	t.Helper()
 	for range 1000 {
@@ -39,8 +39,8 @@ func addr(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 const folderPrefix = "lockrun-server-"
 
-// newFolder makes a folder that is removed when the test ends. It is not in t.TempDir, which other users cannot enter, and whose
-// path is too long for a Unix socket.
+// newFolder creates a folder that is removed when the test ends. t.TempDir will not do: other users cannot enter it, and its path
+// is too long for a Unix socket.
 func newFolder(t TB) string {
 	t.Helper()
 	sweep()
@@ -55,7 +55,7 @@ func newFolder(t TB) string {
 	return dir
 }
 
-// sweep removes what killed test processes left: the data of a database have tens of megabytes.
+// sweep removes the folders of killed test processes, since each can hold tens of megabytes.
 var sweep = sync.OnceFunc(func() {
 	all, _ := filepath.Glob(filepath.Join(os.TempDir(), folderPrefix+"*"))
 	for _, dir := range all {
@@ -67,8 +67,7 @@ var sweep = sync.OnceFunc(func() {
 	}
 })
 
-// cached gives a folder that is made once a machine, in the user's cache. Many processes may ask at once: one builds, the others
-// wait.
+// cached returns a folder in the user's cache, and builds it on first use. Concurrent processes wait for the one that builds.
 func cached(name string, build func(dir string) error) (string, error) {
 	root, err := os.UserCacheDir()
 	if err != nil {
@@ -102,7 +101,7 @@ func cached(name string, build func(dir string) error) (string, error) {
 	return dir, os.Rename(next, dir)
 }
 
-// template is the data of an empty database, made once a machine. Its user cannot enter root's cache, so that fill works elsewhere.
+// template caches the files of an empty database. fill runs in a temporary folder, because user cannot enter root's cache.
 func template(name, user string, fill func(dir string) error) (string, error) {
 	return cached(name, func(next string) error {
 		tmp, err := os.MkdirTemp("", "lockrun-template-")

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Firestore is Google's own emulator of it. It keeps everything in memory, so that a restart loses it.
+// Firestore is Google's emulator. It keeps its data in memory, so a restart loses it.
 type Firestore struct{ *Process }
 
 // StartFirestore starts one emulator. Any project and any database exist in it.
@@ -14,15 +14,14 @@ func StartFirestore(t TB) *Firestore {
 	const jar = "cloud-firestore-emulator.jar"
 	Need(t, jar, "java")
 	f := &Firestore{prepare(t, "the Firestore emulator")}
-	// The flags make Java start sooner and stay small; nothing here runs long enough for its second compiler.
-	f.argv = []string{find("java"), "-Duser.language=en", "-Djava.io.tmpdir=" + f.dir, "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-		"-cp", find(jar), "com.google.cloud.datastore.emulator.firestore.CloudFirestore", "--host=127.0.0.1", fmt.Sprint("--port=", f.port)}
+	f.argv = jvm("-Duser.language=en", "-Djava.io.tmpdir="+f.dir,
+		"-cp", find(jar), "com.google.cloud.datastore.emulator.firestore.CloudFirestore", "--host=127.0.0.1", fmt.Sprint("--port=", f.port))
 	f.ready = f.warmUp
 	run(f.Process)
 	return f
 }
 
-// URL is how lockrun is told of a collection in this emulator.
+// URL returns the backend URL of a collection in this emulator.
 func (f *Firestore) URL(collection string) string {
 	return "firestore://lockrun-test/" + collection + "?endpoint=http://" + f.Addr()
 }
@@ -35,8 +34,7 @@ func (f *Firestore) Clear() {
 	}
 }
 
-// warmUp asks for one of each kind of request in a project of its own. The first of them takes seconds on a busy machine,
-// longer than clients wait, as Java loads what it needs only then.
+// warmUp sends each kind of request once. Java loads classes on first use, which can outlast a client's timeout on a busy machine.
 func (f *Firestore) warmUp() error {
 	const database = "projects/warm-up/databases/(default)/documents"
 	for _, ask := range [][2]string{

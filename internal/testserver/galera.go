@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Galera is a cluster of three MariaDB servers. A node that is killed is shut out after 1.5 s; tighter times split a busy
-// cluster for good.
+// Galera is a cluster of three MariaDB servers. A dead node is evicted after 1.5 s. Shorter timeouts split a busy cluster
+// permanently.
 type Galera struct{ Nodes []*MariaDB }
 
-// StartGalera starts the cluster and returns when all nodes are in step, after some 7 s: they join one by one.
+// StartGalera starts the cluster and waits until all nodes are synced. They join one by one, in about 7 s.
 func StartGalera(t TB, config MariaDBConfig) *Galera {
 	t.Helper()
 	Need(t, "libgalera_smm.so", "rsync")
@@ -38,14 +38,14 @@ func StartGalera(t TB, config MariaDBConfig) *Galera {
 	first := g.Nodes[0]
 	first.argv = append(first.argv, "--wsrep-new-cluster")
 	run(first.Process)
-	// Nodes that begin with what the first one has take what is new, instead of a copy of everything, which takes 7 to 13 s.
+	// Seeding the other nodes with the first one's data avoids a full state transfer, which takes 7 to 13 s.
 	first.quit()
 	for _, m := range g.Nodes[1:] {
 		m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(first.data())) }
 	}
 	first.begin(false)
 	first.awaitReady()
-	first.argv = first.argv[:len(first.argv)-1] // if it is started again it must join the others, not found a cluster of its own
+	first.argv = first.argv[:len(first.argv)-1] // after a restart it must join the others, not start a new cluster
 	for _, m := range g.Nodes[1:] {
 		run(m.Process)
 	}

@@ -13,7 +13,6 @@ import (
 	"strings"
 )
 
-// kafkaVersion is the version of Kafka that is tested with.
 const kafkaVersion = "4.1.1"
 
 // kafkaPOM asks Maven for the broker and a logger that prints.
@@ -27,17 +26,17 @@ const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// KafkaConfig is how brokers are started. Its zero value is a broker without login and TLS that creates no topics by itself.
+// KafkaConfig configures brokers. The zero value means no login, no TLS and no automatic topics.
 type KafkaConfig struct {
 	TLS        *Certs            // clients speak TLS
 	Users      map[string]string // clients log in as one of these: name, password
-	ACL        bool              // with Users: who is not allowed something is denied it; see KafkaCluster.Allow
-	AutoCreate bool              // topics are created when somebody asks for them
+	ACL        bool              // with Users: deny whatever KafkaCluster.Allow has not allowed
+	AutoCreate bool              // create topics on first use
 	Proxied    bool              // clients reach each broker through its Proxy
 }
 
-// Kafka is one broker, and a controller as well. Beside what clients are told of, it listens on an address for the harness and for
-// the other brokers, without login, TLS and proxy.
+// Kafka is one node, both broker and controller. This package and the other brokers use a second listener without login, TLS or
+// proxy.
 type Kafka struct {
 	*Process
 	Proxy *Proxy // in front of it, with KafkaConfig.Proxied
@@ -49,7 +48,7 @@ type Kafka struct {
 	cluster *KafkaCluster
 }
 
-// KafkaCluster is brokers of which more than half have to run.
+// KafkaCluster is a set of brokers. It works while a majority is running.
 type KafkaCluster struct {
 	Nodes []*Kafka
 	t     TB
@@ -61,7 +60,7 @@ func StartKafka(t TB, config KafkaConfig) *Kafka {
 	return StartKafkaCluster(t, 1, config).Nodes[0]
 }
 
-// StartKafkaCluster starts n brokers and returns when each of them knows all of them. Of three, one may be killed.
+// StartKafkaCluster starts n brokers and waits until they all know each other.
 func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 	t.Helper()
 	Need(t, "java")
@@ -70,10 +69,10 @@ func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 		return errors.Join(os.WriteFile(pom, []byte(kafkaPOM), 0o644), runAs("", "mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",
 			"-DincludeScope=runtime", "-DoutputDirectory="+filepath.Join(dir, "lib")))
 	})
-	// The classes that a broker loads, as the JVM wants them in memory: it is ready in two thirds of the time, with half the work.
+	// A class data archive cuts a broker's start time by a third, and its CPU time by half.
 	classes, err := cached(filepath.Base(home)+"/archive-"+runtime.GOARCH, func(dir string) error {
 		newKafkaCluster(t, 1, KafkaConfig{}, kafkaJava(home, "-XX:ArchiveClassesAtExit="+filepath.Join(dir, "jsa"))).Nodes[0].quit()
-		_, err := os.Stat(filepath.Join(dir, "jsa")) // which is written at the very end
+		_, err := os.Stat(filepath.Join(dir, "jsa")) // the JVM writes it on exit
 		return err
 	})
 	if err != nil {
@@ -82,12 +81,11 @@ func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 	return newKafkaCluster(t, n, config, kafkaJava(home, "-XX:SharedArchiveFile="+filepath.Join(classes, "jsa")))
 }
 
-// kafkaJava begins the command line of Kafka's programs. The small compiler and collector start soonest. Each jar is named, since the
-// archive of classes is good for this very list.
+// kafkaJava returns the JVM command line for Kafka's programs. It lists each jar, because the archive only fits this exact class
+// path.
 func kafkaJava(home, archive string) []string {
 	jars, _ := filepath.Glob(filepath.Join(home, "lib", "*.jar"))
-	return []string{find("java"), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xshare:auto",
-		"-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", archive, "-cp", strings.Join(jars, ":")}
+	return jvm("-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", archive, "-cp", strings.Join(jars, ":"))
 }
 
 func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaCluster {
@@ -104,7 +102,7 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 		}
 		conf := filepath.Join(b.dir, "server.properties")
 		b.argv = append(slices.Clone(java), "kafka.Kafka", conf)
-		b.fill = func() error { // what formatting the folder would write, which takes a JVM
+		b.fill = func() error { // format the folder by hand, to save starting a JVM
 			meta := fmt.Sprintf("version=1\ncluster.id=lockrun-test-clusterwA\nnode.id=%d\ndirectory.id=lockrun-test-broker-%[1]dA\n", b.id)
 			return errors.Join(os.WriteFile(conf, []byte(b.properties()), 0o644),
 				os.WriteFile(filepath.Join(b.data(), "meta.properties"), []byte(meta), 0o644),
@@ -129,7 +127,7 @@ func (c *KafkaCluster) processes() (all []*Process) {
 
 const bootstrapFile = "bootstrap.checkpoint"
 
-// kafkaBootstrap is what formatting a folder writes for these users.
+// kafkaBootstrap returns the bootstrap file that Kafka's format tool writes for these users.
 func kafkaBootstrap(users map[string]string, java []string) ([]byte, error) {
 	var scram []string
 	for _, user := range slices.Sorted(maps.Keys(users)) {
@@ -151,14 +149,14 @@ func kafkaBootstrap(users map[string]string, java []string) ([]byte, error) {
 	return os.ReadFile(filepath.Join(dir, bootstrapFile))
 }
 
-// properties is the broker's configuration. The times are for a quick failover.
+// properties returns the broker's configuration, with short timeouts for a quick failover.
 func (b *Kafka) properties() string {
 	var voters []string
 	for _, n := range b.cluster.Nodes {
 		voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.control))
 	}
 	n, session := len(b.cluster.Nodes), 1500
-	if n == 1 { // there is nobody to fail over to, and a busy machine must not fence it
+	if n == 1 { // a single broker cannot fail over, and must not be fenced on a busy machine
 		session = 20_000
 	}
 	protocol := "PLAINTEXT"
@@ -193,7 +191,7 @@ initial.broker.registration.timeout.ms=%d
 	return text + b.config.secure()
 }
 
-// secure adds login, TLS and rights.
+// secure returns the properties for login, TLS and ACLs.
 func (c *KafkaConfig) secure() (text string) {
 	if c.TLS != nil {
 		text += "listener.name.client.ssl.keystore.type=PEM\nlistener.name.client.ssl.keystore.location=" + c.TLS.both() + "\n"
@@ -208,13 +206,13 @@ func (c *KafkaConfig) secure() (text string) {
 		}
 		text += ";\n"
 	}
-	if c.ACL { // the harness and the brokers have no names
+	if c.ACL { // this package and the brokers connect anonymously
 		text += "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"
 	}
 	return text
 }
 
-// Addr is the address that clients are told: the proxy's where there is one.
+// Addr returns the advertised address, which is the proxy's if there is one.
 func (b *Kafka) Addr() string {
 	if b.Proxy != nil {
 		return b.Proxy.Addr()
@@ -222,19 +220,15 @@ func (b *Kafka) Addr() string {
 	return b.Process.Addr()
 }
 
-// Cluster is what the broker belongs to, be it alone.
+// Cluster returns the broker's cluster. A single broker has one too.
 func (b *Kafka) Cluster() *KafkaCluster { return b.cluster }
 
-// URL is how lockrun is told of a topic on this broker.
+// URL returns the backend URL of a topic on this broker.
 func (b *Kafka) URL(topic string) string { return b.cluster.URL(topic) }
 
-// URL is how lockrun is told of a topic on this cluster: all its brokers, and the first user where there are some.
+// URL returns the backend URL of a topic, with all brokers and the first user, if any.
 func (c *KafkaCluster) URL(topic string) string {
-	var hosts []string
-	for _, b := range c.Nodes {
-		hosts = append(hosts, b.Addr())
-	}
-	u, config := &url.URL{Scheme: "kafka", Host: strings.Join(hosts, ","), Path: "/" + topic}, c.Nodes[0].config
+	u, config := &url.URL{Scheme: "kafka", Host: hosts(c.Nodes), Path: "/" + topic}, c.Nodes[0].config
 	if config.Users != nil {
 		name := slices.Min(slices.Collect(maps.Keys(config.Users)))
 		u.User = url.UserPassword(name, config.Users[name])

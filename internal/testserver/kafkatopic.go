@@ -12,7 +12,7 @@ import (
 	"github.com/segmentio/kafka-go"
 )
 
-// ask connects to the broker's inner address, for a moment.
+// ask calls f with a new connection to the broker's inner address.
 func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
 	c, err := kafka.DialContext(context.Background(), "tcp", b.inner)
 	if err != nil {
@@ -23,7 +23,7 @@ func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
 	return f(c)
 }
 
-// sees returns nil when the broker knows at least n brokers, and itself.
+// sees returns nil if the broker knows at least n brokers, including itself.
 func (b *Kafka) sees(n int) error {
 	return b.ask(func(c *kafka.Conn) error {
 		all, err := c.Brokers()
@@ -34,7 +34,7 @@ func (b *Kafka) sees(n int) error {
 	})
 }
 
-// partitions are those of a topic, none if it does not exist. Asking for all topics does not create any.
+// partitions returns a topic's partitions, if any. It asks for all topics, because asking for one could create it.
 func (b *Kafka) partitions(topic string) (all []kafka.Partition, err error) {
 	err = b.ask(func(c *kafka.Conn) error {
 		all, err = c.ReadPartitions()
@@ -45,7 +45,7 @@ func (b *Kafka) partitions(topic string) (all []kafka.Partition, err error) {
 	return all, err
 }
 
-// any is a broker that runs and is not frozen.
+// any returns a broker that is running and not frozen.
 func (c *KafkaCluster) any() *Kafka {
 	c.t.Helper()
 	for _, b := range c.Nodes {
@@ -57,8 +57,8 @@ func (c *KafkaCluster) any() *Kafka {
 	return nil
 }
 
-// send asks for a change. The library's own requests cannot be used: lockrun registers others in their place. In the answer, after its
-// header, the error code is at codeAt.
+// send sends a raw admin request. It cannot use kafka-go's request types, because lockrun registers its own instead. codeAt is the
+// offset of the error code in the response body.
 func (b *Kafka) send(key, version int16, codeAt int, fields ...any) error {
 	c, err := net.DialTimeout("tcp", b.inner, 5*time.Second)
 	if err != nil {
@@ -70,7 +70,7 @@ func (b *Kafka) send(key, version int16, codeAt int, fields ...any) error {
 	if _, err := c.Write(append(encode(int32(len(request))), request...)); err != nil {
 		return err
 	}
-	answer := make([]byte, 4+4+codeAt+2) // its length and the number of the request come first
+	answer := make([]byte, 4+4+codeAt+2) // the length and the correlation id come first
 	if _, err := io.ReadFull(c, answer); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (b *Kafka) send(key, version int16, codeAt int, fields ...any) error {
 	return nil
 }
 
-// encode writes numbers and texts as Kafka does.
+// encode serializes numbers and strings in Kafka's wire format.
 func encode(fields ...any) (b []byte) {
 	for _, f := range fields {
 		if s, ok := f.(string); ok {
@@ -92,7 +92,7 @@ func encode(fields ...any) (b []byte) {
 	return b
 }
 
-// change is send to any broker. It ends the test if that refuses.
+// change sends a request to any broker, and fails the test on an error.
 func (c *KafkaCluster) change(what string, key, version int16, codeAt int, fields ...any) {
 	c.t.Helper()
 	if err := c.any().send(key, version, codeAt, fields...); err != nil {
@@ -102,7 +102,7 @@ func (c *KafkaCluster) change(what string, key, version int16, codeAt int, field
 
 const kafkaPatience = int32(60_000)
 
-// CreateTopic creates a topic with any configuration, also one that lockrun would refuse, and returns when it has a leader.
+// CreateTopic creates a topic, even one that lockrun would reject, and waits until it has a leader.
 func (c *KafkaCluster) CreateTopic(topic string, partitions int, config map[string]string) {
 	c.t.Helper()
 	fields := []any{int32(1), topic, int32(partitions), int16(len(c.Nodes)), int32(0), int32(len(config))}
@@ -113,7 +113,7 @@ func (c *KafkaCluster) CreateTopic(topic string, partitions int, config map[stri
 	c.Leader(topic, partitions-1)
 }
 
-// HasTopic tells whether a topic exists.
+// HasTopic reports whether a topic exists.
 func (c *KafkaCluster) HasTopic(topic string) bool {
 	c.t.Helper()
 	all, err := c.any().partitions(topic)
@@ -129,19 +129,19 @@ func (c *KafkaCluster) SetTopic(topic, name, value string) {
 	c.change("setting "+name, 44, 0, 8, int32(1), int8(2), topic, int32(1), name, int8(0), value, int8(0))
 }
 
-// What a user may be allowed.
+// Operations for Allow.
 const (
 	AllowAll  int8 = 2
 	AllowRead int8 = 3
 )
 
-// Allow lets a user do something with a topic, where KafkaConfig.ACL is set, which the brokers learn a moment later.
+// Allow grants a user an operation on a topic. It needs KafkaConfig.ACL, and takes effect a moment later.
 func (c *KafkaCluster) Allow(user, topic string, operation int8) {
 	c.t.Helper()
 	c.change("allowing "+user+" something", 30, 1, 8, int32(1), int8(2), topic, int8(3), "User:"+user, "*", operation, int8(3))
 }
 
-// partition waits until one is as a test wants it.
+// partition waits until good accepts the state of a partition.
 func (c *KafkaCluster) partition(topic string, partition int, what string, good func(p kafka.Partition) bool) (p kafka.Partition) {
 	c.t.Helper()
 	await(c.t, what, func() error {
@@ -164,7 +164,7 @@ func (c *KafkaCluster) broker(id int) *Kafka {
 	return c.Nodes[id-1]
 }
 
-// Leader is the broker that leads a partition, once there is one that runs.
+// Leader waits until a partition has a running leader, and returns it.
 func (c *KafkaCluster) Leader(topic string, partition int) *Kafka {
 	c.t.Helper()
 	return c.broker(c.partition(topic, partition, "a leader", func(p kafka.Partition) bool {

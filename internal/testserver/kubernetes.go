@@ -4,33 +4,29 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 )
 
 // Kubernetes is the real API server, with an etcd of its own and without nodes.
 type Kubernetes struct {
 	*Process
-	Certs *Certs // those of clients are of a user called client
+	Certs *Certs // as a client certificate, it logs in the user "client"
 	Etcd  *Etcd
 }
 
-// AdminUser may do everything. Its token is worth nothing elsewhere.
+// AdminUser is a kubeconfig user with all rights.
 const AdminUser = `{"token": "admin"}`
 
-// StartKubernetes starts one. These users may do nothing yet, and their tokens are their names.
+// StartKubernetes starts an API server. The given users have no rights yet, and each one's token is its name.
 func StartKubernetes(t TB, users ...string) *Kubernetes {
 	t.Helper()
 	Need(t, "kube-apiserver", "kubectl")
 	k := &Kubernetes{prepare(t, "kube-apiserver"), NewCerts(t), StartEtcd(t)}
-	tokens, all := filepath.Join(k.dir, "tokens.csv"), "admin,admin,0,system:masters\n"
+	all := "admin,admin,0,system:masters\n"
 	for _, user := range users {
 		all += fmt.Sprintf("%s,%s,%s\n", user, user, user)
 	}
-	if err := os.WriteFile(tokens, []byte(all), 0o600); err != nil {
-		t.Fatalf("%v", err)
-	}
+	tokens := k.write("tokens.csv", all)
 	cert, key := k.Certs.File, k.Certs.KeyFile
 	k.program = program{
 		argv: []string{find("kube-apiserver"), "--etcd-servers", k.Etcd.URL(), "--bind-address", "127.0.0.1", "--secure-port", fmt.Sprint(k.port),
@@ -39,7 +35,7 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 			"--service-cluster-ip-range", "10.0.0.0/24", "--endpoint-reconciler-type", "none"},
 		ready: func() error {
 			if err := listens(k.port); err != nil {
-				return err // kubectl takes much of the time that the server needs to start
+				return err // polling with kubectl would slow the server's start
 			}
 			_, err := k.kubectl("get", "--raw", "/readyz")
 			return err
@@ -57,37 +53,29 @@ func (k *Kubernetes) RestartEmpty() {
 	k.Restart()
 }
 
-// URL is that of the API.
+// URL returns the address of the API.
 func (k *Kubernetes) URL() string { return "https://" + k.Addr() }
 
-// Admin is a kubeconfig file of AdminUser.
+// Admin returns a kubeconfig file for AdminUser.
 func (k *Kubernetes) Admin() (file string) { return k.Config(k.URL(), AdminUser) }
 
-// Account is a service account of the namespace default, as a user of Config.
+// Account returns a kubeconfig user for a service account in the default namespace.
 func (k *Kubernetes) Account(name string) (user string) {
 	k.t.Helper()
-	empty := filepath.Join(k.dir, "empty")
-	if err := os.WriteFile(empty, []byte("{}"), 0o600); err != nil {
-		k.t.Fatalf("%v", err)
-	}
 	var r struct{ Status json.RawMessage }
-	out := k.Kubectl("create", "--raw", "/api/v1/namespaces/default/serviceaccounts/"+name+"/token", "-f", empty)
+	out := k.Kubectl("create", "--raw", "/api/v1/namespaces/default/serviceaccounts/"+name+"/token", "-f", k.write("empty", "{}"))
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		k.t.Fatalf("the token of %s is %s", name, out)
 	}
 	return string(r.Status) // it has the field token
 }
 
-// Config writes a kubeconfig file for the API at url, with a user as such files have it.
+// Config writes a kubeconfig file for the API at url. user is the JSON of its user entry.
 func (k *Kubernetes) Config(url, user string) (file string) {
 	k.t.Helper()
 	text := fmt.Sprintf(`{"current-context": "it", "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
 		"clusters": [{"name": "it", "cluster": {"server": %q, "certificate-authority": %q}}], "users": [{"name": "it", "user": %s}]}`, url, k.Certs.File, user)
-	file = filepath.Join(k.dir, fmt.Sprintf("config-%x", sha256.Sum256([]byte(text))))
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		k.t.Fatalf("%v", err)
-	}
-	return file
+	return k.write(fmt.Sprintf("config-%x", sha256.Sum256([]byte(text))), text)
 }
 
 // Kubectl runs kubectl as the admin, and returns what it prints.

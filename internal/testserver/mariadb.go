@@ -14,31 +14,31 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// Database is the empty database that every server of MariaDB, MySQL and PostgreSQL has here.
+// Database names the empty database on every MariaDB, MySQL and PostgreSQL server.
 const Database = "lockrun"
 
-// MariaDBConfig is how a MariaDB server is started. Its zero value is a server whose user root needs no password.
+// MariaDBConfig configures a server. The user root needs no password.
 type MariaDBConfig struct {
-	TLS   *Certs    // offer TLS, with --require-secure-transport in Args ask for it
+	TLS   *Certs    // offer TLS; add --require-secure-transport to Args to require it
 	Env   []string  // "TZ=Europe/Berlin"
-	Clock time.Time // what the server's clock reads at the start, by libfaketime; it goes on across restarts. Zero: the time
+	Clock time.Time // if set, the server's clock starts here (libfaketime), and keeps running across restarts
 	Args  []string  // more options, as on mariadbd's command line: "--default-time-zone=+05:30"
 }
 
-// MariaDB is one server of MariaDB, or of MySQL: see StartMySQL.
+// MariaDB is one MariaDB or MySQL server.
 type MariaDB struct {
 	*Process
 	db *sql.DB
 }
 
-// innodbOptions make the files of an empty server small: 24 MB instead of 114, which matters because every start copies
-// them. They are part of the format, so a server has to be started with those that its data were made with.
+// innodbOptions shrink the files that every start copies from 114 MB to 24. A server must run with the options that its files were
+// created with.
 var innodbOptions = []string{"--innodb-log-file-size=8M", "--innodb-data-file-path=ibdata1:5M:autoextend",
 	"--innodb-autoextend-increment=1", "--innodb-buffer-pool-size=64M"}
 
-const ariaOption = "--aria-log-file-size=8M" // the same for what only MariaDB has
+const ariaOption = "--aria-log-file-size=8M" // likewise, for MariaDB only
 
-// StartMariaDB starts one server. The first call on a machine makes its data, later ones copy them.
+// StartMariaDB starts one server from a cached copy of an empty database.
 func StartMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	t.Helper()
 	m := newMariaDB(t, config)
@@ -64,7 +64,7 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	return newDatabase(t, config, "mysql", data, []string{find("mariadbd"), "--no-defaults", ariaOption})
 }
 
-// newDatabase prepares a server that begins with a copy of data. What a power cut would lose may be lost; what a kill -9 would, may not.
+// newDatabase prepares a server with a copy of data. Its commits survive kill -9, but not a power cut.
 func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *MariaDB {
 	t.Helper()
 	m := &MariaDB{Process: prepare(t, filepath.Base(argv[0]))}
@@ -77,7 +77,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	}
 	if !config.Clock.IsZero() {
 		Need(t, "libfaketime.so.1")
-		// An offset, as an instant would be there again after a restart. Threads time their waits by the monotonic clock, which stays.
+		// Use an offset, because a fixed time would repeat after a restart. The monotonic clock stays real, for timed waits.
 		m.env = append(m.env, "LD_PRELOAD="+find("libfaketime.so.1"), "FAKETIME_DONT_FAKE_MONOTONIC=1",
 			fmt.Sprintf("FAKETIME=%+.3f", time.Until(config.Clock).Seconds()))
 	}
@@ -96,7 +96,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	return m
 }
 
-// words makes a file name of what a program says of its version.
+// words turns the output of --version into a file name.
 func words(version string) string {
 	return strings.Join(strings.FieldsFunc(version, func(r rune) bool { return r < '0' || r > 'z' }), "-")
 }
@@ -104,7 +104,7 @@ func words(version string) string {
 // Socket is the path of the server's Unix socket.
 func (m *MariaDB) Socket() string { return filepath.Join(m.dir, "s") }
 
-// URL is how lockrun is told of this server, as root.
+// URL returns the backend URL of this server, as root.
 func (m *MariaDB) URL() string { return m.URLFor("root", "") }
 
 // URLFor is URL for another user.
@@ -120,7 +120,7 @@ func databaseURL(scheme, addr, user, password string) string {
 	return u.String()
 }
 
-// Exec runs one statement as root by the Unix socket, and so past any Proxy, and ends the test when it fails.
+// Exec runs a statement as root, bypassing any Proxy. It fails the test on an error.
 func (m *MariaDB) Exec(statement string, args ...any) {
 	m.t.Helper()
 	if _, err := m.db.Exec(statement, args...); err != nil {
@@ -128,7 +128,7 @@ func (m *MariaDB) Exec(statement string, args ...any) {
 	}
 }
 
-// Query is Exec for one value, as text.
+// Query is like Exec, but returns one value as text.
 func (m *MariaDB) Query(query string, args ...any) (v string) {
 	m.t.Helper()
 	if err := m.db.QueryRow(query, args...).Scan(&v); err != nil {

@@ -2,23 +2,22 @@ package testserver
 
 import (
 	"fmt"
-	"os"
 	"strings"
 )
 
 // NATS is one NATS server with JetStream, alone or in a cluster.
 type NATS struct {
 	*Process
-	health string // the address that tells whether it is well
+	health string // address of the monitoring endpoint
 }
 
-// StartNATS starts one server. Lines are more of its configuration.
+// StartNATS starts one server, and adds lines to its configuration.
 func StartNATS(t TB, lines ...string) *NATS {
 	t.Helper()
 	return StartNATSCluster(t, 1, lines...)[0]
 }
 
-// StartNATSCluster starts n servers, of a release that is newer than those of distributions.
+// StartNATSCluster starts n servers. It builds them from source, because Debian's release is too old.
 func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 	t.Helper()
 	const version = "github.com/nats-io/nats-server/v2@v2.15.3"
@@ -36,23 +35,14 @@ func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 		if n > 1 {
 			config = append(config, "cluster { name: test, listen: "+routes[i]+", routes: [ nats://"+strings.Join(routes, ", nats://")+" ] }")
 		}
-		if err := os.WriteFile(s.dir+"/nats.conf", []byte(strings.Join(config, "\n")), 0o644); err != nil {
-			t.Fatalf("%v", err)
-		}
-		s.argv = []string{program, "-c", s.dir + "/nats.conf"}
+		s.argv = []string{program, "-c", s.write("nats.conf", strings.Join(config, "\n"))}
 	}
 	run(processes...)
 	for _, s := range all {
-		s.Await()
+		await(t, s.name, func() error { _, err := get(s.health, "/healthz"); return err }) // includes electing leaders
 	}
 	return all
 }
 
-// Name is what the others in the cluster call it.
+// Name returns the server's name in the cluster.
 func (s *NATS) Name() string { return fmt.Sprint("n", s.port) }
-
-// Await returns when the server is well, which includes that the cluster has found its leaders.
-func (s *NATS) Await() {
-	s.t.Helper()
-	await(s.t, s.name, func() error { _, err := get(s.health, "/healthz"); return err })
-}

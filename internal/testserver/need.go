@@ -8,13 +8,12 @@ import (
 	"testing"
 )
 
-// folders are searched beside PATH: Debian keeps daemons out of users' paths, and libraries are no programs.
+// folders are searched after PATH, for daemons, libraries and jars.
 var folders = []string{"/usr/sbin", "/usr/local/sbin", "/usr/local/bin",
 	"/usr/lib/galera", "/usr/lib64/galera-4", "/usr/lib/x86_64-linux-gnu/faketime", "/usr/lib/aarch64-linux-gnu/faketime", "/usr/lib/faketime", "/usr/share/java",
 	"/usr/lib/google-cloud-sdk/platform/cloud-firestore-emulator"}
 
-// Need skips the test, visibly, if one of the programs is missing here, or fails it in CI (see [Missing]). Servers are for full
-// runs only, so that under -short, too, the test is skipped.
+// Need calls [Missing] if one of the programs is not installed. Under -short, it always skips the test.
 func Need(t TB, programs ...string) {
 	t.Helper()
 	notShort(t, strings.Join(programs, ", "))
@@ -25,8 +24,8 @@ func Need(t TB, programs ...string) {
 	}
 }
 
-// Missing skips a test that cannot be run here. Where CI=true it fails the test instead: nobody reads what is skipped there.
-// Google's emulator of Firestore is the exception, since no distribution has it.
+// Missing skips a test that cannot run here. If CI=true it fails the test instead, because nobody notices skips there. The
+// Firestore emulator is exempt, since no distribution packages it.
 func Missing(t TB, why string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" && !strings.HasPrefix(why, "cloud-firestore-emulator.jar") {
@@ -38,13 +37,13 @@ func Missing(t TB, why string) {
 // notShort skips the test under -short.
 func notShort(t TB, what string) {
 	t.Helper()
-	// A program that measures has no flags of package testing to ask.
+	// testing.Short panics outside a test.
 	if testing.Testing() && testing.Short() {
 		t.Skipf("needs %s, which -short leaves out", what)
 	}
 }
 
-// find gives the path of a program or library, or "".
+// find returns the path of a program or library, or "".
 func find(name string) string {
 	if p, err := exec.LookPath(name); err == nil {
 		return p
@@ -59,13 +58,13 @@ func find(name string) string {
 	return ""
 }
 
-// fetched gives the folder of a program that no distribution has, which is fetched once a machine.
+// fetched returns the folder of a program that is downloaded on first use.
 func fetched(t TB, version string, fetch func(dir string) error) string {
 	t.Helper()
 	notShort(t, version)
 	dir, err := cached(strings.ReplaceAll(version, "/", "-"), fetch)
 	if err != nil {
-		Missing(t, version+" cannot be had: "+err.Error())
+		Missing(t, version+" cannot be installed: "+err.Error())
 	}
 	return dir
 }
@@ -77,7 +76,12 @@ func npm(packages ...string) func(dir string) error {
 	}
 }
 
-// goInstall builds a program in Go.
+// goInstall builds a Go program.
 func goInstall(version string) func(dir string) error {
 	return func(dir string) error { return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", version) }
+}
+
+// jvm returns the command line of a JVM that starts quickly and stays small.
+func jvm(args ...string) []string {
+	return append([]string{find("java"), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"}, args...)
 }

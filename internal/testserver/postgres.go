@@ -12,16 +12,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// PostgresConfig is how a PostgreSQL server is started. Its zero value is a server whose user postgres needs no password, with
-// an empty database called lockrun. All other users need one over TCP.
+// PostgresConfig configures a server. Over TCP, every user but postgres needs a password.
 type PostgresConfig struct {
 	TLS    *Certs    // offer TLS
 	Access string    // lines of pg_hba.conf that come first: "hostssl all all all scram-sha-256"
 	Args   []string  // more options, as on postgres' command line: "-c", "timezone=Asia/Kolkata"
-	Of     *Postgres // the server that this one is a read-only replica of
+	Of     *Postgres // if set, start as a read-only replica of this server
 }
 
-// Postgres is one server of PostgreSQL.
+// Postgres is one PostgreSQL server.
 type Postgres struct{ *Process }
 
 const access = "\nlocal all all trust\nhost all postgres all trust\nhost replication postgres all trust\nhost all all all scram-sha-256\n"
@@ -35,7 +34,7 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 	p.argv = append([]string{find("postgres"), "-D", p.data(), "-p", fmt.Sprint(p.port), "-k", p.dir, "-c", "listen_addresses=127.0.0.1", "-c", "fsync=off",
 		"-c", "full_page_writes=off", "-c", "max_connections=200", "-c", "shared_buffers=32MB"}, config.Args...)
 	if c := config.TLS; c != nil {
-		key := filepath.Join(p.dir, "server.key") // it accepts no key that others can read
+		key := filepath.Join(p.dir, "server.key") // PostgreSQL rejects a key that others can read
 		if text, err := os.ReadFile(c.KeyFile); err != nil || os.WriteFile(key, text, 0o600) != nil {
 			t.Fatalf("no key for PostgreSQL: %v", err)
 		}
@@ -51,7 +50,7 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 	return p
 }
 
-// copy makes the data: a copy of an empty server, or of the one that this one follows.
+// copy fills the data folder from an empty template, or from the primary.
 func (p *Postgres) copy(config PostgresConfig) error {
 	if config.Of != nil {
 		err := errors.Join(own(p.dir, "postgres"), os.Chmod(p.data(), 0o700))
@@ -78,7 +77,7 @@ func (p *Postgres) create() {
 // Socket is the path of the server's Unix socket.
 func (p *Postgres) Socket() string { return filepath.Join(p.dir, fmt.Sprint(".s.PGSQL.", p.port)) }
 
-// URL is how lockrun is told of this server, as postgres.
+// URL returns the backend URL of this server, as postgres.
 func (p *Postgres) URL() string { return p.URLFor("postgres", "") }
 
 // URLFor is URL for another user.
@@ -86,7 +85,7 @@ func (p *Postgres) URLFor(user, password string) string {
 	return databaseURL("postgres", p.Addr(), user, password)
 }
 
-// Exec runs statements as postgres and ends the test when they fail.
+// Exec runs statements as postgres. It fails the test on an error.
 func (p *Postgres) Exec(statements string) {
 	p.t.Helper()
 	if _, err := p.ask(Database, statements); err != nil {
@@ -101,10 +100,10 @@ func (p *Postgres) RestartEmpty() {
 	p.create()
 }
 
-// Promote makes a replica a server of its own.
+// Promote turns a replica into a primary.
 func (p *Postgres) Promote() { p.Exec("SELECT pg_promote(true, 60)") }
 
-// Freeze also stops the processes that serve connections: the server has one for each.
+// Freeze stops the server and its per-connection processes.
 func (p *Postgres) Freeze() {
 	p.t.Helper()
 	p.Process.Freeze()
@@ -124,7 +123,7 @@ func (p *Postgres) each(s syscall.Signal) {
 	}
 }
 
-// ask goes by the socket, and so past any Proxy.
+// ask uses the Unix socket, which bypasses any Proxy.
 func (p *Postgres) ask(database, text string) ([]*pgconn.Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// Process is one server: a program with a port and a folder of its own. Its methods end the test when they cannot do what
-// they say.
+// Process is one server, with its own port and folder. Its methods fail the test on an error.
 type Process struct {
 	program
 	t    TB
@@ -24,21 +23,21 @@ type Process struct {
 	port int
 	dir  string
 
-	mu    sync.Mutex // held through starting and ending, so that the two do not cross
+	mu    sync.Mutex // serializes starting and stopping
 	cmd   *exec.Cmd
 	ended chan struct{} // closed when cmd has been reaped
 }
 
-// program is how to start a server, again and again.
+// program describes how to start and restart a server.
 type program struct {
 	argv  []string
-	env   []string     // beside this process's own
-	user  string       // who runs it if this process is root, which some servers refuse to be
-	fill  func() error // writes what the data folder needs; nil: nothing
-	ready func() error // asks the server something; nil: it takes connections
+	env   []string     // added to this process's environment
+	user  string       // the user to run as if we are root, which some servers refuse
+	fill  func() error // optional: populates the data folder
+	ready func() error // optional: checks readiness; by default, accepting a connection is enough
 }
 
-// prepare gives a server its port and its folder. Then its program can be told of them.
+// prepare reserves a port and a folder. The caller then fills in the program.
 func prepare(t TB, name string) *Process {
 	t.Helper()
 	p := &Process{t: t, port: freePort(t), dir: newFolder(t)}
@@ -47,7 +46,7 @@ func prepare(t TB, name string) *Process {
 	return p
 }
 
-// run starts servers and returns when all of them answer. In a cluster nobody does before most of them run.
+// run starts all servers before it waits for any, because a cluster only answers once a majority is up.
 func run(servers ...*Process) {
 	for _, p := range servers {
 		p.t.Helper()
@@ -75,7 +74,17 @@ func (p *Process) begin(fresh bool) {
 
 func (p *Process) data() string { return filepath.Join(p.dir, "data") }
 
-// renew makes the data folder as for a first start.
+// write creates a file in the server's folder, and returns its path.
+func (p *Process) write(name, text string) string {
+	p.t.Helper()
+	file := filepath.Join(p.dir, name)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		p.t.Fatalf("%v", err)
+	}
+	return file
+}
+
+// renew resets the data folder.
 func (p *Process) renew() error {
 	err := errors.Join(os.RemoveAll(p.data()), os.Mkdir(p.data(), 0o755))
 	if err == nil && p.fill != nil {
@@ -100,7 +109,7 @@ func (p *Process) start() error {
 	return nil
 }
 
-// inUse is how servers say that something has their address. What a killed PostgreSQL leaves behind ends a moment later.
+// inUse matches start failures that are worth a retry. The children of a killed PostgreSQL take a moment to exit.
 var inUse = regexp.MustCompile("(?i)address already in use|shared memory block .* is still in use")
 
 func (p *Process) awaitReady() {
@@ -128,13 +137,19 @@ func listens(port int) error {
 	return err
 }
 
-// Addr is the address that clients are told, "127.0.0.1:17042".
+// Addr returns the address for clients, like "127.0.0.1:17042".
 func (p *Process) Addr() string { return addr(p.port) }
 
-// Port is the port in Addr.
-func (p *Process) Port() int { return p.port }
+// hosts joins the addresses of servers for a URL.
+func hosts[S interface{ Addr() string }](servers []S) string {
+	var all []string
+	for _, s := range servers {
+		all = append(all, s.Addr())
+	}
+	return strings.Join(all, ",")
+}
 
-// Running tells whether the server's process is there, be it frozen.
+// Running reports whether the server's process exists, frozen or not.
 func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -153,14 +168,14 @@ func (p *Process) running() bool {
 	}
 }
 
-// Freeze stops the server's process without ending it: the kernel still accepts connections for it, and nothing answers.
+// Freeze suspends the server. The kernel still accepts connections, but nothing answers.
 func (p *Process) Freeze() {
 	p.t.Helper()
 	p.signal(syscall.SIGSTOP)
-	await(p.t, "freezing "+p.name, func() error { return stopped(p.cmd.Process.Pid) })
+	await(p.t, p.name+" to freeze", func() error { return stopped(p.cmd.Process.Pid) })
 }
 
-// Thaw lets a frozen server go on. It then answers what was asked meanwhile.
+// Thaw resumes a frozen server, which then answers the queued requests.
 func (p *Process) Thaw() {
 	p.t.Helper()
 	p.signal(syscall.SIGCONT)
@@ -176,7 +191,7 @@ func (p *Process) signal(s syscall.Signal) {
 	_ = p.cmd.Process.Signal(s)
 }
 
-// Kill is kill -9, also for what the server has started itself. It does nothing to a server that has ended.
+// Kill sends SIGKILL to the server and its children, if it is running.
 func (p *Process) Kill() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,7 +200,7 @@ func (p *Process) Kill() {
 
 func (p *Process) end() {
 	if p.running() {
-		children := p.children() // those of PostgreSQL have groups of their own, and would stay frozen for ever
+		children := p.children() // PostgreSQL's have their own process groups, and would stay frozen forever
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 		<-p.ended
 		for _, pid := range children {
@@ -204,26 +219,25 @@ func (p *Process) children() (pids []int) {
 	return pids
 }
 
-// quit lets the server end in order, for those who need its data.
+// quit shuts the server down cleanly, so that its files can be reused.
 func (p *Process) quit() {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
-	await(p.t, "ending "+p.name, func() error {
+	await(p.t, p.name+" to exit", func() error {
 		if p.Running() {
-			return errors.New("it runs")
+			return errors.New("it is still running")
 		}
 		return nil
 	})
 }
 
-// Restart starts the server again at the same address with the data that it has on disk, after a kill -9 if it still
-// runs.
+// Restart kills the server if it is running, and starts it with the same address and data.
 func (p *Process) Restart() {
 	p.t.Helper()
 	p.restart(false)
 }
 
-// RestartEmpty is Restart with the data taken away.
+// RestartEmpty is like Restart, but discards the data.
 func (p *Process) RestartEmpty() {
 	p.t.Helper()
 	p.restart(true)
@@ -244,7 +258,7 @@ func (p *Process) Log() string {
 	return string(b)
 }
 
-// cleanup ends the server for good; its data is not worth an orderly end.
+// cleanup kills the server, since nobody needs its data.
 func (p *Process) cleanup() {
 	p.Kill()
 	if p.t.Failed() {

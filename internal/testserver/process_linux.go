@@ -8,19 +8,18 @@ import (
 	"syscall"
 )
 
-// attributes makes a server die with this process, and lets it be killed together with what it starts.
+// attributes gives a server its own process group, and makes it die with this process.
 //
-// A server that changes its user by itself (mariadbd --user) loses its Pdeathsig by that, as any change of credentials
-// takes it away. So it is started as that user to begin with.
+// The user is set here because a server that switches users itself (mariadbd --user) loses its Pdeathsig.
 func attributes(user *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: user}
 }
 
-// stopped returns nil when every thread of a process is stopped: they stop one by one.
+// stopped returns nil once all threads of a process have stopped.
 func stopped(pid int) error {
 	tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, task := range tasks {
-		// The name in brackets before the state may hold anything. A file that is missing is a thread that has ended.
+		// The name before the state can contain parentheses. A missing file means that the thread has exited.
 		stat, err := os.ReadFile(task)
 		if err == nil && !strings.HasPrefix(string(stat[strings.LastIndexByte(string(stat), ')')+1:]), " T") {
 			return fmt.Errorf("a thread is not stopped: %s", stat)

@@ -4,10 +4,10 @@ package testserver
 
 import "syscall"
 
-// attributes lets a server be killed together with what it starts. Nothing here ends it when this process is killed.
+// attributes gives a server its own process group. On these systems it survives if this process is killed.
 func attributes(user *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Credential: user}
 }
 
-// stopped takes the signal's word for it.
+// stopped assumes that SIGSTOP has taken effect.
 func stopped(int) error { return nil }

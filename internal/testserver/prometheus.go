@@ -4,19 +4,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 )
 
-// PrometheusConfig is what a Prometheus scrapes and judges.
+// PrometheusConfig says what to scrape and which rules to evaluate.
 type PrometheusConfig struct {
 	Targets map[string]string // job name to host:port, whose /metrics is scraped five times a second
 	Rules   []string          // files of rules, evaluated as often
 	Text    string            // a configuration file without intervals, in place of Targets and Rules
 }
 
-// Prometheus is one server that is fed by Targets.
+// Prometheus is one Prometheus server.
 type Prometheus struct{ *Process }
 
 // StartPrometheus starts one server.
@@ -24,10 +22,7 @@ func StartPrometheus(t TB, config PrometheusConfig) *Prometheus {
 	t.Helper()
 	Need(t, "prometheus")
 	p := &Prometheus{prepare(t, "prometheus")}
-	file := filepath.Join(p.dir, "prometheus.yml")
-	if err := os.WriteFile(file, []byte(config.text()), 0o600); err != nil {
-		t.Fatalf("%v", err)
-	}
+	file := p.write("prometheus.yml", config.text())
 	p.program = program{
 		argv:  []string{find("prometheus"), "--config.file", file, "--storage.tsdb.path", p.data(), "--web.listen-address", p.Addr()},
 		ready: func() error { _, err := get(p.Addr(), "/-/ready"); return err },
@@ -59,7 +54,7 @@ type Sample struct {
 	Value  [2]any // seconds, and the value as text
 }
 
-// Query evaluates an expression now. An expression that is none is an error.
+// Query evaluates a PromQL expression at the current time.
 func (p *Prometheus) Query(expr string) ([]Sample, error) {
 	var answer struct{ Data struct{ Result []Sample } }
 	body, err := get(p.Addr(), "/api/v1/query?query="+url.QueryEscape(expr))

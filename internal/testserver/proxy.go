@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// Proxy stands in front of a TCP server and spoils what passes, at the moment that a test asks for.
+// Proxy forwards TCP connections to a server, and injects faults on demand.
 //
-// It is our own and not toxiproxy because the fault that matters most here is "this very reply is lost": toxiproxy's
-// toxics work on times and byte counts, not on the request that a reply belongs to.
+// toxiproxy cannot do what matters most here: drop the reply to one particular request.
 //
-// A request is what arrives in one read from the client. That fits the protocols here, in which a client sends a request
-// in one piece, far below a read's 64 KB, and waits for its reply. Under TLS requests cannot be told apart by content.
+// A request is whatever one read from the client returns. That works because our clients write small requests in one piece, and
+// then wait for the reply. Requests under TLS cannot be matched by content.
 type Proxy struct {
 	t        TB
 	upstream string
@@ -30,7 +29,7 @@ type Proxy struct {
 	requests int
 }
 
-// link is one connection through a proxy, whose lock guards it.
+// link is one proxied connection. Proxy.mu guards it.
 type link struct {
 	client *net.TCPConn
 	server net.Conn
@@ -39,7 +38,7 @@ type link struct {
 
 // fault is one request or reply to lose.
 type fault struct {
-	match []byte // the request holds this
+	match []byte // the request must contain this
 	reply bool   // lose the reply, else the request
 	after After
 	done  bool
@@ -49,14 +48,13 @@ type fault struct {
 type After int
 
 const (
-	// KeepOpen leaves the connection as if nothing had happened: its client waits for an answer.
+	// KeepOpen leaves the connection open, so the client keeps waiting.
 	KeepOpen After = iota
 	// CloseIt closes the connection to client and server.
 	CloseIt
 )
 
-// StartProxy starts a proxy for the server at upstream ("127.0.0.1:6379"), through which everything passes at first. It
-// ends with the test.
+// StartProxy starts a proxy for upstream ("127.0.0.1:6379"), with no faults. It stops when the test ends.
 func StartProxy(t TB, upstream string) *Proxy {
 	t.Helper()
 	p := &Proxy{t: t, upstream: upstream, port: freePort(t), links: map[*link]bool{}}
@@ -71,18 +69,17 @@ func (p *Proxy) set(change func()) {
 	change()
 }
 
-// Addr is the address that clients are told.
+// Addr returns the address for clients.
 func (p *Proxy) Addr() string { return addr(p.port) }
 
 // Accepted counts the connections so far.
 func (p *Proxy) Accepted() (n int) { p.set(func() { n = p.accepted }); return n }
 
-// Requests counts the requests so far, lost ones included: what a client sends in one piece is one request, so that a
-// pipeline counts once, as it costs one round trip.
+// Requests counts the requests so far, including lost ones. A pipeline counts once, since it is one round trip.
 func (p *Proxy) Requests() (n int) { p.set(func() { n = p.requests }); return n }
 
-// LoseReply lets the next request that contains match reach the server, and loses the server's answer to it. An empty
-// match is any request. The returned function tells whether that has happened, which is after the server has answered.
+// LoseReply forwards the next request that contains match, and drops its reply. An empty match matches any request. The returned
+// function reports whether the reply has been dropped.
 func (p *Proxy) LoseReply(match string, after After) func() bool {
 	return p.arm(&fault{match: []byte(match), reply: true, after: after})
 }
@@ -97,8 +94,7 @@ func (p *Proxy) arm(f *fault) func() bool {
 	return func() (done bool) { p.set(func() { done = f.done }); return done }
 }
 
-// BlackHole makes the proxy take everything from both sides and pass nothing on, also on new connections, until Heal.
-// What was swallowed is lost.
+// BlackHole discards all traffic on current and new connections, until Heal.
 func (p *Proxy) BlackHole() { p.set(func() { p.mute = true }) }
 
 // Delay holds back whatever arrives from either side for d, so that a round trip takes 2d longer.
@@ -114,8 +110,7 @@ func (p *Proxy) Reset() {
 	p.HangUp()
 }
 
-// HangUp closes all connections without a fault, as servers do with those that have idled for long: the next request on one
-// is sent, and never answered.
+// HangUp closes all connections cleanly, like a server's idle timeout. Clients notice at their next request.
 func (p *Proxy) HangUp() {
 	p.set(func() {
 		for l := range p.links {
@@ -124,7 +119,7 @@ func (p *Proxy) HangUp() {
 	})
 }
 
-// Refuse ends all connections, and new ones are refused, as if no server ran there.
+// Refuse closes all connections and refuses new ones, as if the server were down.
 func (p *Proxy) Refuse() {
 	p.set(func() {
 		if p.listener != nil {
@@ -135,7 +130,7 @@ func (p *Proxy) Refuse() {
 	p.HangUp()
 }
 
-// Heal ends BlackHole, Delay and Refuse, and disarms what was armed.
+// Heal removes all faults, including those that have not struck yet.
 func (p *Proxy) Heal() {
 	p.t.Helper()
 	p.mu.Lock()
@@ -155,7 +150,7 @@ func (p *Proxy) Heal() {
 	}()
 }
 
-// connect joins a client with the server. A server that cannot be reached shows as a connection closed at once.
+// connect links a client to the server. If the server is unreachable, it closes the client's connection.
 func (p *Proxy) connect(client *net.TCPConn) {
 	p.set(func() { p.accepted++ })
 	server, err := net.DialTimeout("tcp", p.upstream, 5*time.Second)
@@ -179,7 +174,7 @@ func (l *link) close() {
 	l.server.Close()
 }
 
-// pump hands on what may pass, until either side ends.
+// pump forwards what passes allows, until either side closes.
 func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte) bool) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -197,7 +192,7 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 	}
 }
 
-// request tells whether the server gets what the client sent.
+// request reports whether the server gets what the client sent.
 func (l *link) request(p *Proxy, b []byte) bool {
 	p.requests++
 	if l.losing != nil && l.losing.done {
@@ -217,7 +212,7 @@ func (l *link) request(p *Proxy, b []byte) bool {
 	return false
 }
 
-// reply tells whether the client gets what the server sent.
+// reply reports whether the client gets what the server sent.
 func (l *link) reply(p *Proxy, _ []byte) bool {
 	if l.losing != nil {
 		l.lose(l.losing)

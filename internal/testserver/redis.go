@@ -1,7 +1,6 @@
 package testserver
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,18 +8,17 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// RedisConfig is how a Redis server is started. Its zero value is a server that keeps nothing on disk, without password.
+// RedisConfig configures a server. The zero value means no persistence and no password.
 type RedisConfig struct {
 	Password string   // of the default user; "" for none
-	Persist  bool     // append-only file, written through: Restart has all that was acknowledged
-	TLS      *Certs   // speak nothing but TLS, and ask clients for the certificate
+	Persist  bool     // sync every write, so that Restart loses nothing
+	TLS      *Certs   // require TLS and a client certificate
 	Args     []string // more options, as on redis-server's command line: "--maxmemory", "4mb"
 }
 
@@ -43,7 +41,7 @@ func StartRedis(t TB, config RedisConfig) *Redis {
 	if config.Persist {
 		persist = []string{"--appendonly", "yes", "--appendfsync", "always"}
 	}
-	// Replicas follow quickly, for servers that have some.
+	// The repl options make replicas sync sooner.
 	r.argv = slices.Concat([]string{find("redis-server"), "--bind", "127.0.0.1", "--dir", r.data(), "--save", "", "--unixsocket", r.socket(),
 		"--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}, port, persist, config.Args)
 	if p := config.Password; p != "" {
@@ -56,27 +54,19 @@ func StartRedis(t TB, config RedisConfig) *Redis {
 
 func (r *Redis) socket() string { return filepath.Join(r.dir, "socket") }
 
-// URL is how lockrun is told of this server, with its password. One that speaks TLS has another.
+// URL returns the backend URL with the password. It does not work with TLS.
 func (r *Redis) URL() string { return redisURL("redis", "", r) }
 
 // redisURL names servers that share a password.
 func redisURL(scheme, path string, servers ...*Redis) string {
-	var hosts []string
-	for _, r := range servers {
-		hosts = append(hosts, r.Addr())
-	}
-	u := &url.URL{Scheme: scheme, Host: strings.Join(hosts, ","), Path: path}
+	u := &url.URL{Scheme: scheme, Host: hosts(servers), Path: path}
 	if p := servers[0].password; p != "" {
 		u.User = url.UserPassword("", p)
 	}
 	return u.String()
 }
 
-// RedisError is an error that the server answered, like "NOAUTH Authentication required.".
-type RedisError = goredis.Error
-
-// Do asks the server one thing by its Unix socket, and so past any Proxy. The reply is a string, an int64, nil or a []any of these.
-// A frozen server makes it return an error after 5 s.
+// Do sends one command, bypassing any Proxy, with a timeout of 5 s. The reply is a string, an int64, nil or a []any of these.
 func (r *Redis) Do(args ...string) (any, error) {
 	words := make([]any, len(args))
 	for i, a := range args {
@@ -84,7 +74,7 @@ func (r *Redis) Do(args ...string) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	conn, err := net.Dial("unix", r.socket()) // the library would print that it cannot
+	conn, err := net.Dial("unix", r.socket()) // go-redis would log a failed dial
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +88,7 @@ func (r *Redis) Do(args ...string) (any, error) {
 	return v, err
 }
 
-// Must is Do for what cannot fail; it ends the test when it does.
+// Must is like Do, but fails the test on an error.
 func (r *Redis) Must(args ...string) any {
 	r.t.Helper()
 	v, err := r.Do(args...)
@@ -121,7 +111,7 @@ func (r *Redis) Info(section string) (map[string]string, error) {
 	return info, err
 }
 
-// online waits until a master has n replicas that are in step.
+// online waits until n replicas of a master are in sync.
 func online(master *Redis, n int) {
 	await(master.t, "replication", func() error {
 		info, err := master.Info("replication")
@@ -143,7 +133,7 @@ func byPort(servers []*Redis, port string) *Redis {
 	return servers[i]
 }
 
-// Quorum is a number of Redis servers that do not know of each other.
+// Quorum is a set of independent Redis servers.
 type Quorum struct{ Servers []*Redis }
 
 // StartQuorum starts n servers.
@@ -156,47 +146,5 @@ func StartQuorum(t TB, n int, config RedisConfig) *Quorum {
 	return q
 }
 
-// URL is how lockrun is told of the servers.
+// URL returns the backend URL of the servers.
 func (q *Quorum) URL() string { return redisURL("redis+quorum", "", q.Servers...) }
-
-// Monitor sees the commands that a Redis server executes. It is for one goroutine.
-type Monitor struct {
-	r     *Redis
-	lines *bufio.Scanner
-	marks int
-}
-
-// Monitor starts watching. It ends with the test.
-func (r *Redis) Monitor() *Monitor {
-	r.t.Helper()
-	c, err := net.Dial("unix", r.socket())
-	if err == nil {
-		_, err = c.Write([]byte("MONITOR\r\n"))
-	}
-	if err != nil {
-		r.t.Fatalf("MONITOR: %v", err)
-	}
-	r.t.Cleanup(func() { c.Close() })
-	m := &Monitor{r: r, lines: bufio.NewScanner(c)}
-	m.lines.Scan() // +OK
-	return m
-}
-
-// Commands is what clients asked for since the start or the last call, like `"GET" "k"`, in order. What scripts do inside
-// is left out.
-func (m *Monitor) Commands() (all []string) {
-	m.marks++
-	mark := fmt.Sprint("mark ", m.marks)
-	m.r.Must("ECHO", mark)
-	for m.lines.Scan() {
-		// +1339518083.107412 [0 127.0.0.1:60866] "keys" "*"
-		head, command, _ := strings.Cut(m.lines.Text(), "] ")
-		if strings.HasSuffix(command, strconv.Quote(mark)) {
-			break
-		}
-		if !strings.HasSuffix(head, " lua") {
-			all = append(all, command)
-		}
-	}
-	return all
-}

@@ -13,10 +13,10 @@ import (
 	"syscall"
 )
 
-// startAs starts a command as a user of this system, or as this process's own if that is not root. It ends with this process.
+// startAs starts a command that dies with this process. If we are root, it runs as the named user.
 //
-// The kernel sends a child its Pdeathsig when the *thread* that started it ends (golang/go#27505), not the process, and Go
-// ends threads when it likes: so one thread starts all, and lives as long as the process.
+// The kernel sends Pdeathsig when the parent thread exits, not the process (golang/go#27505). So one thread that never exits
+// starts all commands.
 func startAs(name string, cmd *exec.Cmd) error {
 	who, err := credential(name)
 	if err != nil {
@@ -28,7 +28,7 @@ func startAs(name string, cmd *exec.Cmd) error {
 	return <-done
 }
 
-// StartCommand starts any command that is to end with this process, and that can be killed with what it starts.
+// StartCommand starts a command in its own process group. It dies with this process.
 func StartCommand(cmd *exec.Cmd) error { return startAs("", cmd) }
 
 var starter = sync.OnceValue(func() chan<- func() {
@@ -42,7 +42,7 @@ var starter = sync.OnceValue(func() chan<- func() {
 	return c
 })
 
-// runAs is startAs for a program that ends. Its error has the end of what was printed.
+// runAs is like startAs, but waits for the command. Its error includes the last lines of output.
 func runAs(name string, argv ...string) error {
 	cmd, out := exec.Command(argv[0], argv[1:]...), &strings.Builder{}
 	cmd.Stdout, cmd.Stderr, cmd.Dir = out, out, os.TempDir()
@@ -56,7 +56,7 @@ func runAs(name string, argv ...string) error {
 	return nil
 }
 
-// credential is that of a user whom only root can become; nil is this process's own.
+// credential looks up a user. It returns nil if name is empty or we are not root.
 func credential(name string) (*syscall.Credential, error) {
 	if name == "" || os.Getuid() != 0 {
 		return nil, nil
@@ -70,7 +70,7 @@ func credential(name string) (*syscall.Credential, error) {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 }
 
-// own gives dir and all in it to a user.
+// own changes the owner of dir recursively.
 func own(dir, name string) error {
 	who, err := credential(name)
 	if err != nil || who == nil {

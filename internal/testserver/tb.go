@@ -27,7 +27,7 @@ func Run(f func(TB)) (err error) {
 		switch v := recover().(type) {
 		case nil:
 		case abort:
-			err, s.failed = v.error, true
+			err, s.failed = v.error, !errors.Is(v.error, ErrSkipped)
 		default:
 			panic(v)
 		}

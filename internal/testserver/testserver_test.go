@@ -31,7 +31,7 @@ func TestFreezeAndRestart(t *testing.T) {
 	}
 }
 
-// asHelper makes this test binary start servers and tell their pids, until it is killed.
+// asHelper makes this test binary start servers, print their pids, and wait to be killed.
 const asHelper = "LOCKRUN_TESTSERVER_HELPER"
 
 func TestServersDieWithTheTestProcess(t *testing.T) {
@@ -58,7 +58,7 @@ func TestServersDieWithTheTestProcess(t *testing.T) {
 		t.Fatal("the helper started no servers")
 	}
 	for _, pid := range pids {
-		await(t, "a server ending", func() error {
+		await(t, "a server to exit", func() error {
 			if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(stat), ") Z ") {
 				return fmt.Errorf("it is there: %s", stat)
 			}
@@ -114,7 +114,7 @@ func TestServerThatCannotStartShowsItsLog(t *testing.T) {
 	}
 }
 
-// client is a connection on which a test looks at single answers.
+// client is a raw connection, for checking individual replies.
 type client struct {
 	*testing.T
 	net.Conn
@@ -133,7 +133,7 @@ func connect(t *testing.T, addr string) *client {
 
 func (c *client) send(command string) { _, _ = io.WriteString(c.Conn, command+"\r\n") }
 
-// silent wants that nothing comes for a moment.
+// silent checks that nothing arrives for a moment.
 func (c *client) silent() {
 	c.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -172,7 +172,7 @@ func TestProxy(t *testing.T) {
 			c.send("INCR n")
 			c.says(":1")
 		},
-		"closes what has lost": func(c *client) { p.LoseReply("", CloseIt); c.send("INCR n"); c.says("") },
+		"closes after a loss": func(c *client) { p.LoseReply("", CloseIt); c.send("INCR n"); c.says("") },
 		"swallows": func(c *client) {
 			p.BlackHole()
 			for _, c := range []*client{c, connect(c.T, p.Addr())} {

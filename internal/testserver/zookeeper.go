@@ -12,10 +12,9 @@ import (
 	"time"
 )
 
-// ZooKeeperConfig is how a ZooKeeper server is started. Its zero value ticks five times a second and grants sessions from
-// 0.4 s to ten minutes.
+// ZooKeeperConfig configures a server.
 type ZooKeeperConfig struct {
-	TLS *Certs // speak TLS on the address that clients are told, and ask them for the certificate
+	TLS *Certs // require TLS and a client certificate
 }
 
 // ZooKeeper is one ZooKeeper server, alone or in an ensemble.
@@ -25,19 +24,19 @@ type ZooKeeper struct {
 	plain  int // the port without TLS, on which the four-letter words are answered
 }
 
-// StartZooKeeper starts one server, which answers after some two seconds.
+// StartZooKeeper starts one server, which takes about two seconds.
 func StartZooKeeper(t TB, config ZooKeeperConfig) *ZooKeeper {
 	t.Helper()
 	return StartEnsemble(t, 1, config).Servers[0]
 }
 
-// Ensemble is a number of ZooKeeper servers that elect a leader.
+// Ensemble is a cluster of ZooKeeper servers.
 type Ensemble struct {
 	t       TB
 	Servers []*ZooKeeper
 }
 
-// StartEnsemble starts n servers and returns when all of them serve, after some three seconds.
+// StartEnsemble starts n servers and waits until all are serving.
 func StartEnsemble(t TB, n int, config ZooKeeperConfig) *Ensemble {
 	t.Helper()
 	Need(t, "java", "zookeeper.jar")
@@ -57,7 +56,7 @@ func StartEnsemble(t TB, n int, config ZooKeeperConfig) *Ensemble {
 			return errors.Join(os.WriteFile(filepath.Join(z.dir, "zoo.cfg"), []byte(z.configuration()+members), 0o644),
 				os.WriteFile(filepath.Join(z.data(), "myid"), fmt.Appendln(nil, i+1), 0o644))
 		}
-		if n == 1 { // in an ensemble nobody serves before most of them run
+		if n == 1 { // a member of an ensemble only serves once a majority is up
 			z.ready = func() error {
 				if z.Mode() == "" {
 					return errors.New("it does not serve yet")
@@ -74,20 +73,18 @@ func StartEnsemble(t TB, n int, config ZooKeeperConfig) *Ensemble {
 	return e
 }
 
-// java keeps the virtual machine small: tests start several on machines with little memory.
 func (z *ZooKeeper) java() []string {
 	jars := []string{find("zookeeper.jar"), find("slf4j-simple.jar")}
 	if z.config.TLS != nil {
 		netty, _ := filepath.Glob(filepath.Join(filepath.Dir(jars[0]), "netty-*.jar"))
 		jars = append(jars, netty...)
 	}
-	return []string{find("java"), "-Xmx160m", "-Xms32m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData",
-		"-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.admin.enableServer=false", "-Dzookeeper.jmx.log4j.disable=true",
-		"-Dzookeeper.cnxTimeout=500", "-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg")}
+	return jvm("-Xms32m", "-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.admin.enableServer=false", "-Dzookeeper.jmx.log4j.disable=true",
+		"-Dzookeeper.cnxTimeout=500", "-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg"))
 }
 
-// configuration is zoo.cfg. forceSync is off because nothing here has to survive the machine; syncLimit is four seconds, for
-// which a busy machine may forget a server without the others electing anew.
+// configuration returns zoo.cfg. forceSync is off because no test cuts the power. syncLimit is four seconds, so that a busy
+// machine does not cause an election.
 func (z *ZooKeeper) configuration() string {
 	text := fmt.Sprintf("tickTime=200\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nminSessionTimeout=400\n"+
 		"maxSessionTimeout=600000\nforceSync=no\nsyncLimit=20\ninitLimit=100\n", z.data(), z.plain)
@@ -98,25 +95,21 @@ func (z *ZooKeeper) configuration() string {
 	return text
 }
 
-// URL is how lockrun is told of this server. Each test takes a chroot of its own, like "/test1".
+// URL returns the backend URL of this server. Each test takes a chroot of its own, like "/test1".
 func (z *ZooKeeper) URL(chroot string) string {
 	return (&Ensemble{Servers: []*ZooKeeper{z}}).URL(chroot)
 }
 
-// URL is how lockrun is told of the ensemble.
+// URL returns the backend URL of the ensemble.
 func (e *Ensemble) URL(chroot string) string {
-	var hosts []string
-	for _, z := range e.Servers {
-		hosts = append(hosts, z.Addr())
-	}
-	u := &url.URL{Scheme: "zookeeper", Host: strings.Join(hosts, ","), Path: chroot}
+	u := &url.URL{Scheme: "zookeeper", Host: hosts(e.Servers), Path: chroot}
 	if c := e.Servers[0].config.TLS; c != nil {
 		u.RawQuery = "tls=true&" + c.Query()
 	}
 	return u.String()
 }
 
-// Word asks one of the four-letter words, like "srvr" or "mntr". A frozen server makes it return an error after 5 s.
+// Word sends a four-letter command like "srvr", with a timeout of 5 s.
 func (z *ZooKeeper) Word(word string) (string, error) {
 	c, err := net.DialTimeout("tcp", addr(z.plain), 5*time.Second)
 	if err != nil {
@@ -131,7 +124,7 @@ func (z *ZooKeeper) Word(word string) (string, error) {
 	return string(text), err
 }
 
-// Mode is "standalone", "leader", "follower" or, where the server is not serving, "".
+// Mode returns "standalone", "leader" or "follower", or "" if the server is not serving.
 func (z *ZooKeeper) Mode() string {
 	text, _ := z.Word("srvr")
 	_, mode, _ := strings.Cut(text, "Mode: ")
@@ -139,7 +132,7 @@ func (z *ZooKeeper) Mode() string {
 	return mode
 }
 
-// in are the running servers in a mode.
+// in returns the running servers in a mode.
 func (e *Ensemble) in(mode string) (all []*ZooKeeper) {
 	for _, z := range e.Servers {
 		if z.Running() && z.Mode() == mode {
@@ -160,12 +153,12 @@ func (e *Ensemble) Await(n int) {
 	})
 }
 
-// Leader is the server that leads now. It looks again while there is none.
+// Leader returns the current leader, and waits if there is none.
 func (e *Ensemble) Leader() *ZooKeeper {
 	e.t.Helper()
 	e.Await(1)
 	return e.in("leader")[0]
 }
 
-// Followers are the servers that follow the leader now.
+// Followers returns the current followers.
 func (e *Ensemble) Followers() []*ZooKeeper { return e.in("follower") }

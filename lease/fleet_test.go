@@ -2,6 +2,8 @@ package lease
 
 import (
 	"context"
+	"flag"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -13,54 +15,150 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
-// metered is a store that is 20 ms away, and counts what it is asked. Cloud services take money for each of these.
-type metered struct {
-	*memory.Store
-	reads, writes atomic.Int64
-}
+var fleet = flag.Bool("fleet", false, "also simulate 100,000 hosts")
 
-func (d *metered) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	d.reads.Add(int64(len(names)))
-	time.Sleep(10 * time.Millisecond)
-	defer time.Sleep(10 * time.Millisecond)
-	return d.Store.Load(ctx, names...)
-}
-
-func (d *metered) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	d.writes.Add(1)
-	time.Sleep(10 * time.Millisecond)
-	defer time.Sleep(10 * time.Millisecond)
-	return d.Store.Swap(ctx, name, version, data)
-}
-
-// List finds nothing to clean up, which would cost the same for a few hosts.
-func (d *metered) List(context.Context, string) ([]string, error) { return nil, nil }
-
-// The table in docs/stores.md is from here, with 100,000 hosts as well: they take minutes.
+// TestFleet simulates hosts that all want one key. This prints the table in docs/stores.md:
+//
+//	go test ./lease -v -run Fleet -fleet
 func TestFleet(t *testing.T) {
-	for _, hosts := range []int{10, 1000} {
+	sizes := []int{10, 1000}
+	if *fleet {
+		sizes = append(sizes, 100_000)
+	}
+	table := "hosts | `--splay` | requests | peak per second | S3, GCS, Azure | DynamoDB | Firestore\n---|---|---|---|---|---|---\n"
+	for _, hosts := range sizes {
 		for _, splay := range []time.Duration{0, 50 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
-				s := &metered{Store: memory.New(nil)}
-				var won atomic.Int32
-				var all sync.WaitGroup
-				for range hosts {
-					all.Go(func() {
-						time.Sleep(rand.N(splay + 1))
-						r := request("")
-						r.Last = true
-						if _, err := New(s, backends.Options{}).Acquire(t.Context(), r); err == nil {
-							won.Add(1)
-						}
-					})
+				s := startFleet(t, hosts, splay)
+				if n := s.decisions.Load(); n > int64(3*hosts) {
+					t.Errorf("%d hosts needed %d reads and writes, want at most 3 each", hosts, n)
 				}
-				all.Wait()
-				reads, writes := s.reads.Load(), s.writes.Load()
-				t.Logf("%d hosts over %v: %d documents read, %d written", hosts, splay, reads, writes)
-				if won.Load() != 1 || reads+writes > int64(4*hosts) {
-					t.Errorf("%d of %d hosts got the lease, after %d reads and %d writes", won.Load(), hosts, reads, writes)
-				}
+				t.Logf("%d hosts over %v leave %d refusals in the store", hosts, splay, s.created.Load())
+				table += fmt.Sprintf("%d | %v | %d | %d | %s | %s | %s\n", hosts, splay, s.requests, s.peak,
+					dollars(s.bill.objects), dollars(s.bill.dynamo), dollars(s.bill.firestore))
 			})
 		}
 	}
+	if testing.Verbose() {
+		fmt.Print(table)
+	}
+}
+
+func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
+	s := &metered{Store: memory.New(nil), perSecond: map[int64]int{}}
+	useKey(t, s.Store)
+	var won atomic.Int32
+	var all sync.WaitGroup
+	for range hosts {
+		all.Go(func() {
+			time.Sleep(rand.N(splay + 1))
+			r := request("")
+			r.Last = true
+			if _, err := New(s, backends.Options{}).Acquire(t.Context(), r); err == nil {
+				won.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	if won.Load() != 1 {
+		t.Errorf("%d of %d hosts got the lease", won.Load(), hosts)
+	}
+	return s
+}
+
+// useKey gives the key's document its usual size, which DynamoDB charges for.
+func useKey(t *testing.T, s backends.Store) {
+	b := New(s, backends.Options{})
+	for range pageSize * 3 / 2 {
+		l, err := b.Acquire(t.Context(), request(""))
+		if err == nil {
+			err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// price is in millionths of a dollar, at list prices in the cheapest regions. S3 stands for all object stores.
+type price struct{ objects, dynamo, firestore float64 }
+
+func dollars(millionths float64) string {
+	if millionths < 10_000 {
+		return "<$0.01"
+	}
+	return fmt.Sprintf("$%.2f", millionths/1e6)
+}
+
+// metered is a store 20 ms away that bills each request as the cloud services do.
+type metered struct {
+	*memory.Store
+	decisions atomic.Int64 // reads and writes, without cleanup
+	created   atomic.Int64 // documents, less those deleted
+
+	mu             sync.Mutex
+	bill           price
+	requests, peak int
+	perSecond      map[int64]int
+}
+
+// charge counts a request, and takes the time of its answer.
+func (s *metered) charge(p price) {
+	s.mu.Lock()
+	s.bill = price{s.bill.objects + p.objects, s.bill.dynamo + p.dynamo, s.bill.firestore + p.firestore}
+	s.requests++
+	second := time.Now().Unix()
+	s.perSecond[second]++
+	s.peak = max(s.peak, s.perSecond[second])
+	s.mu.Unlock()
+	time.Sleep(20 * time.Millisecond)
+}
+
+func (s *metered) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	items, now, err := s.Store.Load(ctx, names...)
+	for _, it := range items {
+		s.decisions.Add(1)
+		s.charge(price{0.4, 0.125 * float64(1+len(it.Data)/4096), 0.3})
+	}
+	return items, now, err
+}
+
+func (s *metered) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	item, now, err := s.Store.Swap(ctx, name, version, data)
+	p := price{5, 0.625 * float64(1+len(data)/1024), 0.9}
+	if err != nil { // only DynamoDB returns the winner's document without another read
+		p.objects += 0.4
+		p.firestore += 0.3
+	} else if version == "" {
+		s.created.Add(1)
+	}
+	s.decisions.Add(1)
+	s.charge(p)
+	return item, now, err
+}
+
+// List returns 1,000 names per request. Firestore bills each as a read, and DynamoDB about every tenth.
+func (s *metered) List(ctx context.Context, prefix string) ([]string, error) {
+	for left := s.created.Load(); left > 0 && ctx.Err() == nil; left -= 1000 {
+		names := float64(min(left, 1000))
+		s.charge(price{5, 0.125 * names / 10, 0.3 * names})
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return s.Store.List(ctx, prefix)
+}
+
+func (s *metered) Delete(ctx context.Context, names ...string) error {
+	s.mu.Lock()
+	items, _, _ := s.Store.Load(ctx, names...)
+	err := s.Store.Delete(ctx, names...)
+	s.mu.Unlock()
+	for _, it := range items {
+		if it.Version != "" {
+			s.created.Add(-1)
+		}
+	}
+	s.charge(price{0, 0.625 * float64(len(names)), 0.1 * float64(len(names))})
+	return err
 }

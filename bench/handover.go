@@ -11,7 +11,9 @@ func (b *bench) handover() {
 	b.header("store", "median", "slowest")
 	for _, store := range []string{"Redis", "Redis quorum", "PostgreSQL", "etcd", "ZooKeeper", "Kafka", "NATS", "Kubernetes"} {
 		b.row(store, func(t tb) string {
-			all := b.relay(t, lockrunOn(t, b.lockrun, storeURL(t, store), "--wait", "forever"))
+			wrap := lockrunOn(t, b.lockrun, storeURL(t, store), "--wait", "forever")
+			inTurns(b.runs/5, wholeRun(t, wrap, 0)) // a server on a JVM is slow at first
+			all := b.relay(t, wrap)
 			return cells(show(median(all)), show(slices.Max(all)))
 		})
 	}
@@ -35,5 +37,5 @@ func (b *bench) relay(t tb, wrap wrapper) (all []time.Duration) {
 	}
 	current.finish()
 	current.wait(1, 0)
-	return all[1:] // the first one warms the server up
+	return all[1:] // the first one warms up the server's notifications
 }

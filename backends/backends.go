@@ -1,26 +1,16 @@
-// Package backends is the contract between lockrun and the systems that keep its leases.
+// Package backends defines what lockrun needs from the systems that keep its leases.
 //
-// A backend stores, for each key, who holds it, until when, which fencing token was handed out last, which run ids are
-// done and what became of earlier runs. It decides nothing else: waiting is in package take, heartbeats and deadlines are in
-// package main, once for all.
+// There are two levels. A [Store] keeps documents and knows nothing about leases; each folder here has one. Package lease turns
+// any Store into a [Backend], which the rest of lockrun uses. To add a store, read store.go.
 //
-// # Error law
+// Each operation of a Backend ends in one of three ways:
 //
-// Each operation ends in one of three ways, and a backend never folds one into another:
+//   - nil: the store did it;
+//   - a refusal: [*HeldError], [*DoneError], [ErrLost] or [ErrNotHeld];
+//   - any other error: nobody knows whether the store did it. The caller may repeat the request with the same owner, unless
+//     [IsPermanent] says that this is useless.
 //
-//   - a nil error: the store positively did what was asked;
-//   - a refusal that the store positively read: [*HeldError] (somebody else has the lease, or the key is paused),
-//     [*DoneError] (the run id has already succeeded), [ErrLost] (the lease is positively no longer ours),
-//     [ErrNotHeld] (there is no such lease to break);
-//   - any other error: not known. The request may or may not have been carried out. The caller asks again with the same
-//     owner, which every operation has to tolerate, or gives up and says "unavailable". [IsPermanent] tells the errors
-//     for which asking again is useless (no table, wrong password), so that nobody waits for a time-out to learn it.
-//
-// # Clocks
-//
-// Expiry is judged by the store's clock, in the same atomic step that changes the record. Durations, never instants,
-// travel from the host to the store. The embedded store's clock is the host's own, so there it is the one that neither
-// stops in suspend nor jumps when the wall clock is set.
+// The store's clock decides when a lease ends. A host's clock never does.
 package backends
 
 import (
@@ -29,87 +19,65 @@ import (
 	"time"
 )
 
-// Backend is one store of leases. All methods are safe for concurrent use. A context bounds each of them: when it ends
-// the method returns soon, with an error that says the answer is not known.
+// Backend keeps leases. All methods are safe for concurrent use, and return soon after ctx has ended.
 type Backend interface {
-	// Name says which store this is, without any secret, for messages and the run record: "sqlite:/var/lib/x.db".
+	// Name identifies the store in messages and records. It contains no secret.
 	Name() string
 
-	// Acquire asks once for a lease and does not wait. It returns a Lease, or *HeldError, or *DoneError, or an error
-	// that means "not known".
+	// Acquire asks for a lease once, without waiting. It refuses with *DoneError if the run id has succeeded. It refuses with
+	// *HeldError if no slot is free, the key is paused, or another run has the same run id.
 	//
-	// It is one atomic step of the store: the test for a free slot, the pause and the done-mark, the new token, the
-	// attempt count and, where a lease ran out without a release, its predecessor's record with outcome crashed.
-	//
-	// A request whose RunID is that of a live lease of the key, of another owner and in whatever slot, is refused with
-	// *HeldError naming that holder (reason SameRun), even where another slot is free: at most one run of an id succeeds.
-	// Once that lease has ended the id is done, or may be run again. A slot that only its minimum hold keeps is no live
-	// lease; what is to be known of its run the done-mark tells.
-	//
-	// It may be repeated with the same Request.Owner after an unknown answer. If an earlier request was carried out,
-	// the lease is recognised by its owner and its expiry is counted again from this request, so that the caller may
-	// always count from the moment it sent the request that was answered. Token and attempt are those of the first.
+	// A repeated request finds its own lease while that lasts, and renews it. So the caller can always count from the moment
+	// it sent the request that was answered.
 	Acquire(ctx context.Context, r Request) (Lease, error)
 
-	// Abandon gives back whatever an Acquire with r.Owner may have taken without the caller having learnt it: the slot is
-	// freed at once, without a minimum hold, and neither an attempt nor a run is recorded. It returns nil where there is
-	// nothing to give back. It is the last resort after an unknown answer; it may be repeated.
+	// Abandon undoes an Acquire whose answer is unknown or no longer wanted. It leaves no minimum hold, attempt or record.
 	Abandon(ctx context.Context, r Request) error
 
-	// Attach finds the live lease of key that has this token, to renew or release it from another process than the one
-	// that took it (the shell verbs). It returns ErrLost where no live lease of key has the token, and *HeldError (reason
-	// NotLoose) where one has it that was not asked for with Request.Loose: what its holder does is not known to have
-	// ended, so nobody else may say that it has.
+	// Attach finds a lease by its token, so that another process can renew or release it. It returns ErrLost if there is
+	// none, and *HeldError if the lease is not Loose.
 	Attach(ctx context.Context, key string, token int64) (Lease, error)
 
-	// Status tells the state of the keys, in the order asked, or of every key that the store knows, in byte order, when
-	// none is named. A key held in several slots gives one State a slot; a key that is not held gives one State.
-	// A key that the store has never seen is free. It needs no right to write and changes nothing.
+	// Status returns one State for each taken slot of the keys, and one for a key that is not held. Without keys it covers
+	// all, in byte order. It does not write.
 	Status(ctx context.Context, keys ...string) ([]State, error)
 
-	// History returns finished and refused runs, newest first. Leases that ran out without a release appear with
-	// outcome crashed, whether or not the store could be written. It needs no right to write.
+	// History returns finished and refused runs, newest first. A lease that ran out appears as crashed. It does not write.
 	History(ctx context.Context, q Query) ([]Record, error)
 
-	// Record adds what happened to a run that no Release tells: refused before a lease (skipped, done, unavailable,
-	// not-started), or lost. A record with a token completes the one that the store may already have for that token:
-	// lost replaces crashed, and unlocked stays unlocked but takes over exit code and end.
-	// Repeating it is harmless where the record has a token; otherwise it may be recorded twice.
+	// Record adds a run that had no release. If its token already has a record, that is completed, see [Complete].
+	// A record without a token appears twice if the request is repeated.
 	Record(ctx context.Context, r Record) error
 
-	// Break ends the live lease of key that has this token; token 0 ends all live leases of the key, whatever their
-	// tokens. Their records get outcome unlocked, and by as reason, like "broken by ann@desk". It returns what was broken, or ErrNotHeld.
-	// A minimum hold is broken as well. The token counter, pauses, done-marks and attempts stay.
+	// Break ends the lease or minimum hold with this token, or all of them for token 0. It returns what it ended, or
+	// ErrNotHeld. by becomes the reason in the records.
 	Break(ctx context.Context, key string, token int64, by string) ([]State, error)
 
-	// Pause keeps the key from being acquired until p.For has passed (for ever when it is 0). It does not touch a live
-	// lease. Pausing a paused key replaces the pause.
+	// Pause refuses new runs of the key. It replaces an earlier pause, and leaves a running job alone.
 	Pause(ctx context.Context, key string, p Pause) error
 
-	// Resume ends a pause; ErrNotHeld means that the key was not paused.
+	// Resume ends a pause. It returns ErrNotHeld if there is none.
 	Resume(ctx context.Context, key string) error
 
-	// Now is the store's clock.
+	// Now returns the store's clock.
 	Now(ctx context.Context) (time.Time, error)
 
-	// Close frees what the process holds of the store. It gives no lease back.
+	// Close frees connections and files. It releases no lease.
 	Close() error
 }
 
 // Lease is one granted lease. Its methods are safe for concurrent use and compare the owner in the same atomic step that
 // changes the record: they never touch a lease of somebody else.
 type Lease interface {
-	// Grant tells what was granted. It never changes.
+	// Grant returns what was granted. It never changes.
 	Grant() Grant
 
 	// Renew sets the expiry to the store's now plus ttl. ErrLost: the lease is positively gone, expired or somebody
 	// else's, and was not re-created. Any other error: not known, ask again.
 	Renew(ctx context.Context, ttl time.Duration) error
 
-	// Release ends the lease. Freeing the slot (or starting what is left of the minimum hold), marking the run id done
-	// (outcome succeeded), counting attempts and writing the run record are one atomic step. ErrLost: the lease was
-	// positively not ours any more, and nothing was changed. Any other error: not known; it may be repeated, and a
-	// repetition of a release that was carried out returns nil.
+	// Release frees the slot, writes the record and marks a successful run id as done, all in one step. After ErrLost
+	// nothing has changed. Repeating a release that worked returns nil.
 	Release(ctx context.Context, end End) error
 }
 
@@ -119,7 +87,7 @@ type Grant struct {
 	Slot       int           // 0 to Request.Slots-1
 	Attempt    int           // 1 for the first start of the run id, or since the key's last success when there is none
 	AcquiredAt time.Time     // the store's clock, UTC
-	TTL        time.Duration // as granted; a store with limits of its own may shorten the one asked for
+	TTL        time.Duration // as requested
 	Drift      time.Duration // what the holder has to subtract from TTL before it relies on it, for clocks that differ in rate
 	Takeover   bool          // the lease before this one ran out, or its holder died, without a release
 }
@@ -138,24 +106,16 @@ type Request struct {
 	Slots       int           // how many holders at once, at least 1
 	Waited      time.Duration // how long the caller has waited so far, for the record
 
-	// Detached says that no process stays alive while the lease is held, so that a store which notices dead holders
-	// (the embedded one) must leave this lease to its TTL.
-	Detached bool
-
-	// Loose says that whoever has the token may renew and release the lease, as the shell verbs do. It is kept with the
-	// lease; one without it, as an earlier version may have stored it, is not loose.
-	Loose bool
-
-	// Last says that the caller gives up if refused: the refusal is written into the history, in the same exchange
-	// where the store can. Failing to write it changes nothing.
-	Last bool
+	Detached bool // no process stays alive with the lease, so only its TTL ends it
+	Loose    bool // anybody who has the token may renew and release the lease, as shell scripts do
+	Last     bool // the caller gives up if it is refused, so the refusal goes into the history
 }
 
-// End tells how a run ended.
+// End says how a run ended.
 type End struct {
 	Outcome  Outcome
-	ExitCode *int          // COMMAND's own; nil where there is none
-	Tries    int           // how often COMMAND was started; 0 where it was not
+	ExitCode *int          // COMMAND's own; nil if there is none
+	Tries    int           // how often COMMAND was started; 0 if it was not
 	Duration time.Duration // from the start of COMMAND to its end, by the host's clock
 	Reason   string        // for people; "" for none
 	Output   string        // the last bytes that COMMAND printed, if they are to be kept
@@ -180,14 +140,12 @@ type Query struct {
 // Waiter is implemented by backends that can tell when a key may have become free, sooner or cheaper than by asking
 // again and again.
 type Waiter interface {
-	// Wait returns nil when Acquire may have another answer than that r is held: a slot of the key may be free, the lease
-	// with r's run id may have ended, or the run id be done (it is only a hint: the caller must Acquire). It returns ctx's
-	// error when ctx ends first. r is the request that was refused; while Wait runs, Status may count it among the waiters.
+	// Wait returns nil when it is worth repeating the refused request r, or ctx's error. Status counts r as waiting meanwhile.
 	Wait(ctx context.Context, r Request) error
 }
 
-// Liveness is implemented by leases whose store takes a descriptor that is still open for a proof that the holder lives.
-// A guard process that outlives lockrun keeps a copy, so that the key is not taken before the guard has done its work.
+// Liveness is implemented by leases that last only while a file is open. The guard keeps a copy of it,
+// so that after lockrun's death nobody gets the key until the job is dead too.
 type Liveness interface {
 	Files() []*os.File
 }

@@ -132,7 +132,7 @@ func (b *backend) sweepRefusals(ctx context.Context, key string, now time.Time) 
 	b.deleteSome(ctx, names[:max(old, len(names)-b.keep.Runs)])
 }
 
-// deleteSome bounds what one run does for all.
+// deleteSome limits how much cleaning a single run does.
 func (b *backend) deleteSome(ctx context.Context, names []string) {
 	if names = names[:min(len(names), 64)]; len(names) > 0 {
 		_ = b.store.Delete(ctx, names...) // the next one tries again
@@ -146,7 +146,7 @@ func pageNames(d *document) (names []string) {
 	return names
 }
 
-// records returns those of these pages. A page that is missing was dropped in the meantime.
+// records parses these pages. A page that is missing was dropped in the meantime.
 func records(pages []backends.Item) (all []backends.Record) {
 	for _, p := range pages {
 		if p.Version != "" {

@@ -76,7 +76,7 @@ type slot struct {
 // lasts at least as long as its holder believes. Everything else is dated by now.
 type moment struct {
 	early, now, late time.Time
-	ended            func(proof string) bool // tells that a holder has died; nil: nobody can
+	ended            func(proof string) bool // reports that a holder has died; nil if the store cannot know
 }
 
 var errForeign = &backends.Error{Err: errors.New("what is stored under this key was not written by this version of lockrun"),
@@ -98,7 +98,7 @@ func decode(key string, data []byte) (*document, error) {
 	return d, nil
 }
 
-// sound tells whether the numbers that others count with, or up to, can be true. Tokens fit into a float, see backends.Grant.
+// sound reports whether the counters are plausible, so that a forged one cannot cause an endless loop. Tokens fit into a float, see backends.Grant.
 func (d *document) sound() bool {
 	g := &d.Log
 	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0
@@ -110,7 +110,7 @@ func (d *document) encode(at moment) []byte {
 	d.Rev = d.nextRev(at)
 	text, err := json.Marshal(d)
 	if err != nil {
-		panic(err) // all of these types have a form in JSON
+		panic(err) // all of these types can be encoded
 	}
 	for _, l := range d.Log.recent {
 		text = append(append(text, '\n'), l...)
@@ -121,7 +121,7 @@ func (d *document) encode(at moment) []byte {
 // nextRev follows the clock, so that it rises even if the store has lost the document.
 func (d *document) nextRev(at moment) int64 { return max(d.Rev+1, at.now.UnixMicro()) }
 
-// live tells whether the lease lasts. It ends by the clock, and before that if its holder has positively died.
+// live reports whether the lease lasts. It ends by the clock, and before that if its holder is known to have died.
 func (l *slot) live(at moment) bool {
 	return !l.Released && at.early.Before(l.Expires) && !l.died(at)
 }

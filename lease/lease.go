@@ -1,4 +1,4 @@
-// Package lease has the rules for who may run a job. They stand here once, for all stores.
+// Package lease has the rules for who may run a job. They are written once, for all stores.
 //
 // A store (see backends.Store) only keeps small documents, and can replace one if nobody else has changed it. All that is known
 // about a key is in one document, and each operation is a function that changes the document or says why not: document.go,
@@ -71,7 +71,7 @@ func (b *initer) InitPlan() string { return b.store.InitPlan() }
 
 func (b *backend) Name() string { return b.store.Name() }
 
-// Doctor has the findings of the store, if it looks for any.
+// Doctor runs the store's own checks, if it has any.
 func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	if d, ok := b.store.(backends.Doctor); ok {
 		return d.Doctor(ctx)
@@ -152,8 +152,8 @@ func (b *backend) doubt(owner string) {
 	b.doubts[owner] = true
 }
 
-// refused records a refusal in a document of its own. So many who are refused at once do not disturb each other, or the run
-// that has the lease. The name has the owner, so none hides another.
+// refused records a refusal in a document of its own. That way, runs that are refused together do not compete
+// with each other or with the holder.
 func (b *backend) refused(ctx context.Context, owner string, rec backends.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()

@@ -14,8 +14,8 @@ import (
 // Waiting runs stand in line, so that a release wakes one of them and not all. Each has a place, which is a document, and
 // watches only the place before its own (with slots: as many places before). The first ones watch the key.
 //
-// Nothing depends on the line but good manners: every few seconds each of them looks at the key itself. So a place whose run has
-// died holds nobody up for longer.
+// The line is only an optimisation. Each run also checks the key every few seconds, so a dead run ahead of it costs no more
+// than that.
 
 // A place is kept for placeTTL after it was last written.
 const (
@@ -78,7 +78,7 @@ func (b *backend) look(ctx context.Context, r backends.Request) (watched backend
 
 // sleep returns when the document may have changed, or after left.
 func (b *backend) sleep(ctx context.Context, watched backends.Item, left, waited time.Duration) error {
-	if b.watcher == nil { // who has waited long can wait a little longer
+	if b.watcher == nil { // a run that has waited long can wait a little longer
 		backends.Sleep(ctx, min(left, max(waited/20, 50*time.Millisecond)))
 		return nil
 	}
@@ -109,7 +109,7 @@ func (b *backend) stand(ctx context.Context, r backends.Request, at moment) (bef
 	return before, err
 }
 
-// place keeps the place of r in line. It is written now and then, since that wakes who watches it.
+// place keeps the place of r in line. It is written now and then, since each write wakes the run behind it.
 func (b *backend) place(ctx context.Context, r backends.Request, at moment) (backends.Item, error) {
 	b.mu.Lock()
 	mine := b.places[r.Owner]
@@ -136,7 +136,7 @@ func (b *backend) place(ctx context.Context, r backends.Request, at moment) (bac
 	return v.items[0], nil
 }
 
-// waits tells whether the run of a place was heard of lately.
+// waits reports whether the run of a place was heard of lately.
 func waits(place backends.Item, at moment) bool {
 	until, err := time.Parse(time.RFC3339Nano, string(place.Data))
 	return err == nil && at.early.Before(until)

@@ -6,7 +6,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Over makes a driver of the function that opens a store. The store finds the password in its URL, wherever it was written.
+// Over turns a function that opens a Store into one that opens a Backend. The store finds the password in its URL, wherever it was written.
 func Over(open func(*backends.URL, backends.Options) (backends.Store, error)) backends.OpenFunc {
 	return func(_ context.Context, u *backends.URL, o backends.Options) (backends.Backend, error) {
 		c := *u

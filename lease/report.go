@@ -25,7 +25,7 @@ func (b *backend) Status(ctx context.Context, keys ...string) (all []backends.St
 	return all, b.fail("read the status", b.countWaiting(ctx, all, keys))
 }
 
-// documents loads those of the keys, or of all keys.
+// documents loads the documents of the keys, or of all keys.
 func (b *backend) documents(ctx context.Context, keys ...string) (docs []*document, at moment, err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
@@ -130,12 +130,12 @@ func (b *backend) logged(ctx context.Context, d *document, q backends.Query) (al
 	return all, nil
 }
 
-// asks tells whether q asks for refusals, or for runs.
+// asks reports whether q asks for refusals, or for runs.
 func asks(q backends.Query, refusals bool) bool {
 	return q.Outcomes == nil || slices.ContainsFunc(q.Outcomes, func(o backends.Outcome) bool { return o.Refusal() == refusals })
 }
 
-// enough tells whether q gets as many records as it asks for. A few more may be there twice, see history.
+// enough reports whether q gets as many records as it asks for. A few more may be there twice, see history.
 func enough(q backends.Query, all []backends.Record) bool {
 	n := 0
 	for _, r := range all {
@@ -146,7 +146,7 @@ func enough(q backends.Query, all []backends.Record) bool {
 	return q.Limit > 0 && n >= q.Limit+pageSize
 }
 
-// refusals are those that q may ask for, by key.
+// refusals returns the refusals that q may ask for, by key.
 func (b *backend) refusals(ctx context.Context, q backends.Query) (map[string][]backends.Record, error) {
 	if !asks(q, true) {
 		return nil, nil
@@ -182,7 +182,7 @@ func (b *backend) refusals(ctx context.Context, q backends.Query) (map[string][]
 	return all, err
 }
 
-// Record notes what happened to a run that no release tells.
+// Record adds a run that had no release.
 func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err

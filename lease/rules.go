@@ -49,7 +49,7 @@ func (d *document) lowest(at moment) (n int) {
 	return n
 }
 
-// evict clears a slot whose lease has ended, and tells whether that ended without a release. Then it records the crash.
+// evict clears a slot whose lease has ended, and reports whether that ended without a release. Then it records the crash.
 func (d *document) evict(n int, k backends.Keep, at moment) (crashed bool) {
 	old := d.find(func(l *slot) bool { return l.N == n })
 	if old == nil {
@@ -120,7 +120,7 @@ func (d *document) count(id string, n int, done time.Time, at moment) int {
 	return r.Attempts
 }
 
-// running tells whether a slot still needs what is known about a run id.
+// running reports whether a slot still needs what is known about a run id.
 func (d *document) running(id string) bool {
 	return d.find(func(l *slot) bool { return l.RunID == id && !l.Released }) != nil
 }
@@ -144,7 +144,7 @@ func (d *document) ended(l *slot, o backends.Outcome, at moment) {
 	}
 }
 
-// abandon undoes an acquire whose answer nobody got. Only the token stays used up. It tells whether there was anything.
+// abandon undoes an acquire whose answer nobody got. Only the token stays used up. It reports whether there was anything.
 func (d *document) abandon(owner string, at moment) (found bool) {
 	for {
 		l := d.find(func(l *slot) bool { return l.Owner == owner && !l.Released })

@@ -117,7 +117,7 @@ func (b *backend) read(ctx context.Context, key, runID string) (view, error) {
 	return b.load(ctx, namesAt(v.now)...)
 }
 
-// write swaps a document. It remembers that of a key for the next change.
+// write swaps a document. It remembers a key's document for the next change.
 func (b *backend) write(ctx context.Context, name, version string, data []byte) (view, error) {
 	v := view{sent: boottime.Now()}
 	item, now, err := b.store.Swap(ctx, name, version, data)

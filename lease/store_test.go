@@ -224,7 +224,7 @@ func TestOddKeys(t *testing.T) {
 	}
 }
 
-// What is not known is never told as a refusal or a loss.
+// What is not known is never reported as a refusal or a loss.
 func TestUnknownAnswers(t *testing.T) {
 	s := memory.New(nil)
 	b, closed := New(s, backends.Options{}), New(s, backends.Options{})

@@ -57,7 +57,7 @@ var stories = map[string]string{
 		A ends succeeded
 		B renews
 		history = succeeded A`,
-	"who gives up leaves nothing but the token": `
+	"a run that gives up leaves nothing but the token": `
 		A gives up
 		A takes run=r hold=1h = attempt 1
 		A gives up
@@ -227,7 +227,7 @@ var stories = map[string]string{
 		B takes run=q = attempt 1
 		B ends succeeded
 		A takes run=r = attempt 1`,
-	"who waits wakes when the key may be free": `
+	"a waiting run wakes when the key may be free": `
 		B waits
 		B is woken = yes
 		A takes = attempt 1

@@ -24,7 +24,7 @@ const (
 // killBound is how soon a tree has to be dead once nothing keeps it from being killed; the contract says a second.
 const killBound = time.Second
 
-// checker judges a game by what its jobs told and what was done to them. It asks no lockrun and no store.
+// checker judges a game by what its jobs printed and what was done to them. It asks no lockrun and no store.
 type checker struct {
 	runs    []run
 	windows []window
@@ -119,7 +119,7 @@ func (k *checker) meet(older, newer *run, until time.Duration) {
 	k.wrong(ruleOverlap, fmt.Sprintf("for %v; the machine was late by %v", until-newer.job.start, k.lateAround(newer.job.start)), older, newer)
 }
 
-// excuse tells what the contract allows for; "" where it does not.
+// excuse returns why the contract allows an overlap, or "".
 //
 // Nobody can help a tree that was frozen as a whole, together with its guard, until it goes on. A store that forgets, or is
 // made to, tells a holder at its next beat. And a machine that does not let a guard run for longer than the margin between

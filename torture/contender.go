@@ -25,7 +25,7 @@ type run struct {
 	began  time.Duration // on the boot clock, before lockrun was started
 	ended  time.Duration // when it was reaped; 0: it is still there
 	gone   time.Duration // when nothing of its tree was left; 0: not yet
-	code   int           // its exit code, 128+N where signal N ended it
+	code   int           // its exit code, 128+N if signal N ended it
 	stderr string
 	act    act   // what was done to it
 	job    *life // nil: the job was not started
@@ -121,7 +121,7 @@ func (g *game) environ() []string {
 	return append(env, "LOCKRUN_BACKEND="+g.arena.url, "XDG_CONFIG_HOME="+g.dir)
 }
 
-// listen reads what a job tells, until nobody is left who could tell more. began is told the job's process id, once.
+// listen reads what a job prints until its whole tree is gone. began receives the job's process id, once.
 func (g *game) listen(r *run, from io.Reader, began chan<- int) {
 	for lines := bufio.NewScanner(from); lines.Scan(); {
 		g.mu.Lock()
@@ -136,7 +136,7 @@ func (g *game) listen(r *run, from io.Reader, began chan<- int) {
 	r.gone = boottime.Now()
 }
 
-// hear takes in one line, see torture/job. It tells whether that was the first.
+// hear takes in one line, see torture/job. It reports whether that was the first.
 func (r *run) hear(line string) (first bool) {
 	kind, rest, _ := strings.Cut(line, " ")
 	if kind == "S" {

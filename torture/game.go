@@ -58,7 +58,7 @@ type window struct {
 	forgets  bool          // the store may have forgotten what it had acknowledged
 }
 
-// delay tells that this machine was too busy to run what was due.
+// delay records that this machine was too busy to run what was due.
 type delay struct{ at, by time.Duration }
 
 // violation is a promise that was broken.
@@ -147,10 +147,10 @@ func (g *game) attack() {
 
 func (g *game) goesOn() bool { return g.rest(0) }
 
-// rest waits, and tells whether the game goes on.
+// rest waits, and reports whether the game goes on.
 func (g *game) rest(d time.Duration) bool { return pause(g.stop, d) }
 
-// pause waits, and tells whether it did so to the end.
+// pause waits, and reports whether it did so to the end.
 func pause(done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-done:
@@ -207,7 +207,7 @@ func (g *game) fault(r *rand.Rand) {
 	g.windows[i].to = boottime.Now()
 }
 
-// calm ends all faults, and wants that each key can be had.
+// calm ends all faults, and checks that each key can be had.
 func (g *game) calm() {
 	for _, heal := range g.arena.heals {
 		heal()

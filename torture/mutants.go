@@ -15,7 +15,7 @@ import (
 )
 
 // mutant is a lockrun with one safety rule taken out. It is made by an overlay over the source files, so that the product
-// holds nothing of it. Where the text to replace is not found exactly once, the mutant is out of date, which is an error.
+// holds nothing of it. If the text to replace is not found exactly once, the mutant is out of date, which is an error.
 type mutant struct {
 	name  string
 	store string // where it is tortured
@@ -67,7 +67,7 @@ var mutants = []mutant{
 	}},
 }
 
-// findMutants builds and tortures each, and fails where one is not found out.
+// findMutants builds and tortures each, and fails if one is not found out.
 func (o *options) findMutants() (code int, err error) {
 	for _, m := range mutants {
 		if !strings.Contains(m.name, o.mutant) || o.on != "" && !strings.Contains(o.on, m.store) {

@@ -1,7 +1,9 @@
 package web
 
 import (
+	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,7 +12,7 @@ import (
 
 const hour, day = time.Hour, 24 * time.Hour
 
-// ago has a run of two minutes for each of these ages.
+// ago returns a two-minute run for each of these ages.
 func ago(o backends.Outcome, ages ...time.Duration) (all []*backends.Record) {
 	for _, age := range ages {
 		at := morning.Add(-age)
@@ -19,7 +21,7 @@ func ago(o backends.Outcome, ages ...time.Duration) (all []*backends.Record) {
 	return all
 }
 
-// scheduled runs were named after the tick of 3 o'clock.
+// scheduled names the runs after the nightly tick.
 func scheduled(all []*backends.Record) []*backends.Record {
 	for _, r := range all {
 		r.Schedule, r.RunID = nightly, r.StartedAt.Add(-3*hour).Truncate(day).Add(3*hour).Format(time.RFC3339)
@@ -55,14 +57,42 @@ func TestJobStates(t *testing.T) {
 		{ago(backends.Unavailable, hour, 2*hour), "failing", "Could not start since 06:14, 2 tries"},
 		{ago(backends.NotStarted, hour), "failing", "Could not start at 07:14"},
 		{ago(backends.Unlocked, hour), "failing", "Was unlocked at 07:16"},
+		{ago(backends.NotStarted, 9*day), "rest", "Could not be started on 8 Dec at 08:14, and has not run since"},
 		{ago(backends.Crashed, hour), "failing", "Crashed at 07:16"},
 	} {
-		j := &Job{Key: "k", Slots: 1}
-		j.addRecords(c.runs)
-		if j.assess(morning); j.State != c.state || j.Summary != c.says {
+		if j := assessed(c.runs); j.State != c.state || j.Summary != c.says {
 			t.Errorf("%s: %q, want %s: %q", j.State, j.Summary, c.state, c.says)
 		}
 	}
+}
+
+// assessed returns a job with these records.
+func assessed(records ...[]*backends.Record) *Job {
+	j := &Job{Key: "k", Slots: 1}
+	j.addRecords(slices.Concat(records...))
+	j.assess(morning)
+	return j
+}
+
+func TestHeadlines(t *testing.T) {
+	ok, failed := ago(backends.Succeeded, hour), ago(backends.Failed, 2*hour)
+	for want, v := range map[string]*View{
+		"Reading the store / The first time takes a moment": {},
+		"k is fine / The last trouble: k failed at 06:14.":  {At: morning, Jobs: []*Job{assessed(ok, failed)}},
+		"k needs a look / The other one is fine.":           {At: morning, Jobs: []*Job{assessed(failed), assessed(ok)}},
+	} {
+		p := newPage(v, "", nil)
+		wants(t, "the headline", p.Head+" / "+p.Sub, want)
+	}
+	v := &View{At: morning, Jobs: []*Job{assessed(ago(backends.Done, 0))}}
+	wants(t, "the title", newPage(v, "run", url.Values{"key": {"k"}, "at": {"2026-12-17T08:14:00Z"}}).Title, "k was already done")
+}
+
+func TestALateJobNamesThePauseThatCausedIt(t *testing.T) {
+	j := assessed(scheduled(ago(backends.Succeeded, day)))
+	j.Pauses = []backends.PastPause{{By: "maria", Reason: "new API", From: morning.Add(-6 * hour), To: morning}}
+	j.assess(morning)
+	wants(t, "the detail", j.Detail, "It was paused then by maria: new API")
 }
 
 // A job that did not run all night is fine again in the morning, but somebody wants to know.
@@ -91,7 +121,7 @@ func TestHolesAreShown(t *testing.T) {
 			j.Pauses = []backends.PastPause{{From: morning.Add(-c.pause), To: morning.Add(-hour)}}
 		}
 		j.addRecords(c.runs)
-		if j.assess(morning); len(j.holes()) != c.holes {
+		if j.assess(morning); strings.Count(string(jobLane(newWindow("7d", morning), j)), "Did not run\nusually ") != c.holes {
 			t.Errorf("%s: %v, every %v", c.what, j.holes(), j.Every)
 		}
 	}

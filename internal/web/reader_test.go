@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http/httptest"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,40 +15,26 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// flaky is a store that may stop answering. It counts polls.
+// flaky is a store that can stop answering. It counts polls.
 type flaky struct {
 	backends.Backend
-	mu    sync.Mutex
-	polls int
-	dead  bool
+	polls atomic.Int32
+	dead  atomic.Bool
 }
 
-func (m *flaky) Close() error { return nil }
-
 func (m *flaky) Now(ctx context.Context) (time.Time, error) {
-	m.mu.Lock()
-	m.polls++
-	dead := m.dead
-	m.mu.Unlock()
-	if dead {
+	m.polls.Add(1)
+	if m.dead.Load() {
 		<-ctx.Done()
 		return time.Time{}, errors.New("no answer")
 	}
 	return m.Backend.Now(ctx)
 }
 
-func (m *flaky) set(dead bool) (polls int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	polls, m.dead, m.polls = m.polls, dead, 0
-	return polls
-}
-
 func newFlaky() (*flaky, Options) {
 	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
 	o := optionsFor(m)
 	o.Timeout = 5 * time.Second
-	o.Open = func(context.Context) (Source, error) { return m, nil }
 	return m, o
 }
 
@@ -63,24 +49,15 @@ func run(t *testing.T, b backends.Backend, key string, o backends.Outcome) {
 	}
 }
 
-// viewer is a browser that waits for news, and counts them.
+// viewer is a browser that counts the updates it gets.
 type viewer struct {
 	*httptest.ResponseRecorder
-	mu   sync.Mutex
-	news int
+	updates atomic.Int32
 }
 
 func (v *viewer) Write(b []byte) (int, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.news += strings.Count(string(b), "data:")
+	v.updates.Add(int32(strings.Count(string(b), "data:")))
 	return len(b), nil
-}
-
-func (v *viewer) count() int {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.news
 }
 
 func TestUpdatesReachEveryViewer(t *testing.T) {
@@ -88,29 +65,29 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		m, o := newFlaky()
-		h := New(ctx, o)
+		h := New(t.Context(), o) // outlives the viewers
 		all := make([]*viewer, 100)
 		for i := range all {
 			all[i] = &viewer{ResponseRecorder: httptest.NewRecorder()}
 			go h.ServeHTTP(all[i], httptest.NewRequest("GET", "/events", nil).WithContext(ctx))
 		}
 		time.Sleep(time.Minute)
-		if n := m.set(false); n < 10 || n > 13 {
+		if n := m.polls.Load(); n < 10 || n > 13 {
 			t.Errorf("100 viewers had the store asked %d times in a minute", n)
 		}
 		run(t, m.Backend, "news", backends.Failed)
 		time.Sleep(10 * time.Second)
 		for _, v := range all {
-			if v.count() < 10 {
-				t.Errorf("a viewer heard %d news", v.count())
+			if v.updates.Load() < 10 {
+				t.Errorf("a viewer got %d updates", v.updates.Load())
 			}
 		}
 		wants(t, "the page", text(get(t, h, "/").Body.String()), "news needs a look")
 		cancel()
 		synctest.Wait()
-		m.set(false)
+		m.polls.Store(0)
 		time.Sleep(time.Hour)
-		if n := m.set(false); n > 1 {
+		if n := m.polls.Load(); n > 1 {
 			t.Errorf("nobody looks, and the store was asked %d times", n)
 		}
 	})
@@ -127,10 +104,10 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 		go h.ServeHTTP(v, httptest.NewRequest("GET", "/events", nil).WithContext(ctx))
 		time.Sleep(time.Minute + time.Second)
 		for range 3 {
-			m.set(true)
-			before := v.count()
+			m.dead.Store(true)
+			before := v.updates.Load()
 			time.Sleep(10 * time.Second)
-			if v.count() == before {
+			if v.updates.Load() == before {
 				t.Error("the viewer was not told")
 			}
 			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store does not answer Below is what it said at 00:", "no answer since", "Succeeded")
@@ -139,7 +116,7 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 					t.Errorf("%s: %d %s", path, w.Code, w.Body)
 				}
 			}
-			m.set(false)
+			m.dead.Store(false)
 			time.Sleep(10 * time.Second)
 			wants(t, "the page after that", text(get(t, h, "/").Body.String()), "k is fine")
 		}
@@ -149,16 +126,22 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 // A store that was dead from the start must not look empty.
 func TestAStoreThatNeverAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
+		ctx := t.Context()
 		m, o := newFlaky()
-		m.set(true)
+		m.dead.Store(true)
 		page := text(get(t, New(ctx, o), "/").Body.String())
 		wants(t, "the page", page, "The store does not answer It has not answered since")
 		if strings.Contains(page, "No runs") {
 			t.Errorf("it seems to be empty: %s", page)
 		}
 	})
+}
+
+func TestTheAPIFailsUntilTheFirstPollEnds(t *testing.T) {
+	w := get(t, &server{reader: newReader(Options{})}, "/healthz")
+	if w.Code != 503 || w.Body.String() != "the store is still being read; try again\n" {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
 }
 
 // The cache is bounded, but keeps some records of every key.

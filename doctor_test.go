@@ -48,7 +48,7 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
-// spaced has one space where a table has several.
+// spaced collapses the padding of a table.
 func spaced(s string) string {
 	var lines []string
 	for line := range strings.Lines(s) {
@@ -73,7 +73,7 @@ func (s slow) Now(ctx context.Context) (time.Time, error) {
 	return now.Add(s.off), err
 }
 
-// jobStore has a history of runs of the key "k" that took so long, the last of them stopped by KILL.
+// jobStore returns a store with runs of the key "k" that took these times. If there are several, the last one was killed.
 func jobStore(t *testing.T, took ...time.Duration) *sharedMemory {
 	t.Helper()
 	store, _ := inMemory()
@@ -105,18 +105,21 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"nothing known", jobStore(t), 0, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; there is no finished run", "ok job heartbeat every 15m", "ok job grace 10s from TERM to KILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
 		{"a lease long enough", jobStore(t, 20*time.Minute, 30*time.Minute, 9*time.Hour), 0, "", "--ttl 45m", 0,
-			[]string{"ok job ttl 45m; the longest of 2 runs took 30m", "advice job grace 10s ", "1 of 1 runs that were stopped had to be killed"}, nil},
-		{"a lease shorter than half as long again", jobStore(t, 20*time.Minute, 31*time.Minute, time.Minute), 0, "", "--ttl 45m", 0,
-			[]string{"advice job ttl 45m; the longest of 2 runs took 31m; ", "with --ttl 47m, a run can end well"}, nil},
-		{"a lease by the history", jobStore(t, time.Hour), 0, "", "--ttl auto", 0, []string{"ok job ttl 1h30m at the moment, from past runs; the longest of 1 runs took 1h", "ok job heartbeat every 30m"}, nil},
-		{"one run", jobStore(t, 20*time.Minute), 0, "", "--ttl 20s", 0, []string{"advice job ttl 20s; the longest of 1 runs took 20m; ", "--ttl 30m", "ok job grace 3.33s "}, nil},
-		{"a store too slow for the lease", jobStore(t), 150 * time.Millisecond, "", "--ttl 200ms", 1, []string{"FAILED job heartbeat every 67ms; the store took up to "}, nil},
-		{"settings that no run takes", jobStore(t), 0, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings exits 64"}, []string{"job ttl"}},
-		{"a timeout with room", jobStore(t, time.Minute), 0, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest of 1 runs"}, nil},
-		{"a timeout without", jobStore(t, time.Minute), 0, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest of 1 runs"}, nil},
-		{"ticks that overlap", jobStore(t, time.Hour), 0, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
+			[]string{"ok job ttl 45m; the longest recent run took 30m", "advice job grace 10s ", "1 of 1 stopped runs had to be killed"}, nil},
+		{"a lease under 1.5 times the longest run", jobStore(t, 20*time.Minute, 31*time.Minute, time.Minute), 0, "", "--ttl 45m", 0,
+			[]string{"advice job ttl 45m; the longest recent run took 31m; ", "with --ttl 47m a run could outlast"}, nil},
+		{"an automatic lease", jobStore(t, time.Hour), 0, "", "--ttl auto", 0, []string{"ok job ttl 1h30m, based on past runs; the longest recent run took 1h", "ok job heartbeat every 30m"}, nil},
+		{"one run", jobStore(t, 20*time.Minute), 0, "", "--ttl 20s", 0, []string{"advice job ttl 20s; the longest recent run took 20m; ", "--ttl 30m", "ok job grace 3.33s "}, nil},
+		{"a store too slow for the lease", jobStore(t), 150 * time.Millisecond, "", "--ttl 200ms", 1, []string{"FAILED job heartbeat every 67ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
+		{"conflicting settings", jobStore(t), 0, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings exits 64"}, []string{"job ttl"}},
+		{"a timeout with room", jobStore(t, time.Minute), 0, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest recent run"}, nil},
+		{"a timeout without", jobStore(t, time.Minute), 0, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
+		{"risky options", jobStore(t, time.Hour), 0, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
 			[]string{"ok job schedule the next tick is ", "advice job on-lost ", "advice job on-unavailable the command runs without a lock"}, nil},
-		{"ticks that overlap indeed", jobStore(t, 61*time.Minute), 0, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can take longer than that"}, nil},
+		{"ticks that overlap", jobStore(t, 61*time.Minute), 0, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can take longer than that"}, nil},
+		{"skipping", jobStore(t), 0, "", "--on-unavailable skip", 0, []string{"the run is skipped if the store is down; monitor"}, nil},
+		{"three stores", jobStore(t), 0, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,
+			[]string{"record open it answers", "fallback open it answers", "the fallback's lock is used if the store is down; hosts"}, nil},
 		{"a pod", jobStore(t), 0, pod, "--ttl 45m", 0, []string{"ok job terminationGracePeriodSeconds if the pod is deleted, lockrun needs up to 12s"}, nil},
 		{"a pod with observers", jobStore(t), 0, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set it to 47 or more"}, nil},
 		{"a pod with a long grace", jobStore(t), 0, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set it to 72 or more"}, nil},
@@ -141,6 +144,23 @@ func TestDoctorExaminesAJob(t *testing.T) {
 	}
 }
 
+// noHistory is a store whose history cannot be read.
+type noHistory struct{ backends.Backend }
+
+func (noHistory) History(context.Context, backends.Query) ([]backends.Record, error) {
+	return nil, os.ErrPermission
+}
+
+func TestDoctorReportsAnUnreadableHistory(t *testing.T) {
+	open := func(context.Context, *config.Config) (backends.Backend, error) {
+		return noHistory{jobStore(t).Open()}, nil
+	}
+	got := invoke(t, open, nil, "doctor", "--key", "k")
+	if got.code != codeNo || !strings.Contains(got.out, `cannot read the history of "k": permission denied; fix the store first`) {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestDoctorTakesTheJobsTable(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c.toml")
 	if err := os.WriteFile(path, []byte("[jobs.k]\nttl = '20s'\nheartbeat = '15s'\n"), 0o600); err != nil {
@@ -158,7 +178,7 @@ func TestDoctorTakesTheJobsTable(t *testing.T) {
 	}
 }
 
-func TestDoctorTellsOfClocks(t *testing.T) {
+func TestDoctorComparesClocks(t *testing.T) {
 	store, _ := inMemory()
 	for off, want := range map[time.Duration]string{time.Hour: "advice memory: clock its clock is 1h ahead of this host's", -time.Hour: "advice memory: clock its clock is 1h behind this host's"} {
 		open := func(context.Context, *config.Config) (backends.Backend, error) {

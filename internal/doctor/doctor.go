@@ -1,198 +1,156 @@
-// Package doctor examines stores, this host and the settings of one job. Each finding has a cause and, where there is one, a remedy.
+// Package doctor checks the stores, this host and the settings of one job. Each finding has a cause and, if needed, a remedy.
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Exam is what the doctor looks at, and what it has to be told.
+// Exam is one run of lockrun doctor.
 type Exam struct {
 	Cfg      *config.Config
 	Env      []string
 	Open     func(context.Context, *config.Config) (backends.Backend, error)
 	ExitCode func(name string) int
 	Timing   func(*config.Config) Timing
+
+	checks     []backends.Check
+	slowest    time.Duration     // the slowest read of the job's state, on any store
+	history    []backends.Record // of the job, newest first
+	historyErr error
 }
 
-// Timing is how a lease is kept, counted from when its last good renewal was sent.
+// Timing describes how a lease is kept, counted from when its last successful renewal was sent.
 type Timing struct {
-	Every time.Duration // between two renewals
+	Every time.Duration // between renewals
 	Grace time.Duration // between TERM and KILL
-	Term  time.Duration // when COMMAND is told to end
-	Until time.Duration // when the lease ends
+	Term  time.Duration // until the command gets TERM
+	Until time.Duration // until the lease expires
 }
 
-// Checks are the findings on each store, this host and the job. The error is that of a URL which means no store.
+// Checks returns all findings. It fails only for an invalid URL; an unreachable store is a finding.
 func (e *Exam) Checks() ([]backends.Check, error) {
-	checks, stores, err := e.examineStores()
-	if err != nil {
-		return nil, err
-	}
-	checks = append(checks, hostChecks()...)
-	return append(checks, e.jobChecks(stores)...), nil
-}
-
-// examinedStore is a store as the doctor found it.
-type examinedStore struct {
-	store   config.Store
-	name    string
-	took    []time.Duration   // reads of the job's state; none where it does not answer
-	past    []backends.Record // of the job's key, newest first
-	pastErr error
-}
-
-// patient is a store to be examined, and what it is there for.
-type patient struct {
-	role  string // "", or what is kept there beside leases
-	store config.Store
-}
-
-// patients are all stores of the configuration, each once.
-func (e *Exam) patients() []patient {
-	var all []patient
-	add := func(role string, s config.Store) {
-		i := slices.IndexFunc(all, func(p patient) bool { return p.store == s })
-		if i < 0 {
-			all = append(all, patient{role, s})
-		}
-	}
-	for _, s := range e.Cfg.Backends {
-		add("", s)
+	var err error
+	for _, store := range e.Cfg.Backends { // one at a time, so that they do not distort each other's timing
+		err = cmp.Or(err, e.checkStore("", store))
 	}
 	if e.Cfg.Record != nil {
-		add("record", *e.Cfg.Record)
+		err = cmp.Or(err, e.checkStore("record ", *e.Cfg.Record))
 	}
 	if e.Cfg.Fallback != nil {
-		add("fallback", *e.Cfg.Fallback)
+		err = cmp.Or(err, e.checkStore("fallback ", *e.Cfg.Fallback))
 	}
-	return all
+	e.checkHost()
+	e.checkJob()
+	return e.checks, err
 }
 
-// examineStores examines one store after the other, so that what is measured is not what they cost each other. A store that
-// cannot be opened is a finding, not the end of the examination; a URL that means no store is an error of whoever wrote it.
-func (e *Exam) examineStores() (checks []backends.Check, stores []examinedStore, err error) {
-	for _, p := range e.patients() {
-		cfg := *e.Cfg
-		cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{p.store}, nil, nil
-		found, s, err := e.examineStore(&cfg)
-		if err != nil {
-			return nil, nil, err
-		}
-		for i := range found {
-			if p.role != "" {
-				found[i].Check = p.role + " " + found[i].Check
-			}
-		}
-		checks, stores = append(checks, found...), append(stores, s)
-	}
-	return checks, stores, nil
+// pass adds a check that passed. With a remedy, it is advice.
+func (e *Exam) pass(where, check, cause, remedy string) {
+	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, OK: true, Cause: cause, Remedy: remedy})
 }
 
-func (e *Exam) examineStore(cfg *config.Config) ([]backends.Check, examinedStore, error) {
-	b, err := backends.Within(context.Background(), cfg.BackendTimeout, func(ctx context.Context) (backends.Backend, error) { return e.Open(ctx, cfg) })
-	var wrong *backends.UsageError
-	switch {
-	case errors.As(err, &wrong):
-		return nil, examinedStore{}, err
-	case err != nil:
-		name := shownStore(cfg.Backends[0])
-		return []backends.Check{failedCheck(name, "open", err)}, examinedStore{store: cfg.Backends[0], name: name}, nil
+func (e *Exam) fail(where, check, cause, remedy string) {
+	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, Cause: cause, Remedy: remedy})
+}
+
+// when returns remedy if it is needed, and otherwise "".
+func when(needed bool, remedy string) string {
+	if needed {
+		return remedy
+	}
+	return ""
+}
+
+// checkStore checks one store. The names of its checks start with role.
+func (e *Exam) checkStore(role string, store config.Store) error {
+	cfg := *e.Cfg
+	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{store}, nil, nil
+	b, err := ask(e, func(ctx context.Context) (backends.Backend, error) { return e.Open(ctx, &cfg) })
+	if _, invalid := errors.AsType[*backends.UsageError](err); invalid {
+		return err
+	} else if err != nil {
+		name := "sqlite"
+		if store.URL != "" {
+			name = backends.Redact(store.URL)
+		}
+		e.checkOpen(name, role, err)
+		return nil
 	}
 	defer func() { _ = b.Close() }()
-	s := examinedStore{store: cfg.Backends[0], name: b.Name()}
-	checks := []backends.Check{{Backend: b.Name(), Check: "open", OK: true, Cause: "it answers"}}
-	offset, doubt, err := s.measure(b, cfg.Key, cfg.BackendTimeout)
-	if err != nil {
-		checks[0] = failedCheck(b.Name(), "open", err)
-	}
+	offset, margin, err := e.measure(b)
+	e.checkOpen(b.Name(), role, err)
+	clockChecked := strings.HasPrefix(b.Name(), "sqlite:") // it uses the host's clock
 	if d, ok := b.(backends.Doctor); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.BackendTimeout)
-		checks = append(checks, d.Doctor(ctx)...)
-		cancel()
+		defer cancel()
+		for _, c := range d.Doctor(ctx) {
+			clockChecked = clockChecked || c.Check == "clock"
+			c.Check = role + c.Check
+			e.checks = append(e.checks, c)
+		}
 	}
-	clockSeen := slices.ContainsFunc(checks, func(k backends.Check) bool { return strings.Contains(k.Check, "clock") })
-	if err == nil && !clockSeen && !strings.HasPrefix(b.Name(), "sqlite:") { // that one's clock is the host's
-		checks = append(checks, clockCheck(b.Name(), offset, doubt))
+	if err == nil && !clockChecked {
+		e.checkClock(b.Name(), role, offset, margin)
 	}
-	if err == nil && cfg.Key != "" {
-		s.past, s.pastErr = backends.Within(context.Background(), cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) {
-			return b.History(ctx, backends.Query{Key: cfg.Key, Limit: jobRuns})
+	if err == nil && cfg.Key != "" && store == e.Cfg.Backends[0] { // the first store keeps the history
+		e.history, e.historyErr = ask(e, func(ctx context.Context) ([]backends.Record, error) {
+			return b.History(ctx, backends.Query{Key: cfg.Key, Limit: 500})
 		})
 	}
-	return checks, s, nil
+	return nil
 }
 
-// measure asks the store for its time and for the state of the job's key, a few times. Both only read, so that asking needs
-// no right to write; a renewal is a write, and takes as long or longer. offset is how far the store's clock is ahead of
-// this host's, by the quickest exchange, and doubt how far that may be off.
-func (s *examinedStore) measure(b backends.Backend, key string, bound time.Duration) (offset, doubt time.Duration, err error) {
+// ask calls f with the backend timeout.
+func ask[T any](e *Exam, f func(context.Context) (T, error)) (T, error) {
+	return backends.Within(context.Background(), e.Cfg.BackendTimeout, f)
+}
+
+func (e *Exam) checkOpen(store, role string, err error) {
+	switch known, ok := errors.AsType[*backends.Error](err); {
+	case ok:
+		e.fail(store, role+"open", "cannot "+known.Op+": "+known.Err.Error(), known.Remedy)
+	case err != nil:
+		e.fail(store, role+"open", err.Error(), "")
+	default:
+		e.pass(store, role+"open", "it answers", "")
+	}
+}
+
+// measure times a few requests, and returns how far the store's clock is ahead, with the margin of error. It only reads, so that
+// doctor works without write access.
+func (e *Exam) measure(b backends.Backend) (offset, margin time.Duration, err error) {
 	for i := range 5 {
-		wall := time.Now()
-		var now time.Time
-		took, err := timed(bound, func(ctx context.Context) (err error) { now, err = b.Now(ctx); return err })
+		sent := time.Now()
+		now, err := ask(e, b.Now)
+		if half := time.Since(sent) / 2; i == 0 || half < margin {
+			offset, margin = now.Sub(sent.Add(half)), half
+		}
+		sent = time.Now()
+		if err == nil && e.Cfg.Key != "" {
+			_, err = ask(e, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, e.Cfg.Key) })
+		}
 		if err != nil {
 			return 0, 0, err
 		}
-		if i == 0 || took/2 < doubt {
-			offset, doubt = now.Sub(wall.Add(took/2)), took/2
-		}
-		if key == "" {
-			continue
-		}
-		took, err = timed(bound, func(ctx context.Context) error { _, err := b.Status(ctx, key); return err })
-		if err != nil {
-			return 0, 0, err
-		}
-		s.took = append(s.took, took)
+		e.slowest = max(e.slowest, time.Since(sent))
 	}
-	return offset, doubt, nil
+	return offset, margin, nil
 }
 
-// timed tells how long f took.
-func timed(bound time.Duration, f func(context.Context) error) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), bound)
-	defer cancel()
-	began := boottime.Now()
-	err := f(ctx)
-	return boottime.Now() - began, err
-}
-
-// clockCheck tells how far the store's clock is from this host's.
-func clockCheck(name string, offset, doubt time.Duration) backends.Check {
-	where := "ahead of"
+func (e *Exam) checkClock(store, role string, offset, margin time.Duration) {
+	direction := "ahead of"
 	if offset < 0 {
-		where = "behind"
+		direction = "behind"
 	}
-	k := backends.Check{Backend: name, Check: "clock", OK: true,
-		Cause: "its clock is " + ui.Duration(offset.Abs()) + " " + where + " this host's"}
-	if offset.Abs() > doubt+time.Second {
-		k.Remedy = "let NTP set both; leases are safe, but --schedule and all times that you see are the store's"
-	}
-	return k
-}
-
-// shownStore is a configured store, without secrets, for when it cannot tell its name.
-func shownStore(s config.Store) string {
-	if s.URL == "" {
-		return "sqlite"
-	}
-	return backends.Redact(s.URL)
-}
-
-func failedCheck(backend, name string, err error) backends.Check {
-	k := backends.Check{Backend: backend, Check: name, Cause: err.Error()}
-	var known *backends.Error
-	if errors.As(err, &known) {
-		k.Cause, k.Remedy = "cannot "+known.Op+": "+known.Err.Error(), known.Remedy
-	}
-	return k
+	e.pass(store, role+"clock", fmt.Sprintf("its clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
+		when(offset.Abs() > margin+time.Second, "run NTP on both; leases are safe, but --schedule and the history use the store's clock"))
 }

@@ -4,50 +4,40 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// hostChecks tell what this system can and cannot protect a job from.
-func hostChecks() []backends.Check {
-	checks := []backends.Check{suspendCheck(), ntpCheck(readKernelClock())}
+// checkHost reports what this system can and cannot protect a job from.
+func (e *Exam) checkHost() {
+	e.checkSuspend(runtime.GOOS)
+	e.checkNTP(kernelClock())
 	missing := supervise.Unprotected()
 	for _, m := range missing {
-		checks = append(checks, backends.Check{Backend: "host", Check: "supervision", OK: true, Cause: m.What, Remedy: m.Remedy})
+		e.pass("host", "supervision", m.What, m.Remedy)
 	}
 	if missing == nil {
-		checks = append(checks, backends.Check{Backend: "host", Check: "supervision", OK: true, Cause: "all processes of jobs can be found and stopped"})
+		e.pass("host", "supervision", "lockrun can find and stop all processes of a job", "")
 	}
-	return checks
 }
 
-func suspendCheck() backends.Check {
-	k := backends.Check{Backend: "host", Check: "clock", OK: true, Cause: "leases are counted through a suspend"}
-	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
-		k.Cause, k.Remedy = "leases may not be counted through a suspend", "do not suspend this host while a job runs"
+func (e *Exam) checkSuspend(system string) {
+	if system == "linux" || system == "darwin" {
+		e.pass("host", "clock", "lease timers keep running during suspend", "")
+	} else {
+		e.pass("host", "clock", "lease timers may stop during suspend", "do not suspend this host while a job runs")
 	}
-	return k
 }
 
-// kernelClock is what the kernel knows of how this host's clock is kept.
-type kernelClock struct {
-	unknown      string // why it tells nothing; "" where it does
-	synchronised bool
-	maxError     time.Duration
-}
-
-// ntpCheck tells whether somebody keeps the wall clock. Deadlines do not depend on it; what people read does.
-func ntpCheck(c kernelClock) backends.Check {
-	k := backends.Check{Backend: "host", Check: "ntp", OK: true}
+// checkNTP never fails, because deadlines do not depend on the wall clock.
+func (e *Exam) checkNTP(synced bool, maxError time.Duration, err error) {
 	switch {
-	case c.unknown != "":
-		k.Cause = "cannot see whether NTP sets this host's clock: " + c.unknown
-	case c.synchronised:
-		k.Cause = "NTP sets this host's clock, at most " + ui.Duration(c.maxError) + " off"
+	case err != nil:
+		e.pass("host", "ntp", "cannot tell whether NTP sets this host's clock: "+err.Error(), "")
+	case synced:
+		e.pass("host", "ntp", "NTP keeps this host's clock within "+ui.Duration(maxError), "")
 	default:
-		k.Cause = "nothing sets this host's clock"
-		k.Remedy = "run chrony or systemd-timesyncd (on the host of a container); logs and the embedded store's --schedule go by this clock"
+		e.pass("host", "ntp", "this host's clock is not synchronised",
+			"run chrony or systemd-timesyncd (for a container, on its host); logs and --schedule on the embedded store use this clock")
 	}
-	return k
 }

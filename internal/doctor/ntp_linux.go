@@ -6,12 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readKernelClock asks without setting anything, which needs no privilege.
-func readKernelClock() kernelClock {
+// kernelClock reads the kernel's NTP state. This needs no privilege, but some containers block the system call.
+func kernelClock() (synced bool, maxError time.Duration, err error) {
 	var t unix.Timex
 	state, err := unix.Adjtimex(&t)
-	if err != nil {
-		return kernelClock{unknown: "adjtimex: " + err.Error()} // a filter of system calls, in some containers
-	}
-	return kernelClock{synchronised: state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, maxError: time.Duration(t.Maxerror) * time.Microsecond}
+	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, time.Duration(t.Maxerror) * time.Microsecond, err
 }

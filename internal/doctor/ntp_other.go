@@ -2,6 +2,11 @@
 
 package doctor
 
-func readKernelClock() kernelClock {
-	return kernelClock{unknown: "this system is not asked"}
+import (
+	"errors"
+	"time"
+)
+
+func kernelClock() (synced bool, maxError time.Duration, err error) {
+	return false, 0, errors.ErrUnsupported
 }

@@ -113,7 +113,7 @@ func openStore(ctx context.Context, cfg *config.Config, st config.Store) (_ back
 		}
 	}
 	return open(ctx, u, backends.Options{
-		Keep:     backends.Keep{Runs: cfg.HistoryKeep, Age: cfg.HistoryAge, DoneAge: cfg.DoneAge},
+		Keep:     cfg.Keep,
 		Password: st.Password, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout,
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestCut(t *testing.T) {
+func TestParseArgs(t *testing.T) {
 	for _, c := range []struct {
 		line  string // words separated by spaces; _ is an empty word
 		verb  string
@@ -42,7 +42,7 @@ func TestCut(t *testing.T) {
 		for i := range argv {
 			argv[i] = strings.ReplaceAll(argv[i], "_", "")
 		}
-		w, err := cut(argv)
+		w, err := parseArgs(argv)
 		if err != nil {
 			t.Errorf("%s: %v", c.line, err)
 			continue
@@ -54,7 +54,7 @@ func TestCut(t *testing.T) {
 }
 
 // written are the options of a command line, sorted by name.
-func written(w words) string {
+func written(w commandLine) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(w.options)) {
 		for _, v := range w.options[name] {
@@ -64,7 +64,7 @@ func written(w words) string {
 	return strings.Join(all, " ")
 }
 
-func TestCutRefuses(t *testing.T) {
+func TestParseArgsRefuses(t *testing.T) {
 	for _, c := range []struct{ line, why string }{
 		{"--nonsense --key k -- x", "unknown option --nonsense; see lockrun help run"},
 		{"--colour=secret -- x", "unknown option --colour;"},
@@ -74,10 +74,10 @@ func TestCutRefuses(t *testing.T) {
 		{"status --ttl 5s", "unknown option --ttl; see lockrun help status"},
 		{"--key -- x", "--key needs a value: --key KEY"},
 		{"-k", "-k needs a value: -k KEY"},
-		{"--key k status", `is "status" the command? Then write -- before it; else write lockrun status first`},
+		{"--key k status", `"status" is also a lockrun command; to run it as a job, write -- before it`},
 		{"unlock k --token", "--token needs a value: --token N"},
 	} {
-		_, err := cut(strings.Fields(c.line))
+		_, err := parseArgs(strings.Fields(c.line))
 		if err == nil || !strings.Contains(err.Error(), c.why) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", c.line, err)
 		}
@@ -85,7 +85,7 @@ func TestCutRefuses(t *testing.T) {
 }
 
 func TestFlagsKeepWhatWasWritten(t *testing.T) {
-	w, err := cut([]string{"--exit-code", "skipped=1,done=2", "--exit-code=lost=3", "-k", "a,b", "--", "x"})
+	w, err := parseArgs([]string{"--exit-code", "skipped=1,done=2", "--exit-code=lost=3", "-k", "a,b", "--", "x"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func FuzzCommandLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		argv := strings.Split(text, "\n")
 		if strings.Contains(text, "--config") {
-			return // no file of this host is any of the fuzzer's business
+			return // keep the fuzzer away from this host's files
 		}
 		if cfg, problems := Read(argv, nil, testCodes); len(problems) == 0 && FindVerb(cfg.Verb) == nil {
 			t.Errorf("%q is understood as nothing", argv)

@@ -7,14 +7,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// What --ttl auto keeps to.
+// Limits of --ttl auto.
 const (
 	minAutoTTL  = 30 * time.Second
 	maxAutoTTL  = 24 * time.Hour
-	AutoTTLRuns = 100 // how many successes are looked at, the newest
+	AutoTTLRuns = 100 // how many recent successes count
 )
 
-// WithTTL is c with this TTL and what follows from it.
+// WithTTL returns a copy of c with this TTL, and with defaults for heartbeat and grace derived from it.
 func (c *Config) WithTTL(ttl time.Duration) *Config {
 	n := *c
 	n.TTL = ttl

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// parseDuration reads Go's syntax, and d for days before it: 90s, 1h30m, 1d12h. 0 needs no unit.
+// parseDuration accepts Go's syntax with optional days in front: 90s, 1h30m, 1d12h.
 func parseDuration(s string) (time.Duration, error) {
 	if s != "" && s != "0" && strings.Trim(s, "0123456789.") == "" {
-		return 0, fmt.Errorf("has no unit; write %ss, or another of ms, s, m, h, d", s)
+		return 0, fmt.Errorf("has no unit; write %ss, or use ms, m, h or d", s)
 	}
 	text, rest, found := strings.Cut(s, "d")
 	if !found {
@@ -34,7 +34,7 @@ func parseDuration(s string) (time.Duration, error) {
 	return sum, nil
 }
 
-// ParseSince reads how long ago something was, or when. A time without a zone is in that of this host. Both are zero for "".
+// ParseSince parses either an age or a time, by default in the local zone. Both are zero for "".
 func ParseSince(s string) (ago time.Duration, at time.Time, err error) {
 	if ago, _ = parseDuration(s); s == "" || ago > 0 {
 		return ago, at, nil

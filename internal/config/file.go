@@ -19,8 +19,9 @@ import (
 // configFile is one configuration file.
 type configFile struct {
 	path     string
-	lines    map[string]int          // where each name stands
-	settings map[string]setting      // by key, like ttl or jobs.nightly.ttl
+	lines    map[string]int          // line number of each name
+	top      layer                   // for all jobs
+	jobs     map[string]layer        // by key
 	backends map[string]namedBackend // by NAME
 	problems []Problem
 }
@@ -35,37 +36,38 @@ type namedBackend struct {
 // SystemFile is the configuration of the host.
 var SystemFile = "/etc/lockrun/config.toml"
 
-// readConfig reads a file. One that nobody named may be missing. Problems never show a value, which may be a secret.
+// readConfig reads a config file, which may be missing unless the user named it. Problems never show values, which may be secrets.
 func readConfig(path string, named bool) *configFile {
 	text, err := readBounded(path)
-	missing := errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-	if err == nil || missing && !named {
+	hint := readHint(err)
+	switch {
+	case err == nil:
 		return parseConfig(path, text)
-	}
-	hint := readable(err)
-	if !named && path != SystemFile && errors.Is(err, os.ErrPermission) { // sudo, su and cron may leave them behind
+	case !named && (errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)):
+		return &configFile{}
+	case !named && path != SystemFile && errors.Is(err, os.ErrPermission): // common under sudo, su and cron
 		hint = "; does HOME or XDG_CONFIG_HOME point to another user's folder?"
 	}
-	return &configFile{problems: []Problem{{wrongFile, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), hint)}}}
+	return &configFile{problems: []Problem{{exitConfig, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), hint)}}}
 }
 
-// readBounded reads a small file, so that one named by mistake is not read for ever.
+// readBounded limits the size, in case the path is a huge or endless file.
 func readBounded(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	const most = 64 << 10
-	data, err := io.ReadAll(io.LimitReader(f, most+1))
-	if len(data) > most {
+	const limit = 64 << 10
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if len(data) > limit {
 		err = errors.New("it is larger than 64 KB")
 	}
 	return string(data), err
 }
 
-// readable is what would make a file readable, or "".
-func readable(err error) string {
+// readHint returns the remedy for a read error, or "".
+func readHint(err error) string {
 	switch {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return "; correct the path"
@@ -77,68 +79,70 @@ func readable(err error) string {
 
 // parseConfig reads the text of a file and finds everything that is wrong with it.
 func parseConfig(path, text string) *configFile {
-	f := &configFile{path: path, lines: linesOf(text), settings: map[string]setting{}, backends: map[string]namedBackend{}}
+	f := &configFile{path: path, lines: linesOf(text), jobs: map[string]layer{}, backends: map[string]namedBackend{}}
 	var top map[string]any
 	if _, err := toml.Decode(text, &top); err != nil {
 		line, why := 1, err.Error()
 		if syntax := (toml.ParseError{}); errors.As(err, &syntax) {
 			line, why = syntax.Position.Line, withoutValue(strings.TrimSuffix(syntax.Message, "."))
 		}
-		f.problems = []Problem{{wrongFile, fmt.Sprintf("%s:%d: %s", path, line, why)}}
+		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
 	}
-	f.tables(top, "jobs", func(name string, job map[string]any) { f.read("jobs."+name+".", job) })
+	f.tables(top, "jobs", func(name string, job map[string]any) { f.jobs[name] = f.read("jobs."+name+".", job) })
 	f.tables(top, "backends", f.readBackend)
-	f.read("", top)
+	f.top = f.read("", top)
 	return f
 }
 
-// withoutValue hides a value that the parser does not understand. It may be a password without its quotes.
+// withoutValue replaces parser messages that quote the value, since it may be an unquoted password.
 func withoutValue(why string) string {
 	for _, shows := range []string{"expected value", "nvalid integer", "nvalid float", "nvalid datetime", "out of range", "number"} {
 		if strings.Contains(why, shows) {
-			return "the value makes no sense; a text needs quotes"
+			return "invalid value; put strings in quotes"
 		}
 	}
 	return why
 }
 
-// tables hands out each table [kind.NAME], and takes all of them out of top.
+// tables calls read for each [kind.NAME] table, and removes them from top.
 func (f *configFile) tables(top map[string]any, kind string, read func(string, map[string]any)) {
 	all, ok := top[kind].(map[string]any)
 	if top[kind] != nil && !ok {
-		f.wrong(kind, "%s is not a table; write [%s.NAME]", kind, kind)
+		f.reject(kind, "%s is not a table; write [%s.NAME]", kind, kind)
 	}
 	delete(top, kind)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if table, ok := all[name].(map[string]any); ok {
 			read(name, table)
 		} else {
-			f.wrong(kind+"."+name, "%s.%s is not a table; write [%s.%s]", kind, name, kind, name)
+			f.reject(kind+"."+name, "%s.%s is not a table; write [%s.%s]", kind, name, kind, name)
 		}
 	}
 }
 
-// read takes the options of the file itself, or of a job.
-func (f *configFile) read(prefix string, table map[string]any) {
+// read returns the options in the top-level table or a job's table.
+func (f *configFile) read(prefix string, table map[string]any) layer {
+	found := layer{}
 	for _, key := range slices.Sorted(maps.Keys(table)) {
-		o := fileOption(key)
+		o := optionByKey(key)
 		_, isTable := table[key].(map[string]any)
 		switch {
-		case o == nil && isTable && prefix != "": // TOML takes [jobs.a.b] for a table b in [jobs.a]
-			f.wrong(prefix+key, "the name of this job has a dot, so put it in quotes: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
+		case o == nil && isTable && prefix != "": // TOML reads [jobs.a.b] as a table b in [jobs.a]
+			f.reject(prefix+key, "the name of this job has a dot, so put it in quotes: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
 			continue
-		case o == nil, prefix != "" && key == "key":
-			f.wrong(prefix+key, "unknown option %s; lockrun help run lists them (with _ instead of - here)", key)
+		case o == nil, o.notInFile, prefix != "" && key == "key":
+			f.reject(prefix+key, "unknown option %s; lockrun help run lists the options (write _ for - in this file)", key)
 			continue
 		}
 		values, want := o.texts(table[key])
 		if values == nil {
-			f.wrong(prefix+key, "%s must be %s", key, want)
+			f.reject(prefix+key, "%s must be %s", key, want)
 		} else {
-			f.settings[prefix+key] = setting{values: values, from: f.at(prefix + key), level: fromFile}
+			found[o.Name] = setting{values: values, from: f.at(prefix + key), level: fromFile}
 		}
 	}
+	return found
 }
 
 func (f *configFile) readBackend(name string, table map[string]any) {
@@ -148,9 +152,9 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 		text, _ := table[key].(string)
 		switch {
 		case key != "url" && key != "password_file":
-			f.wrong(where+"."+key, "unknown option %s in [%s]; it takes url and password_file", key, where)
+			f.reject(where+"."+key, "unknown option %s in [%s]; it takes url and password_file", key, where)
 		case text == "":
-			f.wrong(where+"."+key, "%s is not a text", key)
+			f.reject(where+"."+key, "%s must be a non-empty string in quotes", key)
 		case key == "url":
 			b.url = text
 		case filepath.IsAbs(text):
@@ -160,12 +164,12 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 		}
 	}
 	if table["url"] == nil {
-		f.wrong(where, "[%s] has no url", where)
+		f.reject(where, "[%s] has no url; add one", where)
 	}
 	f.backends[name] = b
 }
 
-// texts gives a value as the command line has it, nil if it is not what the option wants. Every option takes an empty text.
+// texts converts a TOML value to command line form, or returns nil if its type is wrong. Every option accepts the empty string.
 func (o *Option) texts(v any) (all []string, want string) {
 	if v == "" {
 		return []string{""}, ""
@@ -173,16 +177,16 @@ func (o *Option) texts(v any) (all []string, want string) {
 	switch o.at(&Config{}).(type) {
 	case *bool:
 		return one[bool](v), "true or false"
-	case *int, *int64:
+	case *int, *int64, *days:
 		return one[int64](v), "a whole number"
 	case *[]string:
-		return listOf(v), `a text in quotes, or a list like ["a", "b"]`
+		return listOf(v), `a string in quotes, or a list like ["a", "b"]`
 	case *map[string]int:
 		return pairsOf(v, one[int64]), "a table like { skipped = 0 }"
 	case *map[string][]string:
 		return pairsOf(v, listOf), `a table like { failed = "mail -s failed ops" }`
 	}
-	return one[string](v), "a text in quotes"
+	return one[string](v), "a string in quotes"
 }
 
 func one[T any](v any) []string {
@@ -192,7 +196,7 @@ func one[T any](v any) []string {
 	return nil
 }
 
-// listOf is a text or a list of texts.
+// listOf converts a string or a list of strings.
 func listOf(v any) (all []string) {
 	list, _ := v.([]any)
 	for _, text := range list {
@@ -204,7 +208,7 @@ func listOf(v any) (all []string) {
 	return append(all, one[string](v)...)
 }
 
-// pairsOf writes a table as NAME=VALUE.
+// pairsOf converts a table to NAME=VALUE pairs.
 func pairsOf(v any, values func(any) []string) (all []string) {
 	table, _ := v.(map[string]any)
 	for _, name := range slices.Sorted(maps.Keys(table)) {
@@ -219,25 +223,25 @@ func pairsOf(v any, values func(any) []string) (all []string) {
 	return all
 }
 
-func (f *configFile) wrong(name, format string, a ...any) {
-	f.problems = append(f.problems, Problem{wrongFile, f.at(name) + ": " + fmt.Sprintf(format, a...)})
+func (f *configFile) reject(name, format string, a ...any) {
+	f.problems = append(f.problems, Problem{exitConfig, f.at(name) + ": " + fmt.Sprintf(format, a...)})
 }
 
-// at is the file and the line of a name, or of the table that has it.
+// at returns "file:line" for a name, or for the closest enclosing table.
 func (f *configFile) at(name string) string {
-	name = plain(name)
+	name = normalize(name)
 	for f.lines[name] == 0 && name != "" {
 		name = parent(name)
 	}
 	return fmt.Sprintf("%s:%d", f.path, max(f.lines[name], 1))
 }
 
-// linesOf finds the first line of each name. The library tells lines only in its errors.
+// linesOf finds the first line of each name, because the library gives line numbers only for syntax errors.
 func linesOf(text string) map[string]int {
 	lines, table, n := map[string]int{}, "", 0
 	for line := range strings.Lines(text) {
 		n++
-		line = plain(line)
+		line = normalize(line)
 		name, _, isSetting := strings.Cut(line, "=")
 		name = table + name
 		if strings.HasPrefix(line, "[") {
@@ -251,11 +255,11 @@ func linesOf(text string) map[string]int {
 	return lines
 }
 
-// parent is the table that has the name.
+// parent returns the name of the enclosing table.
 func parent(name string) string { return name[:max(0, strings.LastIndexByte(name, '.'))] }
 
-// plain leaves out of a name what may be written in more than one way.
-func plain(name string) string {
+// normalize strips quotes and spaces, so that all spellings of a name are equal.
+func normalize(name string) string {
 	return strings.Map(func(r rune) rune {
 		if strings.ContainsRune("\"' \t", r) {
 			return -1

@@ -2,9 +2,9 @@ package config
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -32,24 +32,24 @@ a = 1
 	problems := parseConfig("f.toml", text).problems
 	var got []string
 	for _, p := range problems {
-		if p.Exit != wrongFile {
+		if p.Exit != exitConfig {
 			t.Errorf("%s: %s", p.Exit, p.Text)
 		}
 		got = append(got, p.Text)
 	}
 	for _, want := range []string{
-		"f.toml:2: unknown option ttk; lockrun help run lists them",
-		"f.toml:3: wait must be a text in quotes",
+		"f.toml:2: unknown option ttk; lockrun help run lists the options",
+		"f.toml:3: wait must be a string in quotes",
 		"f.toml:4: exit_code must be a table like { skipped = 0 }",
-		"f.toml:5: key must be a text",
+		"f.toml:5: key must be a string",
 		"f.toml:6: jobs.flat is not a table; write [jobs.flat]",
 		"f.toml:9: unknown option tttl",
 		"f.toml:10: unknown option key",
 		`f.toml:11: the name of this job has a dot, so put it in quotes: [jobs."x.y"]`,
 		"f.toml:14: unknown option uri in [backends.one]; it takes url and password_file",
 		"f.toml:13: [backends.one] has no url",
-		"f.toml:16: url is not a text",
-		"f.toml:17: password_file is not a text",
+		"f.toml:16: url must be a non-empty string",
+		"f.toml:17: password_file must be a non-empty string",
 		"f.toml:18: unknown option other",
 	} {
 		found := false
@@ -60,11 +60,11 @@ a = 1
 			}
 		}
 		if !found {
-			t.Errorf("not told: %s", want)
+			t.Errorf("missing: %s", want)
 		}
 	}
 	for _, g := range got {
-		t.Errorf("told besides: %s", g)
+		t.Errorf("unexpected: %s", g)
 	}
 	if all := fmt.Sprint(problems); strings.Contains(all, "secret") {
 		t.Errorf("a value is shown: %s", all)
@@ -79,6 +79,11 @@ func TestConfigFileSyntax(t *testing.T) {
 		"[[jobs]]\nttl = '1s'":          "f.toml:1: jobs is not a table; write [jobs.NAME]",
 		"x = '\x00'":                    "f.toml:1: ",
 		"ttl = '1s'\n[backends]\na=1":   "f.toml:3: backends.a is not a table; write [backends.a]",
+		"ttl = soon":                    "f.toml:1: invalid value; put strings in quotes",
+		"slots = '2'":                   "f.toml:1: slots must be a whole number",
+		"quiet = 1":                     "f.toml:1: quiet must be true or false",
+		"hook = 1":                      "f.toml:1: hook must be a table like { failed =",
+		"token = 1":                     "f.toml:1: unknown option token",
 		"jobs = 3":                      "f.toml:1: jobs is not a table",
 		"ttl = '1s'\nexit_code.a = 'b'": "f.toml:2: exit_code must be a table like { skipped = 0 }",
 	} {
@@ -89,7 +94,7 @@ func TestConfigFileSyntax(t *testing.T) {
 	}
 }
 
-// A password that somebody wrote without quotes is no value for the parser, which would show it.
+// The parser's own message would show an unquoted password.
 func TestConfigFileSyntaxHidesValues(t *testing.T) {
 	for _, secret := range []string{"correcthorse", "0815", "12__34", "0.5.6", "1979-99-99", "99999999999999999999", "1e5x", "+0x12", "-hunter"} {
 		problems := parseConfig("f.toml", "[backends.a]\nurl = 'redis://h'\npassword = "+secret).problems
@@ -105,18 +110,12 @@ func TestConfigFileIsBounded(t *testing.T) {
 		t.Errorf("%v", problems)
 	}
 	for _, path := range []string{"/nonexistent/c.toml", file(t, "plain", "") + "/c.toml"} {
-		if f := readConfig(path, false); len(f.settings) != 0 || f.problems != nil {
+		if f := readConfig(path, false); len(f.top) != 0 || f.problems != nil {
 			t.Errorf("a missing default file: %+v", f)
 		}
 	}
-	if os.Getuid() != 0 {
-		path := file(t, "secret.toml", "")
-		if err := os.Chmod(path, 0); err != nil {
-			t.Fatal(err)
-		}
-		if problems := readConfig(path, false).problems; len(problems) != 1 || !strings.Contains(problems[0].Text, "permission denied") {
-			t.Errorf("a default file that may not be read: %v", problems)
-		}
+	if got := readHint(syscall.EACCES); got != "; let this user read it" { // root can read any real file
+		t.Error(got)
 	}
 }
 
@@ -125,7 +124,7 @@ func FuzzConfigFile(f *testing.F) {
 	f.Add("[[jobs]]\n[jobs.a.b]\n\"\" = 1\na.b.c = [ {x = 1}, 2 ]")
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, p := range parseConfig("f.toml", text).problems {
-			if !strings.HasPrefix(p.Text, "f.toml:") || p.Exit != wrongFile {
+			if !strings.HasPrefix(p.Text, "f.toml:") || p.Exit != exitConfig {
 				t.Errorf("%s %q", p.Exit, p.Text)
 			}
 		}
@@ -142,8 +141,8 @@ func TestTheCostOfAConfigFileGrowsWithItsSize(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			c := parseConfig("f.toml", text)
 			runtime.ReadMemStats(&after)
-			if len(c.settings)+len(c.problems) != n {
-				t.Fatalf("%d %s: %d settings and %d problems", n, what, len(c.settings), len(c.problems))
+			if len(c.jobs) != n {
+				t.Fatalf("%d %s: %d jobs and %d problems", n, what, len(c.jobs), len(c.problems))
 			}
 			return after.TotalAlloc - before.TotalAlloc
 		}

@@ -19,7 +19,7 @@ type Store struct {
 	From     string // where URL was written: "--backend", "LOCKRUN_RECORD", "/etc/lockrun/config.toml:3"; "" without
 }
 
-// Shown is how messages call a store before it is opened, without secrets.
+// Shown returns the store's name for messages, without secrets.
 func (st Store) Shown() string {
 	switch {
 	case st.URL == "":
@@ -30,7 +30,7 @@ func (st Store) Shown() string {
 	return backends.Redact(st.URL)
 }
 
-// Same tells whether two stores are the same as far as their URLs say so. Users do not count.
+// Same reports whether both URLs point to the same store, ignoring credentials.
 func (st Store) Same(o Store) bool { return st.place() == o.place() }
 
 func (st Store) place() string {
@@ -41,8 +41,8 @@ func (st Store) place() string {
 	return fmt.Sprint(u.Scheme, u.Hosts, path.Clean("/"+strings.TrimSuffix(u.Path, "/0")), u.Query) // database 0 is the default of Redis
 }
 
-// settleStores turns URLs and names into stores.
-func (s *settler) settleStores() {
+// resolveStores turns URLs and names into stores.
+func (s *resolver) resolveStores() {
 	c := s.cfg
 	for _, raw := range c.backendNames {
 		c.Backends = append(c.Backends, s.store("backend", raw))
@@ -63,8 +63,8 @@ func (s *settler) settleStores() {
 	}
 }
 
-// store is the store that an option names.
-func (s *settler) store(option, raw string) Store {
+// store resolves the URL or name given in an option.
+func (s *resolver) store(option, raw string) Store {
 	set := s.chosen[option]
 	if isURL(raw) {
 		if u, err := backends.ParseURL(raw); err == nil && u.Password != "" && set.level == fromFlag {
@@ -81,16 +81,16 @@ func (s *settler) store(option, raw string) Store {
 			names[name] = true
 		}
 	}
-	known := "no configuration file has one"
+	known := "no config file defines any"
 	if len(names) > 0 {
-		known = "there is " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
+		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
-	s.wrong(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, ui.Quoted(raw), known)
+	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, ui.Quoted(raw), known)
 	return Store{URL: raw}
 }
 
-// readPassword reads a password file. A newline at its end belongs to the editor.
-func (s *settler) readPassword(b namedBackend) string {
+// readPassword reads a password file, without the trailing newline that editors add.
+func (s *resolver) readPassword(b namedBackend) string {
 	if b.passwordFile == "" {
 		return ""
 	}
@@ -98,9 +98,9 @@ func (s *settler) readPassword(b namedBackend) string {
 	text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
 	switch {
 	case err != nil:
-		s.wrong(wrongFile, "%s: cannot read the password_file %s: %v%s", b.from, b.passwordFile, ui.Cause(err), readable(err))
+		s.reject(exitConfig, "%s: cannot read the password_file %s: %v%s", b.from, b.passwordFile, ui.Cause(err), readHint(err))
 	case text == "":
-		s.wrong(wrongFile, "%s: the password_file %s is empty", b.from, b.passwordFile)
+		s.reject(exitConfig, "%s: the password_file %s is empty; put the password in it", b.from, b.passwordFile)
 	}
 	return text
 }

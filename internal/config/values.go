@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/url"
 	"slices"
@@ -18,18 +17,20 @@ import (
 // Size is a number of bytes.
 type Size int
 
-// put reads a setting into c.
-func (o *Option) put(c *Config, s setting, codes []ExitCode) (err error) {
-	text := s.values[len(s.values)-1]
-	switch at := o.at(c).(type) {
+// days is a duration that is written as a number of days.
+type days time.Duration
+
+// put parses one value into the configuration. Its errors continue a sentence that starts with the option and the value.
+func (s *resolver) put(o *Option, text string, from level) (err error) {
+	var n int64
+	switch at := o.at(s.cfg).(type) {
 	case *map[string]int:
-		return putCodes(at, s.values, codes)
+		return s.putExitCode(text)
 	case *map[string][]string:
-		return putHooks(at, s)
+		return s.putHook(text, from)
 	case *[]string:
-		*at = s.values
-		for _, v := range s.values {
-			err = errors.Join(err, o.accepts(v))
+		if err = o.accepts(text); err == nil {
+			*at = append(*at, text)
 		}
 	case *string:
 		*at, err = text, o.accepts(text)
@@ -38,11 +39,13 @@ func (o *Option) put(c *Config, s setting, codes []ExitCode) (err error) {
 			err = errors.New("is neither true nor false")
 		}
 	case *int:
-		var n int64
 		n, err = o.number(text, 1<<30)
 		*at = int(n)
+	case *days:
+		n, err = o.number(text, 1<<30)
+		*at = days(min(n, 36500)) * days(24*time.Hour) // capped to avoid overflow
 	case *int64:
-		*at, err = o.number(text, 1<<53-1) // tokens are below what a reader of JSON can hold
+		*at, err = o.number(text, 1<<53-1) // the largest integer that is safe in JSON
 	case *Size:
 		*at, err = parseSize(text)
 	case *time.Duration:
@@ -51,7 +54,7 @@ func (o *Option) put(c *Config, s setting, codes []ExitCode) (err error) {
 	return err
 }
 
-// accepts says what is wrong with a text.
+// accepts validates a string value.
 func (o *Option) accepts(text string) error {
 	switch {
 	case text == "":
@@ -68,10 +71,10 @@ func (o *Option) accepts(text string) error {
 	return err
 }
 
-func (o *Option) number(text string, most int64) (int64, error) {
+func (o *Option) number(text string, limit int64) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < o.min || n > most {
-		return 0, fmt.Errorf("is not a whole number from %d to %d", o.min, most)
+	if err != nil || n < o.min || n > limit {
+		return 0, fmt.Errorf("is not a whole number from %d to %d", o.min, limit)
 	}
 	return n, nil
 }
@@ -103,26 +106,20 @@ func parseSize(text string) (Size, error) {
 	return Size(int(n) * unit), nil
 }
 
-// putCodes adds pairs of NAME=N.
-func putCodes(at *map[string]int, values []string, codes []ExitCode) error {
-	for _, v := range values {
-		name, text, _ := strings.Cut(v, "=")
-		if names := ExitNames(codes); !slices.Contains(names, name) {
-			return fmt.Errorf("is not NAME=N with one of these names: %s", strings.Join(names, ", "))
-		}
-		code, err := strconv.ParseUint(text, 10, 8)
-		if err != nil {
-			return errors.New("needs a code from 0 to 255 after the equals sign")
-		}
-		if *at == nil {
-			*at = map[string]int{}
-		}
-		(*at)[name] = int(code)
+func (s *resolver) putExitCode(pair string) error {
+	name, text, _ := strings.Cut(pair, "=")
+	if names := ExitNames(s.codes); !slices.Contains(names, name) {
+		return fmt.Errorf("is not NAME=N with one of these names: %s", strings.Join(names, ", "))
 	}
+	code, err := strconv.ParseUint(text, 10, 8)
+	if err != nil {
+		return errors.New("needs a code from 0 to 255 after the equals sign")
+	}
+	s.cfg.ExitCodes[name] = int(code)
 	return nil
 }
 
-// ExitNames lists the names for messages.
+// ExitNames returns the sorted names of the codes.
 func ExitNames(codes []ExitCode) (names []string) {
 	for _, c := range codes {
 		names = append(names, c.Name)
@@ -131,50 +128,39 @@ func ExitNames(codes []ExitCode) (names []string) {
 	return names
 }
 
-// Events that hooks can be asked for.
+// Events that can trigger a hook.
 const (
 	EventStarted     = "started"     // COMMAND was started
 	EventSucceeded   = "succeeded"   // COMMAND exited 0
 	EventFailed      = "failed"      // COMMAND exited otherwise, or could not be executed
 	EventSkipped     = "skipped"     // held by another, or paused
 	EventDone        = "done"        // the run id had already succeeded
-	EventUnavailable = "unavailable" // the backend could not answer, and no other did instead
+	EventUnavailable = "unavailable" // the store did not answer, and there was no fallback
 	EventFallback    = "fallback"    // the fallback's lease was taken instead
 	EventLost        = "lost"        // the lease was lost
 	EventTimeout     = "timeout"     // --timeout ended COMMAND
 )
 
-// Events are all of these.
+// Events lists all events.
 var Events = []string{EventStarted, EventSucceeded, EventFailed, EventSkipped, EventDone, EventUnavailable, EventFallback, EventLost, EventTimeout}
 
-// putHooks adds hooks. They replace those that a lower level has for the same event. In a file, an empty command means none. Errors
-// never show a command, which may hold a token.
-func putHooks(at *map[string][]string, s setting) error {
-	here := map[string][]string{}
-	for _, v := range s.values {
-		event, command, found := strings.Cut(v, "=")
-		switch {
-		case !found:
-			return errors.New("is not EVENT=COMMAND; write it like failed='mail -s \"$LOCKRUN_KEY failed\" ops'")
-		case !slices.Contains(Events, event):
-			return fmt.Errorf("has the unknown event %q; the events are %s", event, strings.Join(Events, ", "))
-		case strings.TrimSpace(command) != "":
-			here[event] = append(here[event], command)
-		case s.level != fromFile:
-			return fmt.Errorf("has no command for the event %s", event)
-		default:
-			here[event] = nil
-		}
+// putHook adds a hook. In a file, an empty command turns the event's hooks off. Errors omit the command, which may hold a secret.
+func (s *resolver) putHook(pair string, from level) error {
+	event, command, found := strings.Cut(pair, "=")
+	switch {
+	case !found || strings.ContainsAny(event, " /"): // the equals sign is part of the command
+		return errors.New(`is not EVENT=COMMAND; write it like failed='mail -s "$LOCKRUN_KEY failed" ops'`)
+	case !slices.Contains(Events, event):
+		return fmt.Errorf("has the unknown event %q; the events are %s", event, strings.Join(Events, ", "))
+	case strings.TrimSpace(command) != "":
+		s.cfg.Hooks[event] = append(s.cfg.Hooks[event], command)
+	case from != fromFile:
+		return fmt.Errorf("has no command for the event %s; write one after the equals sign", event)
 	}
-	if *at == nil {
-		*at = map[string][]string{}
-	}
-	maps.Copy(*at, here)
-	maps.DeleteFunc(*at, func(_ string, commands []string) bool { return commands == nil })
 	return nil
 }
 
-// Watched tells whether anybody is to be told about runs.
+// Watched reports whether there are hooks or a ping URL.
 func (c *Config) Watched() bool { return len(c.Hooks) > 0 || c.Ping != "" }
 
 // outcomes are the words that --outcome takes.
@@ -190,7 +176,7 @@ func checkOutcomes(list string) error {
 	return nil
 }
 
-// OutcomesOf takes lists apart; nil if there is none.
+// OutcomesOf splits comma-separated lists of outcomes.
 func OutcomesOf(lists ...string) (all []backends.Outcome) {
 	for _, list := range lists {
 		for word := range strings.SplitSeq(list, ",") {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 func TestEveryFlagIsAVariable(t *testing.T) {
 	for i := range Options {
 		if o := &Options[i]; o.flagOnly && !slices.Contains([]string{"force", "print", "while-pid", "help"}, o.Name) {
-			t.Errorf("--%s is no variable, and README.md does not say so", o.Name)
+			t.Errorf("--%s has no variable, which is not documented", o.Name)
 		}
 	}
 }
@@ -63,12 +64,9 @@ func TestTTLByTheHistory(t *testing.T) {
 	}
 }
 
-// Whatever stands in a crontab can be handed to the doctor.
-func TestDoctorTakesAllOptionsOfARun(t *testing.T) {
-	for i := range Options {
-		if o := &Options[i]; o.of(vRun) && !o.of(vDoctor) {
-			t.Errorf("doctor does not take %s", o.Flag())
-		}
+func TestHelpListsAllEvents(t *testing.T) {
+	if help := optionByKey("hook").Help; !strings.Contains(help, ": "+strings.Join(Events, ", ")+".") {
+		t.Error(help)
 	}
 }
 

@@ -7,30 +7,37 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Variable is the value of an environment variable, "" if it is not set.
+// Variable returns the value of a variable in env, or "".
 func Variable(env []string, name string) string {
 	for _, kv := range env {
-		if v, ok := strings.CutPrefix(kv, name+"="); ok {
-			return v
+		if v, ok := strings.CutPrefix(kv, name); ok && strings.HasPrefix(v, "=") {
+			return v[1:]
 		}
 	}
 	return ""
 }
 
-// fromVariable reads the option's variable. If it is repeatable, each line is a value.
-func (o *Option) fromVariable(env []string) []string {
-	v := Variable(env, o.variable())
-	if v == "" || o.flagOnly || o.outer && Variable(env, "LOCKRUN_OWNER") != "" {
-		return nil
+// variableSettings returns the options that are set in env. For a repeatable option, each line is a value.
+func variableSettings(env []string) layer {
+	found := layer{}
+	for _, kv := range slices.Backward(env) { // the first of two wins, as in getenv
+		variable, value, _ := strings.Cut(kv, "=")
+		name, ours := strings.CutPrefix(variable, "LOCKRUN_")
+		if !ours || value == "" {
+			continue
+		}
+		o := optionByKey(strings.ToLower(name))
+		if o == nil || o.variable() != variable || o.outer && Variable(env, "LOCKRUN_OWNER") != "" {
+			continue
+		}
+		values := strings.FieldsFunc(value, func(r rune) bool { return r == '\n' && o.Many })
+		found[o.Name] = setting{values, variable, fromVariable}
 	}
-	if o.Many {
-		return strings.FieldsFunc(v, func(r rune) bool { return r == '\n' })
-	}
-	return []string{v}
+	return found
 }
 
-// ChildEnv is the environment of COMMAND: ours without passwords, and the grant. Earlier values of the grant's variables are left out,
-// because programs differ in which of two they take.
+// ChildEnv returns the job's environment: env without secrets, plus grant. It drops inherited values of the grant's variables, because
+// programs disagree on which duplicate wins.
 func ChildEnv(env, grant []string) []string {
 	out := make([]string, 0, len(env)+len(grant))
 	for _, kv := range env {
@@ -44,14 +51,15 @@ func ChildEnv(env, grant []string) []string {
 			}
 			kv = name + "=" + value
 		}
-		if !slices.ContainsFunc(grant, func(g string) bool { return strings.HasPrefix(g, name+"=") }) {
+		prefix := name + "="
+		if !slices.ContainsFunc(grant, func(g string) bool { return strings.HasPrefix(g, prefix) }) {
 			out = append(out, kv)
 		}
 	}
 	return append(out, grant...)
 }
 
-// withoutPasswords takes the password out of each URL in a variable. If a URL cannot be read for certain, nothing is shown.
+// withoutPasswords removes the password from each URL in value. If a URL cannot be parsed, it returns "" to be safe.
 func withoutPasswords(value string) string {
 	lines := strings.Split(value, "\n")
 	for i, line := range lines {
@@ -72,5 +80,5 @@ func withoutPasswords(value string) string {
 	return strings.Join(lines, "\n")
 }
 
-// isURL tells a URL, be it one that cannot be read, from the name of a [backends.NAME].
+// isURL reports whether text is meant as a URL, valid or not, rather than the name of a [backends.NAME] table.
 func isURL(text string) bool { return strings.ContainsAny(text, ":/") }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testserver"
 )
 
 // bashWords cuts a line as readline does for a completion: also at = and the like, which become words of their own.
@@ -23,7 +25,7 @@ func bashWords(line string) (words []string) {
 // completions are what bash offers for the last word of a line.
 func completions(t *testing.T, line string) []string {
 	t.Helper()
-	script := book.Completion("bash") + `
+	script := manual.Completion("bash") + `
 COMP_LINE=$1
 shift
 COMP_WORDS=("$@")
@@ -41,9 +43,7 @@ printf '%s\n' "${COMPREPLY[@]}"
 }
 
 func TestBashCompletion(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("no bash")
-	}
+	testserver.Need(t, "bash")
 	for _, c := range []struct {
 		line      string
 		has, lack []string
@@ -85,7 +85,7 @@ func TestBashCompletion(t *testing.T) {
 }
 
 func TestCompletionScriptsAreWellFormed(t *testing.T) {
-	for shell, text := range map[string]string{"bash": book.Completion("bash"), "zsh": book.Completion("zsh"), "fish": book.Completion("fish")} {
+	for shell, text := range map[string]string{"bash": manual.Completion("bash"), "zsh": manual.Completion("zsh"), "fish": manual.Completion("fish")} {
 		for _, o := range everyFlag() {
 			if !strings.Contains(text, o.Name) {
 				t.Errorf("%s: nothing about --%s", shell, o.Name)
@@ -94,12 +94,8 @@ func TestCompletionScriptsAreWellFormed(t *testing.T) {
 				t.Errorf("%s: nothing about -%s", shell, o.Short)
 			}
 		}
-		path, err := exec.LookPath(shell)
-		if err != nil {
-			t.Logf("%s is not installed: only looked at", shell)
-			continue
-		}
-		cmd := exec.Command(path, "-n")
+		testserver.Need(t, shell)
+		cmd := exec.Command(shell, "-n")
 		cmd.Stdin = strings.NewReader(text)
 		if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("%s -n: %v\n%s", shell, err, out)
@@ -108,14 +104,12 @@ func TestCompletionScriptsAreWellFormed(t *testing.T) {
 }
 
 func TestFishCompletion(t *testing.T) {
-	if _, err := exec.LookPath("fish"); err != nil {
-		t.Skip("no fish")
-	}
+	testserver.Need(t, "fish")
 	for line, want := range map[string]string{
 		"lockrun unl": "unlock", "lockrun --ti": "--timeout", "lockrun unlock k --to": "--token", "lockrun --on-lost ": "continue",
 		"lockrun completion z": "zsh", "lockrun --key k -- ech": "echo", "lockrun --key k -- ls --nosuchopt": "",
 	} {
-		cmd := exec.Command("fish", "--no-config", "-c", book.Completion("fish")+"\ncomplete -C '"+line+"'")
+		cmd := exec.Command("fish", "--no-config", "-c", manual.Completion("fish")+"\ncomplete -C '"+line+"'")
 		cmd.Dir = t.TempDir()
 		out, err := cmd.CombinedOutput()
 		if found := slices.Contains(strings.Fields(string(out)), want); err != nil || want != "" && !found || strings.Contains(string(out), "fish:") {

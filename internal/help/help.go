@@ -1,4 +1,4 @@
-// Package help tells what lockrun does: help, manual page and completion, all made from the tables of package config.
+// Package help generates the help texts, the manual page and the completion scripts from the tables in package config.
 package help
 
 import (
@@ -8,13 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// Manual is the program as all of these tell of it.
+// Manual holds the facts that package config does not know.
 type Manual struct {
 	Version   string
 	ExitCodes []config.ExitCode
 }
 
-// General is what a person sees who asks for help with nothing in particular. It fits on a small screen.
+// General is the output of lockrun help. It fits on a screen of 80 by 24.
 const General = `lockrun runs a command, unless another host is running it already.
 
     lockrun --key nightly -- ./backup.sh
@@ -22,14 +22,14 @@ const General = `lockrun runs a command, unless another host is running it alrea
     lockrun status
 
 Options that most people need:
-    -b, --backend URL        store that all hosts share, like redis://host:6379
-        --ttl 10m            how long a crashed host blocks the job (60s)
-        --wait 10m           wait for the lock instead of skipping the run
-        --timeout 1h         stop the command after this time
-        --retries 3          run the command again if it fails
-        --schedule "0 2 * * *"    run once for each tick, however many hosts try
-        --exit-code skipped=0     exit 0 instead of 75 if the run is skipped
-    -v, --verbose            also print what went well
+    -b, --backend URL           store that all hosts share, like redis://host
+        --ttl 10m               how long a crashed host blocks the job (60s)
+        --wait 10m              wait for the lock instead of skipping the run
+        --timeout 1h            stop the command after this time
+        --retries 3             run the command again if it fails
+        --schedule "0 2 * * *"  run once per tick, however many hosts try
+        --exit-code skipped=0   exit 0 instead of 75 if the run is skipped
+    -v, --verbose               also print what went well
 
 Other commands: status, history, logs, check, serve, metrics, pause, resume,
 unlock, init, doctor, acquire, renew, release, version, completion
@@ -38,67 +38,70 @@ lockrun help run lists all options and exit codes, lockrun help COMMAND
 explains another command, and lockrun help man prints the manual page.
 `
 
-const helpFoot = `
-You can also set each option by a variable (LOCKRUN_TTL=45m) or in a file (ttl = "45m"). lockrun reads --config FILE,
-$XDG_CONFIG_HOME/lockrun/config.toml and /etc/lockrun/config.toml. Options come first, then variables, then files.
-Write durations like 90s, 1h30m or 1d12h.
+const footer = `
+D is a duration, like 90s, 1h30m or 1d12h.
+
+You can also set an option with a variable (LOCKRUN_TTL=45m) or in a file
+(ttl = "45m"). The first of these wins: option, variable, --config FILE,
+$XDG_CONFIG_HOME/lockrun/config.toml, /etc/lockrun/config.toml.
 `
 
-// Verb is the help of one verb.
-func (m Manual) Verb(c *config.Verb) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "lockrun %s: %s\n\n    %s\n", c.Name, c.Help, c.Usage("[options]"))
-	if c.Long != "" {
-		fmt.Fprintf(&b, "\n%s\n", c.Long)
+// Verb returns the output of lockrun help VERB.
+func (m Manual) Verb(v *config.Verb) string {
+	text := wrap("", 0, "lockrun "+v.Name+": "+v.Help) + "\n    " + v.Usage("[options]") + "\n"
+	for paragraph := range strings.Lines(v.Long) {
+		text += "\n" + wrap("", 0, paragraph)
 	}
-	if c.Name != "run" {
-		b.WriteString("\nOptions:\n")
+	if v.Name != "run" {
+		text += "\nOptions:\n"
 	}
-	writeOptions(&b, c)
-	if c.Name == "run" {
-		b.WriteString("\n")
-		m.writeExitCodes(&b)
-		b.WriteString(helpFoot)
+	for _, o := range v.Flags() {
+		if o.Group != "" && v.Name == "run" {
+			text += "\n" + o.Group + ":\n"
+		}
+		text += wrap("    "+synopsis(o)+"  ", 28, describe(v, o))
 	}
-	return b.String()
-}
-
-// helpColumn is where the explanations begin.
-const helpColumn = 34
-
-func writeOptions(b *strings.Builder, c *config.Verb) {
-	for _, o := range c.Flags() {
-		if o.Group != "" && c.Name == "run" {
-			fmt.Fprintf(b, "\n%s:\n", o.Group)
-		}
-		left := "    --" + o.Name
-		if o.Short != "" {
-			left = "-" + o.Short + ", --" + o.Name
-			left = "    " + left
-		}
-		if o.Arg != "" {
-			left += " " + o.Arg
-		}
-		if len(left) > helpColumn-2 {
-			fmt.Fprintf(b, "%s\n%*s", left, helpColumn, "")
-		} else {
-			fmt.Fprintf(b, "%-*s", helpColumn, left)
-		}
-		b.WriteString(plain(o.Help))
-		if def := o.DefaultIn(c); def != "" {
-			fmt.Fprintf(b, " (%s)", def)
-		}
-		b.WriteByte('\n')
+	if v.Name != "run" {
+		return text
 	}
-}
-
-// plain is a text of the options without the marks that documents have.
-func plain(text string) string { return strings.ReplaceAll(text, "`", "") }
-
-// writeExitCodes tells lockrun's own codes with the names that --exit-code takes.
-func (m Manual) writeExitCodes(b *strings.Builder) {
-	b.WriteString("Exit codes: that of the command, 128+N if signal N ended it, or\n")
+	text += "\nExit codes: the command's own, 128+N if signal N ended it, or one of these:\n"
 	for _, e := range m.ExitCodes {
-		fmt.Fprintf(b, "    %-15s %3d  %s\n", e.Name, e.Code, e.Help)
+		text += wrap(fmt.Sprintf("    %-14s %3d", e.Name, e.Code), 24, e.Help)
+	}
+	return text + footer
+}
+
+// wrap puts label on the left and fills text between the columns indent and 80.
+func wrap(label string, indent int, text string) (out string) {
+	line := fmt.Sprintf("%-*s", indent, label)
+	for i, word := range strings.Fields(text) {
+		if len(line)+len(word) > 80 || i == 0 && len(line) > indent {
+			out += strings.TrimRight(line, " ") + "\n"
+			line = strings.Repeat(" ", indent)
+		}
+		line += word + " "
+	}
+	return out + strings.TrimRight(line, " ") + "\n"
+}
+
+// synopsis returns how an option is written, like "-k, --key KEY".
+func synopsis(o *config.Option) string {
+	long := strings.TrimSpace("--" + o.Name + " " + o.Arg)
+	if o.Short != "" {
+		return "-" + o.Short + ", " + long
+	}
+	return long
+}
+
+// describe returns an option's help and default, without Markdown.
+func describe(v *config.Verb, o *config.Option) string {
+	text := strings.ReplaceAll(o.Help, "`", "")
+	switch def := o.DefaultIn(v); def {
+	case "", "none":
+		return text
+	case "required":
+		return text + " (required)"
+	default:
+		return text + " (default: " + def + ")"
 	}
 }

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-var book = Manual{Version: "1.0", ExitCodes: []config.ExitCode{{Name: "skipped", Code: 75, Help: "somebody else has it"}, {Name: "done", Code: 76, Help: "it was done"}}}
+var manual = Manual{Version: "1.0", ExitCodes: []config.ExitCode{{Name: "skipped", Code: 75, Help: "somebody else has it"}, {Name: "done", Code: 76, Help: "it was done"}}}
 
-func TestManPageTellsEveryOptionVerbAndCode(t *testing.T) {
-	page := strings.ReplaceAll(book.Page(), `\-`, "-")
+func TestManPageListsEveryOptionVerbAndCode(t *testing.T) {
+	page := strings.ReplaceAll(manual.Page(), `\-`, "-")
 	for _, o := range everyFlag() {
 		if !strings.Contains(page, "--"+o.Name) {
 			t.Errorf("the page lacks --%s", o.Name)
@@ -22,21 +23,17 @@ func TestManPageTellsEveryOptionVerbAndCode(t *testing.T) {
 			t.Errorf("the page lacks lockrun %s", c.Name)
 		}
 	}
-	for _, e := range book.ExitCodes {
+	for _, e := range manual.ExitCodes {
 		if !strings.Contains(page, "("+e.Name+")") {
 			t.Errorf("the page lacks the exit code %s", e.Name)
 		}
 	}
 }
 
-// The formatter itself has nothing to complain about.
-func TestManPageIsRead(t *testing.T) {
-	groff, err := exec.LookPath("groff")
-	if err != nil {
-		t.Skip("no groff")
-	}
-	cmd := exec.Command(groff, "-man", "-ww", "-Tutf8", "-P-c", "-P-b", "-P-u")
-	cmd.Stdin = strings.NewReader(book.Page())
+func TestManPageFormatsWithoutWarnings(t *testing.T) {
+	testserver.Need(t, "groff")
+	cmd := exec.Command("groff", "-man", "-ww", "-Tutf8", "-P-c", "-P-b", "-P-u")
+	cmd.Stdin = strings.NewReader(manual.Page())
 	var complaints strings.Builder
 	cmd.Stderr = &complaints
 	out, err := cmd.Output()
@@ -50,10 +47,18 @@ func TestManPageIsRead(t *testing.T) {
 	}
 }
 
-func TestWordsAreNoRequests(t *testing.T) {
-	for in, want := range map[string]string{".so x": `\&.so x`, "'x": `\&'x`, `a\b`: `a\eb`, "--key": `\-\-key`} {
-		if got := escaped(in); got != want {
-			t.Errorf("escaped(%q) = %q, want %q", in, got, want)
+func TestRoffEscapesRequests(t *testing.T) {
+	if got, want := roff(".so a\\b\n'x"), "\\&.so a\\eb\n.sp\n\\&'x"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestHelpFitsEightyColumns(t *testing.T) {
+	for _, v := range config.Verbs {
+		for line := range strings.SplitSeq(manual.Verb(v), "\n") {
+			if len(line) > 80 {
+				t.Errorf("help %s: %s", v.Name, line)
+			}
 		}
 	}
 }

@@ -7,7 +7,7 @@ const wrong = [];
 
 // look opens a page, and notes what is wrong with it for any reader.
 async function look(browser, name, path, width, colorScheme) {
-  const page = await browser.newPage({viewport: {width, height: 900}, colorScheme, bypassCSP: true}); // axe is no part of the page
+  const page = await browser.newPage({viewport: {width, height: 900}, colorScheme, bypassCSP: true}); // axe is not part of the page
   page.on('pageerror', e => wrong.push(`${name}: ${e}`));
   page.on('console', m => m.type() === 'error' && wrong.push(`${name}: ${m.text()}`));
   await page.goto(url + path);
@@ -25,7 +25,7 @@ async function says(page, what, text, timeout = 12000) {
   await page.getByText(text).first().waitFor({timeout}).catch(() => wrong.push(`${what}: the page does not say "${text}"`));
 }
 
-// use has somebody leave the page open, search, and move by keys, while the store gets news, dies and comes back.
+// use searches and navigates by keyboard, then watches the page while a job fails and the store dies and recovers.
 async function use(browser) {
   const page = await browser.newPage({viewport: {width: 1280, height: 900}});
   page.on('console', m => m.text().includes('Content Security Policy') && wrong.push(m.text()));

@@ -28,45 +28,49 @@ type setting struct {
 	level  level
 }
 
-// settler finds the value of each option: flag, then variable, then configuration files in their order, each with the table of the job
-// before the settings for all.
-type settler struct {
-	words
-	env      []string
-	files    []*configFile
-	job      string             // the key whose tables apply
-	chosen   map[string]setting // by Option.Name; absent if the default holds
-	problems []Problem
-	cfg      *Config
-	codes    []ExitCode
+// layer holds the settings from one source, by Option.Name.
+type layer map[string]setting
+
+// resolver finds the value of each option. A flag beats a variable, which beats the files. Within a file, the job's table wins.
+type resolver struct {
+	commandLine
+	env       []string
+	files     []*configFile
+	variables layer
+	job       string // selects the [jobs.KEY] tables
+	chosen    layer  // the winning settings; defaults are absent
+	problems  []Problem
+	cfg       *Config
+	codes     []ExitCode
 }
 
-func (s *settler) settle() {
+func (s *resolver) resolve() {
 	if s.verb.is(vRun) {
 		s.cfg.Command = s.args
 	} else {
 		s.cfg.Keys = s.args
 	}
 	if s.verb.is(vStore) {
+		s.variables = variableSettings(s.env)
 		s.readFiles()
 	}
 	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 {
 		s.job = s.cfg.Keys[0]
 	}
 	for i := range Options {
-		if o := &Options[i]; o.of(s.verb.bit) {
-			s.settleOption(o)
+		if o := &Options[i]; s.verb.Has(o) {
+			s.resolveOption(o)
 		}
 	}
-	s.settleStores()
+	s.resolveStores()
 }
 
-func (s *settler) wrong(exit, format string, a ...any) {
+func (s *resolver) reject(exit, format string, a ...any) {
 	s.problems = append(s.problems, Problem{exit, fmt.Sprintf(format, a...)})
 }
 
 // readFiles reads the configuration files: the one that is named, the user's, and the host's.
-func (s *settler) readFiles() {
+func (s *resolver) readFiles() {
 	if path := s.written("config"); path != "" {
 		s.files = append(s.files, readConfig(path, true))
 	}
@@ -83,9 +87,9 @@ func (s *settler) readFiles() {
 	}
 }
 
-// written is what somebody wrote for an option, "" for nothing.
-func (s *settler) written(name string) string {
-	if o := findOption(s.verb.bit, name); o != nil {
+// written returns the raw value of an option, or "".
+func (s *resolver) written(name string) string {
+	if o := findOption(s.verb, name); o != nil {
 		if found := s.settings(o); len(found) > 0 {
 			return found[0].values[len(found[0].values)-1]
 		}
@@ -93,21 +97,20 @@ func (s *settler) written(name string) string {
 	return ""
 }
 
-// settings are what is said about an option, the highest level first. An empty text in a file hides what is below.
-func (s *settler) settings(o *Option) (all []setting) {
+// settings returns all settings of an option, highest level first. An empty string in a file hides the levels below it.
+func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
 		all = append(all, setting{v, o.Flag(), fromFlag})
 	}
-	if v := o.fromVariable(s.env); len(v) > 0 && s.verb.is(vStore) {
-		all = append(all, setting{v, o.variable(), fromVariable})
+	if set := s.variables[o.Name]; len(set.values) > 0 {
+		all = append(all, set)
 	}
 	for _, f := range s.files {
-		for _, key := range []string{"jobs." + s.job + "." + o.key(), o.key()} {
-			set, found := f.settings[key]
-			if found && set.values[0] == "" {
+		for _, set := range []setting{f.jobs[s.job][o.Name], f.top[o.Name]} {
+			if slices.Equal(set.values, []string{""}) {
 				return all
 			}
-			if found {
+			if set.values != nil {
 				all = append(all, set)
 			}
 		}
@@ -115,36 +118,53 @@ func (s *settler) settings(o *Option) (all []setting) {
 	return all
 }
 
-// settleOption stores the highest setting of an option. Pairs are merged, name by name.
-func (s *settler) settleOption(o *Option) {
+// resolveOption applies the highest setting of an option. NAME=VALUE pairs are merged across all levels.
+func (s *resolver) resolveOption(o *Option) {
 	found := s.settings(o)
 	if len(found) == 0 {
 		return
 	}
 	s.chosen[o.Name] = found[0]
 	if o.Name == "key" && len(found[0].values) > 1 {
-		s.wrong(wrongLine, "--key is given twice, but a run takes one lock; leave one of them out")
+		s.reject(exitUsage, "--key is given twice, but a run takes one lock; leave one of them out")
 	}
 	if _, list := o.at(s.cfg).(*[]string); list || !o.Many {
 		found = found[:1]
 	}
 	for _, set := range slices.Backward(found) {
-		if err := o.put(s.cfg, set, s.codes); err != nil {
-			s.wrong(set.exit(), "%s %v", set.shown(o), err)
+		s.apply(o, set)
+	}
+}
+
+// apply stores a setting in the configuration, and reports its first invalid value.
+func (s *resolver) apply(o *Option, set setting) {
+	if !o.Many {
+		set.values = set.values[len(set.values)-1:]
+	}
+	if o.Name == "hook" { // they replace the hooks of lower levels for the same event
+		for _, pair := range set.values {
+			event, _, _ := strings.Cut(pair, "=")
+			delete(s.cfg.Hooks, event)
+		}
+	}
+	for _, value := range set.values {
+		if err := s.put(o, value, set.level); err != nil {
+			s.reject(set.exit(), "%s %v", set.shown(o, value), err)
+			return
 		}
 	}
 }
 
-// exit is the exit code for what is wrong with a setting.
+// exit returns the name of the exit code for a problem with the setting.
 func (s setting) exit() string {
 	if s.level == fromFile {
-		return wrongFile
+		return exitConfig
 	}
-	return wrongLine
+	return exitUsage
 }
 
 // shown names a setting and its value, unless that may be a secret.
-func (s setting) shown(o *Option) string {
+func (s setting) shown(o *Option, value string) string {
 	text := s.from
 	if s.level == fromFile {
 		text += ": " + o.key()
@@ -152,11 +172,11 @@ func (s setting) shown(o *Option) string {
 	if strings.Contains(o.Arg, "URL") || o.Name == "hook" {
 		return text
 	}
-	return text + " " + ui.Quoted(s.values[len(s.values)-1])
+	return text + " " + ui.Quoted(value)
 }
 
-// hostname is $HOSTNAME, which in a pod is the pod's name, or what the kernel says.
-func (s *settler) hostname() string {
+// hostname prefers $HOSTNAME, which is the pod's name in Kubernetes.
+func (s *resolver) hostname() string {
 	kernel, _ := os.Hostname()
 	for _, name := range []string{Variable(s.env, "HOSTNAME"), kernel} {
 		if name != "" && backends.CheckHolder(name) == nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func TestMain(m *testing.M) {
@@ -26,8 +28,8 @@ func file(t testing.TB, name, text string) string {
 	return path
 }
 
-// settled makes the configuration of a command line, one word a space.
-func settled(t testing.TB, line string, env ...string) (*Config, []Problem) {
+// resolved reads a command line that is split at spaces.
+func resolved(t testing.TB, line string, env ...string) (*Config, []Problem) {
 	t.Helper()
 	return Read(strings.Fields(line), env, testCodes)
 }
@@ -36,10 +38,10 @@ var testCodes = []ExitCode{
 	{Name: "skipped", Code: 75}, {Name: "done", Code: 76}, {Name: "config", Code: 78}, {Name: "lost", Code: 79}, {Name: "timeout", Code: 124}, {Name: "cannot-execute", Code: 126},
 }
 
-// good is settled without any problem.
+// good is resolved for a command line that must be valid.
 func good(t testing.TB, line string, env ...string) *Config {
 	t.Helper()
-	cfg, problems := settled(t, line, env...)
+	cfg, problems := resolved(t, line, env...)
 	if len(problems) > 0 {
 		t.Fatalf("%s: %v", line, problems)
 	}
@@ -50,7 +52,7 @@ func TestDefaults(t *testing.T) {
 	c := good(t, "--key k -- true", "HOSTNAME=web-1")
 	want := &Config{Verb: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
 		Holder: "web-1", Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text", Listen: "127.0.0.1:9170",
-		Backends: []Store{{}}, HistoryKeep: 1000, HistoryAge: 90 * 24 * time.Hour, DoneAge: 400 * 24 * time.Hour, historyDays: 90, doneDays: 400}
+		Backends: []Store{{}}, Keep: backends.DefaultKeep, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}
@@ -120,7 +122,7 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 // tomlOf writes an option as a configuration file does.
 func tomlOf(o *Option, text string) string {
 	switch o.at(&Config{}).(type) {
-	case *bool, *int, *int64:
+	case *bool, *int, *int64, *days:
 		return o.key() + " = " + text
 	case *map[string]int:
 		return o.key() + " = { " + strings.Replace(text, "=", " = ", 1) + " }"
@@ -169,7 +171,7 @@ func TestPrecedence(t *testing.T) {
 	if c := good(t, "--key k -- x", "HOME="+home, "XDG_CONFIG_HOME="+xdg); c.Holder != "xdg" {
 		t.Errorf("XDG_CONFIG_HOME before ~/.config: %q", c.Holder)
 	}
-	// The tables of the one key that a verb is about apply to it, so that it asks where the job runs.
+	// A verb with one key uses that job's table, so that it asks the job's store.
 	if c := good(t, "unlock k --force", "HOME="+home); c.Holder != "user job" {
 		t.Errorf("unlock k takes the job's settings: %q", c.Holder)
 	}
@@ -183,16 +185,30 @@ func TestExitCodesMerge(t *testing.T) {
 	}
 }
 
+func TestHooksMergeByEvent(t *testing.T) {
+	conf := file(t, "c.toml", "hook = { lost = 'a', done = 'b', failed = 'c' }\n[jobs.k]\nhook = { done = '' }")
+	c := good(t, "--key k --hook lost=d --hook lost=e --config "+conf+" -- x")
+	if want := map[string][]string{"lost": {"d", "e"}, "failed": {"c"}}; !reflect.DeepEqual(c.Hooks, want) {
+		t.Errorf("got %v, want %v", c.Hooks, want)
+	}
+}
+
+func TestRenewAcceptsAConfiguredAutoTTL(t *testing.T) {
+	if c := good(t, "renew --key k --token 1", "LOCKRUN_TTL=auto"); c.TTL != 0 {
+		t.Errorf("TTL is %v, want 0 for the granted length", c.TTL)
+	}
+}
+
 func TestOuterRunIsNotInherited(t *testing.T) {
 	outer := []string{"LOCKRUN_OWNER=0123456789abcdef0123456789abcdef", "LOCKRUN_KEY=outer", "LOCKRUN_RUN_ID=r", "LOCKRUN_TOKEN=7", "LOCKRUN_TTL=5m"}
-	_, problems := settled(t, "-- x", outer...)
-	if len(problems) != 1 || problems[0].Exit != wrongLine || !strings.Contains(problems[0].Text, "no key given") {
+	_, problems := resolved(t, "-- x", outer...)
+	if len(problems) != 1 || problems[0].Exit != exitUsage || !strings.Contains(problems[0].Text, "no key given") {
 		t.Errorf("got %v", problems)
 	}
 	if c := good(t, "--key inner -- x", outer...); c.RunID != "" || c.Key != "inner" || c.TTL != 5*time.Minute {
 		t.Errorf("got key %q, run id %q, ttl %v", c.Key, c.RunID, c.TTL)
 	}
-	if _, problems := settled(t, "release --key k", outer...); len(problems) != 1 || !strings.Contains(problems[0].Text, "no token") {
+	if _, problems := resolved(t, "release --key k", outer...); len(problems) != 1 || !strings.Contains(problems[0].Text, "no token") {
 		t.Errorf("got %v", problems)
 	}
 	if c := good(t, "-- x", outer[1:]...); c.Key != "outer" || c.RunID != "r" {
@@ -210,61 +226,72 @@ func TestProblems(t *testing.T) {
 		kind string
 		want []string
 	}{
-		{"list", "", wrongLine, []string{`unknown command "list"; to run it as a job: lockrun --key KEY -- list`}},
-		{"run list", "", wrongLine, []string{`unknown command "list"`}},
-		{"-- x", "", wrongLine, []string{"no key given; name the lock with --key KEY"}},
-		{"--key k", "", wrongLine, []string{"no command given; write it last: lockrun --key KEY -- COMMAND"}},
-		{"serve --listen :99999", "", wrongLine, []string{"--listen \":99999\" is not an address; write HOST:PORT"}},
-		{"serve --listen 9", "", wrongLine, []string{"--listen \"9\" is not an address"}},
-		{"--ttl 0 --slots 0 --wait x", "", wrongLine, []string{`--ttl "0" must be more than zero`, `--slots "0" is not a whole number from 1`, `--wait "x" is not a duration`}},
-		{"--key k -- x", "LOCKRUN_TTL=60", wrongLine, []string{`LOCKRUN_TTL "60" has no unit; write 60s`}},
-		{"--key k -- x", "LOCKRUN_HOLDER=a\tb", wrongLine, []string{`LOCKRUN_HOLDER "a\tb" cannot be used: it contains a control character; leave`}},
-		{"--key k --config " + conf + " -- x", "", wrongFile, []string{conf + `:1: ttl "x" is not a duration`}},
-		{"--key k --ttl 5s --backend c --config " + conf + " -- x", "", wrongLine, []string{`--backend: "c" is neither a URL nor the name of a [backends.NAME]; there is a, b`}},
-		{"--key k --ttl 50ms -- x", "", wrongLine, []string{"--ttl 50ms is too short; use at least 100ms"}},
-		{"--key k --ttl 500us -- x", "", wrongLine, []string{"--ttl 500µs is too short; use at least 100ms"}},
-		{"--key k --ttl infinity -- x", "", wrongLine, []string{`--ttl "infinity" is not a duration; write it like 90s, 1h30m or 1d12h`}},
-		{"--key k --heartbeat 1ns -- x", "", wrongLine, []string{"--heartbeat 1ns would keep the store busy; use at least 10ms"}},
-		{"--key k --heartbeat 40s -- x", "", wrongLine, []string{"--heartbeat 40s is more than half of the default ttl 1m, so one failed renewal would lose the lease; use at most 30s"}},
-		{"--key k --config " + short + " -- x", "", wrongFile, []string{short + ":2: heartbeat 6s is more than half of " + short + ":1: ttl 10s"}},
-		{"--key k --config " + short + " --ttl 8s -- x", "", wrongLine, []string{"more than half of --ttl 8s"}},
-		{"--key k --ttl 10s --grace 20s -- x", "", wrongLine, []string{"--grace 20s is too long for --ttl 10s, which could end before the command is stopped; use less than 6.66s"}},
-		{"--key k --schedule @daily --run-id r -- x", "", wrongLine, []string{"--schedule and --run-id exclude each other; leave one of them out"}},
-		{"--key k --schedule 99_*_*_*_* -- x", "", wrongLine, []string{"--schedule \"99_*_*_*_*\" is not a cron expression"}},
-		{"--key k -q -v -- x", "", wrongLine, []string{"--quiet and --verbose exclude each other"}},
-		{"--key k --exit-code x=1 -- x", "", wrongLine, []string{`--exit-code "x=1" is not NAME=N with one of these names: cannot-execute, config,`}},
-		{"--key k --exit-code lost=256 -- x", "", wrongLine, []string{"needs a code from 0 to 255"}},
-		{"--key k --exit-code lost=+1 -- x", "", wrongLine, []string{"needs a code from 0 to 255"}},
-		{"--key k -- x", "LOCKRUN_PING=hunter2", wrongLine, []string{"LOCKRUN_PING is not a URL like https://host/path"}},
-		{"--key k --ping http://h/%zz -- x", "", wrongLine, []string{"--ping is not a URL"}},
-		{"--key k --hook sneezed=x -- x", "", wrongLine, []string{`--hook has the unknown event "sneezed"; the events are started,`}},
-		{"--key k --hook lost -- x", "", wrongLine, []string{"--hook is not EVENT=COMMAND"}},
-		{"--key k --hook lost= -- x", "", wrongLine, []string{"--hook has no command for the event lost"}},
-		{"--key k --hook-timeout 0 -- x", "", wrongLine, []string{"--hook-timeout"}},
-		{"--key k --backend sqlite:///a --backend sqlite:///b --backend sqlite:///x/../a -- x", "", wrongLine, []string{"--backend names sqlite:///x/../a twice; leave one of them out"}},
-		{"--key k --on-unavailable fallback -- x", "", wrongLine, []string{"the fallback is the same store as the backend (the embedded store)"}},
-		{"--key k -b sqlite:///b -b sqlite:///a --on-unavailable fallback --fallback sqlite:///a -- x", "", wrongLine, []string{"same store as the backend (sqlite:///a); name another with --fallback"}},
-		{"--key k --fallback sqlite:///a -- x", "", wrongLine, []string{"--fallback needs --on-unavailable fallback"}},
-		{"--key k --record nosuch -- x", "", wrongLine, []string{`"nosuch" is neither a URL nor the name of a [backends.NAME]; no configuration file has one`}},
-		{"--key k --ttl auto --heartbeat 20s -- x", "", wrongLine, []string{"more than half of the 30s that --ttl auto may give, so one failed renewal would lose the lease; use at most 15s"}},
-		{"--key k --ttl auto --grace 25s -- x", "", wrongLine, []string{"use less than 20s"}},
-		{"unlock", "", wrongLine, []string{"something is missing; write lockrun unlock KEY --token N|--force"}},
-		{"unlock k", "", wrongLine, []string{"say which lease: --token N"}},
-		{"unlock k --force --token 3", "", wrongLine, []string{"--force breaks any lease and --token only one"}},
-		{"unlock k l --force", "", wrongLine, []string{`lockrun unlock does not take the argument "l"`}},
-		{"acquire k", "", wrongLine, []string{`lockrun acquire does not take the argument "k"; write lockrun acquire --key KEY`}},
-		{"acquire --key k --heartbeat 1s", "", wrongLine, []string{"--heartbeat needs --while-pid"}},
-		{"release --key k", "LOCKRUN_TOKEN=abc", wrongLine, []string{`LOCKRUN_TOKEN "abc" is not a whole number from 1`}},
-		{"unlock k --token 99999999999999999999", "", wrongLine, []string{`--token "99999999999999999999" is not a whole number from 1`}},
-		{"acquire --key k --while-pid 0", "", wrongLine, []string{`--while-pid "0" is not a whole number from 1`}},
-		{"history -n 0", "", wrongLine, []string{`--limit "0" is not a whole number from 1`}},
-		{"history --outcome lost,won", "", wrongLine, []string{`--outcome "lost,won" is not a list of outcomes; these are succeeded,`}},
-		{"renew --key k", "", wrongLine, []string{"no token given; write --token and the number that lockrun acquire printed"}},
-		{"--key k --config /nonexistent/c.toml -- x", "", wrongFile, []string{"cannot read the config file /nonexistent/c.toml: no such file or directory; correct the path"}},
-		{"--key k --config= -- x", "", wrongLine, []string{`--config "" is empty; give a value, or leave it out`}},
-		{"--key k --config / -- x", "", wrongFile, []string{"cannot read the config file /: is a directory"}},
+		{"", "", exitUsage, []string{`nothing to do; write lockrun --key KEY`}},
+		{"-k a -k b -- x", "", exitUsage, []string{`--key is given twice, but a run takes one lock`}},
+		{"check k", "", exitUsage, []string{`no time limit given; add one like --succeeded-within`}},
+		{"renew -k k --token 1 --ttl auto", "", exitUsage, []string{`--ttl auto is for new leases; leave it out`}},
+		{"status --json=maybe", "", exitUsage, []string{`--json "maybe" is neither true nor false`}},
+		{"-k k --on-lost x -- x", "", exitUsage, []string{`--on-lost "x" is not one of kill, continue`}},
+		{"-k k --keep-output 1MB -- x", "", exitUsage, []string{`is not a size from 0 to 64KB; write it like`}},
+		{"history --since x", "", exitUsage, []string{`is not a duration like 12h, nor a time`}},
+		{"history --outcome won --outcome lost", "", exitUsage, []string{`--outcome "won" is not a list`}},
+		{"-k k --hook /notify/secret?a=b -- x", "", exitUsage, []string{`--hook is not EVENT=COMMAND`}},
+		{"status --config " + file(t, "e.toml", "backend = ['', 'redis://h']"), "", exitConfig, []string{"backend is empty"}},
+		{"list", "", exitUsage, []string{`unknown command "list"; to run it as a job: lockrun --key KEY -- list`}},
+		{"run list", "", exitUsage, []string{`unknown command "list"`}},
+		{"-- x", "", exitUsage, []string{"no key given; name the lock with --key KEY"}},
+		{"--key k", "", exitUsage, []string{"no command given; write it last: lockrun --key KEY -- COMMAND"}},
+		{"serve --listen :99999", "", exitUsage, []string{"--listen \":99999\" is not an address; write HOST:PORT"}},
+		{"serve --listen 9", "", exitUsage, []string{"--listen \"9\" is not an address"}},
+		{"--ttl 0 --slots 0 --wait x", "", exitUsage, []string{`--ttl "0" must be more than zero`, `--slots "0" is not a whole number from 1`, `--wait "x" is not a duration`}},
+		{"--key k -- x", "LOCKRUN_TTL=60", exitUsage, []string{`LOCKRUN_TTL "60" has no unit; write 60s`}},
+		{"--key k -- x", "LOCKRUN_HOLDER=a\tb", exitUsage, []string{`LOCKRUN_HOLDER "a\tb" cannot be used: it contains a control character; leave`}},
+		{"--key k --config " + conf + " -- x", "", exitConfig, []string{conf + `:1: ttl "x" is not a duration`}},
+		{"--key k --ttl 5s --backend c --config " + conf + " -- x", "", exitUsage, []string{`--backend: "c" is neither a URL nor the name of a [backends.NAME]; choose from a, b`}},
+		{"--key k --ttl 50ms -- x", "", exitUsage, []string{"--ttl 50ms is too short; use at least 100ms"}},
+		{"--key k --ttl 500us -- x", "", exitUsage, []string{"--ttl 500µs is too short; use at least 100ms"}},
+		{"--key k --ttl infinity -- x", "", exitUsage, []string{`--ttl "infinity" is not a duration; write it like 90s, 1h30m or 1d12h`}},
+		{"--key k --heartbeat 1ns -- x", "", exitUsage, []string{"--heartbeat 1ns would keep the store busy; use at least 10ms"}},
+		{"--key k --heartbeat 40s -- x", "", exitUsage, []string{"--heartbeat 40s is more than half of the default ttl 1m, so one failed renewal would lose the lease; use at most 30s"}},
+		{"--key k --config " + short + " -- x", "", exitConfig, []string{short + ":2: heartbeat 6s is more than half of " + short + ":1: ttl 10s"}},
+		{"--key k --config " + short + " --ttl 8s -- x", "", exitUsage, []string{"more than half of --ttl 8s"}},
+		{"--key k --ttl 10s --grace 20s -- x", "", exitUsage, []string{"--grace 20s is too long for --ttl 10s, which could end before the command is stopped; use less than 6.66s"}},
+		{"--key k --schedule @daily --run-id r -- x", "", exitUsage, []string{"--schedule and --run-id cannot be combined; leave one of them out"}},
+		{"--key k --schedule 99_*_*_*_* -- x", "", exitUsage, []string{"--schedule \"99_*_*_*_*\" is not a cron expression"}},
+		{"--key k -q -v -- x", "", exitUsage, []string{"--quiet and --verbose cannot be combined"}},
+		{"--key k --exit-code x=1 -- x", "", exitUsage, []string{`--exit-code "x=1" is not NAME=N with one of these names: cannot-execute, config,`}},
+		{"--key k --exit-code lost=256 -- x", "", exitUsage, []string{"needs a code from 0 to 255"}},
+		{"--key k --exit-code lost=+1 -- x", "", exitUsage, []string{"needs a code from 0 to 255"}},
+		{"--key k -- x", "LOCKRUN_PING=hunter2", exitUsage, []string{"LOCKRUN_PING is not a URL like https://host/path"}},
+		{"--key k --ping http://h/%zz -- x", "", exitUsage, []string{"--ping is not a URL"}},
+		{"--key k --hook sneezed=x -- x", "", exitUsage, []string{`--hook has the unknown event "sneezed"; the events are started,`}},
+		{"--key k --hook lost -- x", "", exitUsage, []string{"--hook is not EVENT=COMMAND"}},
+		{"--key k --hook lost= -- x", "", exitUsage, []string{"--hook has no command for the event lost"}},
+		{"--key k --hook-timeout 0 -- x", "", exitUsage, []string{"--hook-timeout"}},
+		{"--key k --backend sqlite:///a --backend sqlite:///b --backend sqlite:///x/../a -- x", "", exitUsage, []string{"--backend names sqlite:///x/../a twice; leave one of them out"}},
+		{"--key k --on-unavailable fallback -- x", "", exitUsage, []string{"the fallback is the same store as the backend (the embedded store)"}},
+		{"--key k -b sqlite:///b -b sqlite:///a --on-unavailable fallback --fallback sqlite:///a -- x", "", exitUsage, []string{"same store as the backend (sqlite:///a); name another with --fallback"}},
+		{"--key k --fallback sqlite:///a -- x", "", exitUsage, []string{"--fallback needs --on-unavailable fallback"}},
+		{"--key k --record nosuch -- x", "", exitUsage, []string{`"nosuch" is neither a URL nor the name of a [backends.NAME]; no config file defines any`}},
+		{"--key k --ttl auto --heartbeat 20s -- x", "", exitUsage, []string{"more than half of the 30s that --ttl auto may give, so one failed renewal would lose the lease; use at most 15s"}},
+		{"--key k --ttl auto --grace 25s -- x", "", exitUsage, []string{"use less than 20s"}},
+		{"unlock", "", exitUsage, []string{"an argument is missing; write lockrun unlock KEY --token N|--force"}},
+		{"unlock k", "", exitUsage, []string{"no lease given; add --token N"}},
+		{"unlock k --force --token 3", "", exitUsage, []string{"--force breaks any lease and --token only one"}},
+		{"unlock k l --force", "", exitUsage, []string{`lockrun unlock does not take the argument "l"`}},
+		{"acquire k", "", exitUsage, []string{`lockrun acquire does not take the argument "k"; write lockrun acquire --key KEY`}},
+		{"acquire --key k --heartbeat 1s", "", exitUsage, []string{"--heartbeat needs --while-pid"}},
+		{"release --key k", "LOCKRUN_TOKEN=abc", exitUsage, []string{`LOCKRUN_TOKEN "abc" is not a whole number from 1`}},
+		{"unlock k --token 99999999999999999999", "", exitUsage, []string{`--token "99999999999999999999" is not a whole number from 1`}},
+		{"acquire --key k --while-pid 0", "", exitUsage, []string{`--while-pid "0" is not a whole number from 1`}},
+		{"history -n 0", "", exitUsage, []string{`--limit "0" is not a whole number from 1`}},
+		{"history --outcome lost,won", "", exitUsage, []string{`--outcome "lost,won" is not a list of outcomes; these are succeeded,`}},
+		{"renew --key k", "", exitUsage, []string{"no token given; write --token and the number that lockrun acquire printed"}},
+		{"--key k --config /nonexistent/c.toml -- x", "", exitConfig, []string{"cannot read the config file /nonexistent/c.toml: no such file or directory; correct the path"}},
+		{"--key k --config= -- x", "", exitUsage, []string{`--config "" is empty; give a value, or leave it out`}},
+		{"--key k --config / -- x", "", exitConfig, []string{"cannot read the config file /: is a directory"}},
 	} {
-		cfg, problems := settled(t, c.line, c.env)
+		cfg, problems := resolved(t, c.line, c.env)
 		if len(problems) != len(c.want) {
 			t.Errorf("%s: %v", c.line, problems)
 			continue
@@ -312,8 +339,8 @@ func TestNamedBackendAndItsPassword(t *testing.T) {
 		t.Errorf("got %q", c.Backends)
 	}
 	for name, why := range map[string]string{"dev": "cannot read the password_file ", "nil": "empty is empty"} {
-		_, problems := settled(t, "--key k -b "+name+" -- x", conf)
-		if len(problems) != 1 || problems[0].Exit != wrongFile || !strings.Contains(problems[0].Text, why) {
+		_, problems := resolved(t, "--key k -b "+name+" -- x", conf)
+		if len(problems) != 1 || problems[0].Exit != exitConfig || !strings.Contains(problems[0].Text, why) {
 			t.Errorf("%s: %v", name, problems)
 		}
 	}

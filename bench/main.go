@@ -42,7 +42,7 @@ type sizes struct {
 }
 
 var (
-	full  = sizes{runs: 300, rounds: 3, handovers: 9, burst: 200, queue: 100, crowd: 1000, records: 1_000_000}
+	full  = sizes{runs: 300, rounds: 3, handovers: 7, burst: 200, queue: 100, crowd: 1000, records: 1_000_000}
 	quick = sizes{runs: 10, rounds: 1, handovers: 3, burst: 10, queue: 20, crowd: 150, records: 3000}
 )
 

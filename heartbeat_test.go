@@ -26,7 +26,7 @@ func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
 	return s.renew(ctx, s.n)
 }
 
-// bench is one keeper in virtual time, with a log of what it told.
+// bench is one keeper in virtual time, with a log of what it reported.
 type keeperBench struct {
 	*keeper
 	lease   *scripted
@@ -38,8 +38,8 @@ type keeperBench struct {
 	lost   int
 }
 
-// told is what the keeper has told so far: its states, the KILL of each new deadline, and how often it said lost.
-func (b *keeperBench) told() (states []leaseState, kills []time.Duration, lost int) {
+// reported is what the keeper has reported so far: its states, the KILL of each new deadline, and how often it said lost.
+func (b *keeperBench) reported() (states []leaseState, kills []time.Duration, lost int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.states), slices.Clone(b.kills), b.lost
@@ -65,16 +65,16 @@ func keep(t *testing.T, cfg config.Config, renew func(ctx context.Context, n int
 
 func (b *keeperBench) wantStates(t *testing.T, want ...leaseState) {
 	t.Helper()
-	if got, _, _ := b.told(); !slices.Equal(got, want) {
+	if got, _, _ := b.reported(); !slices.Equal(got, want) {
 		t.Fatalf("states %v, want %v", got, want)
 	}
 }
 
-// wantTold checks how many new deadlines were told, and how often the loss was.
-func (b *keeperBench) wantTold(t *testing.T, deadlines, lost int) {
+// wantReported checks how many new deadlines were reported, and how often the loss was.
+func (b *keeperBench) wantReported(t *testing.T, deadlines, lost int) {
 	t.Helper()
-	if _, kills, n := b.told(); len(kills) != deadlines || n != lost {
-		t.Errorf("told deadlines %v and lost %d times, want %d and %d", kills, n, deadlines, lost)
+	if _, kills, n := b.reported(); len(kills) != deadlines || n != lost {
+		t.Errorf("reported deadlines %v and lost %d times, want %d and %d", kills, n, deadlines, lost)
 	}
 }
 
@@ -83,19 +83,34 @@ func longLease() config.Config {
 	return config.Config{TTL: 45 * time.Minute, Heartbeat: 15 * time.Minute, Grace: 10 * time.Second}
 }
 
-func TestBeatsEachThirdOfTheTTLForDays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error { return nil })
-		time.Sleep(72*time.Hour + time.Minute)
-		synctest.Wait()
-		if want := 72 * 4; b.lease.n != want {
-			t.Errorf("%d renewals in 72 hours, want %d", b.lease.n, want)
-		}
-		if b.current() != stateHeld {
-			t.Errorf("state %v, want held", b.current())
-		}
-		b.wantStates(t)
-	})
+// pass lets virtual time pass, and the keeper catch up.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func TestRenewals(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers               []error // the last one repeats
+		suspend, runs         time.Duration
+		states                []leaseState
+		sent, deadlines, lost int
+	}{
+		"every third of the TTL, for days": {[]error{nil}, 0, 72*time.Hour + time.Minute, nil, 72 * 4, 72 * 4, 0},
+		"no answer is only a doubt":        {[]error{errNoAnswer, errNoAnswer, nil}, 0, 16 * time.Minute, []leaseState{stateDoubtful, stateHeld}, 3, 1, 0},
+		"a loss counts at once":            {[]error{backends.ErrLost}, 0, 15*time.Minute + 1, []leaseState{stateLost}, 1, 0, 1},
+		"a loss is final":                  {[]error{backends.ErrLost, nil}, 0, time.Hour, []leaseState{stateLost}, 1, 0, 1},
+		"none after a long suspend":        {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []leaseState{stateLost}, 0, 0, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := keep(t, longLease(), func(_ context.Context, n int) error { return c.answers[min(n, len(c.answers))-1] })
+			b.suspend.Store(int64(c.suspend))
+			pass(c.runs)
+			if states, kills, lost := b.reported(); !slices.Equal(states, c.states) || b.lease.n != c.sent || len(kills) != c.deadlines || lost != c.lost {
+				t.Errorf("%s: states %v, %d renewals, %d deadlines, lost %d times", name, states, b.lease.n, len(kills), lost)
+			}
+		})
+	}
 }
 
 func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
@@ -104,8 +119,7 @@ func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 			time.Sleep(3 * time.Second) // the answer is slow; the store may have counted from any moment since
 			return nil
 		})
-		time.Sleep(15*time.Minute + 4*time.Second)
-		synctest.Wait()
+		pass(15*time.Minute + 4*time.Second)
 		term, kill, until := b.deadlines()
 		if want := 60 * time.Minute; until != want {
 			t.Errorf("ours until %v, want %v", until, want)
@@ -113,37 +127,20 @@ func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 		if kill >= until || term != kill-10*time.Second {
 			t.Errorf("term %v, kill %v, until %v", term, kill, until)
 		}
-		if _, kills, _ := b.told(); len(kills) != 1 || kills[0] != kill {
-			t.Errorf("told kill %v, want one at %v", kills, kill)
+		if _, kills, _ := b.reported(); len(kills) != 1 || kills[0] != kill {
+			t.Errorf("reported kill %v, want one at %v", kills, kill)
 		}
-	})
-}
-
-func TestUnansweredRenewalIsDoubtNotLoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(_ context.Context, n int) error {
-			if n <= 5 {
-				return errNoAnswer
-			}
-			return nil
-		})
-		time.Sleep(16 * time.Minute)
-		synctest.Wait()
-		b.wantStates(t, stateDoubtful, stateHeld)
-		b.wantTold(t, 1, 0)
 	})
 }
 
 func TestSilenceIsLostOnlyAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := keep(t, longLease(), func(context.Context, int) error { return errNoAnswer })
-		time.Sleep(45*time.Minute - time.Millisecond)
-		synctest.Wait()
+		pass(45*time.Minute - time.Millisecond)
 		b.wantStates(t, stateDoubtful)
-		time.Sleep(16 * time.Minute)
-		synctest.Wait()
+		pass(16 * time.Minute)
 		b.wantStates(t, stateDoubtful, stateLost)
-		b.wantTold(t, 0, 1)
+		b.wantReported(t, 0, 1)
 		if n := b.lease.n; n < 10 {
 			t.Errorf("only %d renewals were tried in half an hour", n)
 		}
@@ -160,8 +157,7 @@ func TestRenewalThatHangsLeavesTimeForAnother(t *testing.T) {
 			}
 			return nil
 		})
-		time.Sleep(8 * time.Second)
-		synctest.Wait()
+		pass(8 * time.Second)
 		b.wantStates(t, stateDoubtful, stateHeld)
 	})
 }
@@ -174,40 +170,11 @@ func TestRenewalThatNeverReturnsIsLostAtTheDeadline(t *testing.T) {
 		if b.current() != stateLost {
 			t.Errorf("state %v, want lost", b.current())
 		}
-		b.wantTold(t, 0, 1)
+		b.wantReported(t, 0, 1)
 		close(stuck) // and its late success brings nothing back
 		synctest.Wait()
 		b.wantStates(t, stateLost)
-		b.wantTold(t, 0, 1)
-	})
-}
-
-func TestPositiveLossIsToldAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error { return backends.ErrLost })
-		time.Sleep(15*time.Minute + time.Millisecond)
-		synctest.Wait()
-		b.wantStates(t, stateLost)
-		time.Sleep(time.Hour)
-		synctest.Wait()
-		if b.lease.n != 1 {
-			t.Errorf("%d renewals, want 1", b.lease.n)
-		}
-		b.wantTold(t, 0, 1)
-	})
-}
-
-func TestWakeUpAfterSuspendAsksNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error { return nil })
-		time.Sleep(time.Minute)
-		b.suspend.Store(int64(50 * time.Minute)) // the lid was closed: Go's timers stood still, the lease did not
-		time.Sleep(15 * time.Minute)
-		synctest.Wait()
-		if b.lease.n != 0 {
-			t.Error("a renewal was sent for a lease that had run out")
-		}
-		b.wantStates(t, stateLost)
+		b.wantReported(t, 0, 1)
 	})
 }
 
@@ -226,12 +193,10 @@ func TestShortSuspendKeepsTheLease(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := keep(t, c.cfg, func(context.Context, int) error { return nil })
-			time.Sleep(c.awake)
-			synctest.Wait()
+			pass(c.awake)
 			beats := b.lease.n
 			b.suspend.Store(int64(c.lasts))
-			time.Sleep(c.cfg.Heartbeat / 4)
-			synctest.Wait()
+			pass(c.cfg.Heartbeat / 4)
 			term, _, _ := b.deadlines()
 			if now := b.now(); b.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
 				t.Errorf("suspended for %v after %v: %d renewals since, TERM is due in %v", c.lasts, c.awake, b.lease.n-beats, term-now)
@@ -252,10 +217,9 @@ func TestAnswerAfterStopChangesNothing(t *testing.T) {
 			if was := b.stop(); was != stateHeld {
 				t.Errorf("stop found %v, want held", was)
 			}
-			time.Sleep(time.Hour)
-			synctest.Wait()
+			pass(time.Hour)
 			b.wantStates(t, stateDone)
-			b.wantTold(t, 0, 0)
+			b.wantReported(t, 0, 0)
 		})
 	}
 }
@@ -270,13 +234,13 @@ func TestStopFindsADeadlineThatHasPassed(t *testing.T) {
 	})
 }
 
-func TestLossBeforeAnybodyListensIsToldLater(t *testing.T) {
+func TestLossBeforeAnybodyListensIsReportedLater(t *testing.T) {
 	k := newKeeper(&scripted{}, timing{TTL: time.Minute}, 0, func() time.Duration { return time.Hour })
 	k.current()
-	told := 0
-	k.whenLost(func() { told++ })
-	if told != 1 {
-		t.Errorf("told %d times, want 1", told)
+	reported := 0
+	k.whenLost(func() { reported++ })
+	if reported != 1 {
+		t.Errorf("reported %d times, want 1", reported)
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/lockrun/lockrun/internal/boottime"
 )
 
 // poll waits until cond holds, and fails with what where it does not in time.
@@ -31,10 +33,7 @@ func duration(ts *testscript.TestScript, s string) time.Duration {
 	return d
 }
 
-func cmdExits(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: exits CODE[,CODE...] CMD...")
-	}
+func cmdExits(ts *testscript.TestScript, args []string) {
 	got := strconv.Itoa(codeOf(ts, ts.Exec(args[1], args[2:]...)))
 	if !slices.Contains(strings.Split(args[0], ","), got) {
 		ts.Fatalf("%s ended with %s, want %s", args[1], got, args[0])
@@ -50,11 +49,8 @@ func fill(args []string, n int) []string {
 	return filled
 }
 
-func cmdMany(ts *testscript.TestScript, neg bool, args []string) {
+func cmdMany(ts *testscript.TestScript, args []string) {
 	cut := slices.Index(args, "--")
-	if neg || cut < 2 || cut == len(args)-1 {
-		ts.Fatalf("usage: many N CODE=COUNT... -- CMD...")
-	}
 	n, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	want := map[int]int{}
@@ -91,10 +87,7 @@ func together(ts *testscript.TestScript, n int, args []string) (map[int]int, str
 	return got, messages
 }
 
-func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: until D CMD...")
-	}
+func cmdUntil(ts *testscript.TestScript, args []string) {
 	env := environ(ts)
 	var last []byte
 	poll(ts, duration(ts, args[0]), strings.Join(args[1:], " ")+" does not succeed", func() bool {
@@ -108,10 +101,7 @@ func cmdUntil(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Logf("%s", last)
 }
 
-func cmdWaitfor(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 1 || len(args) > 2 {
-		ts.Fatalf("usage: waitfor FILE [REGEXP]")
-	}
+func cmdWaitfor(ts *testscript.TestScript, args []string) {
 	re := regexp.MustCompile("")
 	if len(args) == 2 {
 		re = regexp.MustCompile("(?m)" + args[1])
@@ -123,34 +113,18 @@ func cmdWaitfor(ts *testscript.TestScript, neg bool, args []string) {
 	})
 }
 
-type stampsKey struct{}
-type stamps map[string]time.Time
-
-func cmdStamp(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: stamp NAME")
-	}
-	ts.Value(stampsKey{}).(stamps)[args[0]] = time.Now()
+func cmdStamp(ts *testscript.TestScript, args []string) {
+	ts.Setenv(args[0]+"_stamp", boottime.Now().String())
 }
 
-func cmdElapsed(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 3 {
-		ts.Fatalf("usage: elapsed NAME MIN MAX")
-	}
-	since, ok := ts.Value(stampsKey{}).(stamps)[args[0]]
-	if !ok {
-		ts.Fatalf("no stamp %q", args[0])
-	}
-	took := time.Since(since)
+func cmdElapsed(ts *testscript.TestScript, args []string) {
+	took := boottime.Now() - duration(ts, ts.Getenv(args[0]+"_stamp"))
 	if least, most := duration(ts, args[1]), duration(ts, args[2]); took < least || took > most {
 		ts.Fatalf("%v have passed since %s, want %v to %v", took, args[0], least, most)
 	}
 }
 
-func cmdJSON(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: json FILE|stdout FIELD=VALUE...")
-	}
+func cmdJSON(ts *testscript.TestScript, args []string) {
 	line, _, _ := strings.Cut(ts.ReadFile(args[0]), "\n")
 	fields := map[string]any{}
 	d := json.NewDecoder(strings.NewReader(line))

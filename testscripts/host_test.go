@@ -334,3 +334,10 @@ func (c *holding) awaitBeat() {
 		return now != nil && now != from
 	})
 }
+
+func write(t *testing.T, name string, text []byte, mode os.FileMode) {
+	t.Helper()
+	if err := os.WriteFile(name, text, mode); err != nil {
+		t.Fatal(err)
+	}
+}

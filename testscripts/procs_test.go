@@ -70,10 +70,7 @@ func codeOf(ts *testscript.TestScript, err error) int {
 	return ws.ExitStatus()
 }
 
-func cmdSpawn(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) < 2 {
-		ts.Fatalf("usage: spawn NAME CMD...")
-	}
+func cmdSpawn(ts *testscript.TestScript, args []string) {
 	name := args[0]
 	cmd := command(ts, environ(ts), args[1:])
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -105,10 +102,7 @@ func lookup(ts *testscript.TestScript, name string) *proc {
 	return p
 }
 
-func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: ended NAME CODE")
-	}
+func cmdEnded(ts *testscript.TestScript, args []string) {
 	p := lookup(ts, args[0])
 	select {
 	case <-p.done:
@@ -120,59 +114,31 @@ func cmdEnded(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-func cmdRunning(ts *testscript.TestScript, neg bool, args []string) {
+func cmdRunning(ts *testscript.TestScript, args []string) {
 	p := lookup(ts, args[0])
 	select {
 	case <-p.done:
-		if !neg {
-			ts.Fatalf("%s has ended with %d: %s", args[0], codeOf(ts, p.err), ts.ReadFile(args[0]+".err"))
-		}
+		ts.Fatalf("%s has ended with %d: %s", args[0], codeOf(ts, p.err), ts.ReadFile(args[0]+".err"))
 	default:
-		if neg {
-			ts.Fatalf("%s is still running", args[0])
-		}
 	}
 }
 
-// pidOf takes a spawned name, a number, or a file that holds one.
+// pidOf takes a spawned name, or a file that holds a pid.
 func pidOf(ts *testscript.TestScript, arg string) int {
 	if p := procs(ts)[arg]; p != nil {
 		return p.cmd.Process.Pid
-	}
-	if n, err := strconv.Atoi(arg); err == nil {
-		return n
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(ts.ReadFile(arg)))
 	ts.Check(err)
 	return n
 }
 
-func cmdSignal(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 2 {
-		ts.Fatalf("usage: signal NAME|PID|FILE SIG")
-	}
+func cmdSignal(ts *testscript.TestScript, args []string) {
 	sig := unix.SignalNum("SIG" + args[1])
 	if sig == 0 {
 		ts.Fatalf("no signal is called %s", args[1])
 	}
 	ts.Check(syscall.Kill(pidOf(ts, args[0]), sig))
-}
-
-// cmdGuarded is for what a guard alone can do: it is started beside the command, which may be quicker to be ready.
-func cmdGuarded(ts *testscript.TestScript, neg bool, args []string) {
-	if neg || len(args) != 1 {
-		ts.Fatalf("usage: guarded NAME")
-	}
-	pid := lookup(ts, args[0]).cmd.Process.Pid
-	poll(ts, patience, args[0]+" has no guard", func() bool {
-		files, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/task/*/children")
-		kids := 0
-		for _, f := range files {
-			text, _ := os.ReadFile(f)
-			kids += len(strings.Fields(string(text)))
-		}
-		return kids >= 2
-	})
 }
 
 // alive tells whether a process exists and is no zombie.

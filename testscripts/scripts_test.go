@@ -18,13 +18,12 @@ import (
 //	exits CODE[,CODE...] CMD...   CMD must end with one of these codes
 //	spawn NAME CMD...             starts CMD in a session of its own; output goes to NAME.out and NAME.err, $NAME_pid is set
 //	ended NAME CODE               waits for it, and checks its code (128+N for a signal)
-//	[!] running NAME              it has not (has) ended
-//	guarded NAME                  waits until lockrun, spawned as NAME, has its guard beside its command
-//	signal NAME|PID|FILE SIG      sends a signal to it, or to the process whose pid is in FILE
+//	running NAME                  it has not ended
+//	signal NAME|FILE SIG          sends a signal to it, or to the process whose pid is in FILE
 //	many N CODE=COUNT... -- CMD   starts CMD, with {} replaced by 1 to N, N times at one instant, and counts the codes
 //	until D CMD...                repeats CMD until it ends with 0
 //	waitfor FILE [REGEXP]         waits until FILE is there, and matches
-//	[!] dead PID|FILE [D]         the process is gone, or a zombie, within D; negated: it is alive
+//	[!] dead NAME|FILE [D]        the process is gone, or a zombie, within D; negated: it is alive
 //	stamp NAME                    remembers this moment
 //	elapsed NAME MIN MAX          so much time has passed since then
 //	json FILE|stdout FIELD=VALUE  of the first line; VALUE may be null, * (anything but null) or >N
@@ -36,9 +35,9 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits": cmdExits, "many": cmdMany, "until": cmdUntil,
-			"spawn": cmdSpawn, "ended": cmdEnded, "running": cmdRunning, "signal": cmdSignal, "dead": cmdDead,
-			"guarded": cmdGuarded, "waitfor": cmdWaitfor, "stamp": cmdStamp, "elapsed": cmdElapsed, "json": cmdJSON,
+			"exits": plain(cmdExits), "many": plain(cmdMany), "until": plain(cmdUntil),
+			"spawn": plain(cmdSpawn), "ended": plain(cmdEnded), "running": plain(cmdRunning), "signal": plain(cmdSignal), "dead": cmdDead,
+			"waitfor": plain(cmdWaitfor), "stamp": plain(cmdStamp), "elapsed": plain(cmdElapsed), "json": plain(cmdJSON),
 		},
 	})
 }
@@ -59,10 +58,9 @@ func setup(env *testscript.Env) error {
 		"LOCKRUN_BACKEND=sqlite://"+db,
 		"PROBE="+filepath.Join(env.WorkDir, "probe"),
 		"LANG=C.UTF-8",
-		// else each process of the race detector's build takes a second to end
+		"EXAMPLES="+filepath.Join(repo, "examples"),
 	)
 	env.Values[procsKey{}] = map[string]*proc{}
-	env.Values[stampsKey{}] = stamps{}
 	return nil
 }
 
@@ -103,4 +101,14 @@ func condition(cond string) (bool, error) {
 		return false, fmt.Errorf("%s is missing here", what)
 	}
 	return have(what), nil
+}
+
+// plain adapts a command that cannot be negated.
+func plain(cmd func(*testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, neg bool, args []string) {
+		if neg {
+			ts.Fatalf("this command cannot be negated")
+		}
+		cmd(ts, args)
+	}
 }

@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -187,33 +187,6 @@ func TestPoisonedNames(t *testing.T) {
 	}
 }
 
-// TestKeysAreData: no key, holder or run id becomes part of a shell's text, or a variable of its own.
-func TestKeysAreData(t *testing.T) {
-	t.Parallel()
-	h := newHost(t, "sqlite://"+filepath.Join(t.TempDir(), "store.db"), "")
-	hook := `printf %s "$LOCKRUN_KEY" >key; printf %s "$LOCKRUN_RUN_ID" >id; cat >record`
-	for n, text := range []string{`$(touch pwned)`, "`touch pwned`", `'; touch pwned; '`, `"; touch pwned; "`, `| touch pwned`, `-e pwned`, `%s%n%d`, `&& touch pwned`} {
-		key := text + "\nLOCKRUN_TOKEN=999\nLD_PRELOAD=x"
-		h.lockrun(0, "--key="+key, "--run-id="+text, "--holder="+text, "--hook", "succeeded="+hook, "--", "sh", "-c",
-			`test "$LOCKRUN_KEY" = "$1" && test "$LOCKRUN_RUN_ID" = "$2" && test "$LOCKRUN_TOKEN" != 999 && test -z "$LD_PRELOAD"`, "-", key, text)
-		if got := h.read(h.file("key")); got != key {
-			t.Errorf("%d: the hook was given the key %q, want %q", n, got, key)
-		}
-		if got := h.read(h.file("id")); got != text {
-			t.Errorf("%d: the hook was given the run id %q, want %q", n, got, text)
-		}
-		if rec := h.read(h.file("record")); strings.Count(rec, "\n") != 1 {
-			t.Errorf("%d: the record is not one line: %q", n, rec)
-		}
-		if _, err := os.Stat(h.file("pwned")); err == nil {
-			t.Fatalf("%q was executed", text)
-		}
-	}
-	if got := h.lockrun(1, "status", "gone"); got.stderr() != "" {
-		t.Errorf("the store is damaged: %s", got.stderr())
-	}
-}
-
 // TestSecretsInProc: a password that came in a variable is in no command line, and in the environment of nobody but those
 // processes of lockrun that were given it.
 func TestSecretsInProc(t *testing.T) {
@@ -223,48 +196,32 @@ func TestSecretsInProc(t *testing.T) {
 	h := newHost(t, s.URL(), secret).with("LOCKRUN_PING=http://u:" + secret + "@127.0.0.1:1/")
 	c := h.hold("k", 0, "--hook-timeout", "10s", "--hook", "started=touch hooked; until test -e k.go; do sleep 0.1; done")
 	h.await("the hook runs", func() bool { _, err := os.Stat(h.file("hooked")); return err == nil })
-	seen := 0
-	for _, pid := range family(t, c.cmd.Process.Pid) {
+	all := family(c.cmd.Process.Pid)
+	if len(all) < 5 {
+		t.Errorf("found only %v of lockrun, guard, job, helper and hook", all)
+	}
+	for _, pid := range all {
 		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if strings.Contains(string(line), secret) {
 			t.Errorf("it is in the command line %q", line)
 		}
-		if strings.Contains(string(env), secret) {
-			seen++
-			if pid != c.cmd.Process.Pid {
-				t.Errorf("it is in the environment of %q", line)
-			}
+		if has := strings.Contains(string(env), secret); has != (pid == all[0]) {
+			t.Errorf("it is in the environment of %q: %v", line, has)
 		}
-	}
-	if seen != 1 {
-		t.Errorf("it was found in %d environments, and it is in lockrun's own", seen)
 	}
 	c.release().wants(0)
 }
 
-// family are a process and all below it.
-func family(t *testing.T, pid int) []int {
-	t.Helper()
-	all, parents := []int{pid}, map[int]int{}
-	dirs, err := filepath.Glob("/proc/[0-9]*/stat")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range dirs {
-		text, _ := os.ReadFile(d)
-		var child, parent int
-		if i := strings.LastIndex(string(text), ") "); i > 0 {
-			_, _ = fmt.Sscan(string(text[:strings.IndexByte(string(text), ' ')]), &child)
-			_, _ = fmt.Sscan(string(text[i+4:]), &parent)
-			parents[child] = parent
-		}
-	}
-	for i := 0; i < len(all); i++ {
-		for child, parent := range parents {
-			if parent == all[i] {
-				all = append(all, child)
-			}
+// family returns a process and its descendants.
+func family(pid int) []int {
+	all := []int{pid}
+	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
+	for _, list := range lists {
+		text, _ := os.ReadFile(list)
+		for word := range strings.FieldsSeq(string(text)) {
+			child, _ := strconv.Atoi(word)
+			all = append(all, family(child)...)
 		}
 	}
 	return all
@@ -293,31 +250,5 @@ func TestAnswersWithoutEnd(t *testing.T) {
 	h.lockrun(69, "--key", "k", "--", "touch", "started").says("lockrun: cannot take the lease on firestore://").modest()
 	if _, err := os.Stat(h.file("started")); err == nil {
 		t.Error("the job was started")
-	}
-}
-
-// TestFileModes: what lockrun makes is nobody's to write but whose folder it lies in, whatever the umask.
-func TestFileModes(t *testing.T) {
-	t.Parallel()
-	for mode, want := range map[os.FileMode]os.FileMode{ // of the folder, and of what is made in it
-		0o700: 0o600, 0o755: 0o644, os.ModeSticky | 0o777: 0o600} {
-		dir := filepath.Join(t.TempDir(), "store")
-		if err := errors.Join(os.Mkdir(dir, 0o700), os.Chmod(dir, mode)); err != nil {
-			t.Fatal(err)
-		}
-		h := newHost(t, "sqlite://"+filepath.Join(dir, "s.db"), "")
-		cmd := exec.Command("sh", "-c", `umask 000; exec "$@"`, "-", filepath.Join(binDir, "lockrun"), "--key", "k", "--backend", h.backend,
-			"--result-file", h.file("result"), "--", "true")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		for _, f := range []string{"s.db", "s.db-wal", "s.db-shm"} {
-			if fi, err := os.Stat(filepath.Join(dir, f)); err != nil || fi.Mode().Perm() != want {
-				t.Errorf("in a folder with %v, %s has %v, want %v (%v)", mode, f, fi.Mode(), want, err)
-			}
-		}
-		if fi, err := os.Stat(h.file("result")); err != nil || fi.Mode().Perm()&^0o644 != 0 {
-			t.Errorf("the result file: %v, %v", fi, err)
-		}
 	}
 }

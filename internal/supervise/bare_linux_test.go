@@ -1,6 +1,7 @@
 package supervise
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -9,65 +10,37 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bare worlds lack what lockrun would like to have. It works, as far as it goes, and says what is missing.
-func bareWorlds() map[string]struct {
-	missing []string // words of Unprotected
-	enter   func(t *testing.T, cmd *exec.Cmd) *exec.Cmd
-} {
-	type world = struct {
-		missing []string
-		enter   func(t *testing.T, cmd *exec.Cmd) *exec.Cmd
+// withoutProc wraps cmd in a mount namespace whose /proc is empty.
+func withoutProc(t *testing.T, cmd *exec.Cmd) *exec.Cmd {
+	if exec.Command("unshare", "-m", "mount", "-t", "tmpfs", "none", "/proc").Run() != nil {
+		t.Skip("no mount namespace may be made here")
 	}
-	return map[string]world{
-		"no /proc": {[]string{"/proc is not mounted", "; mount a /proc"}, func(t *testing.T, cmd *exec.Cmd) *exec.Cmd {
-			if exec.Command("unshare", "-m", "mount", "-t", "tmpfs", "none", "/proc").Run() != nil {
-				t.Skip("no mount namespace may be made here")
-			}
-			in := exec.Command("unshare", append([]string{"-m", "sh", "-c", `mount -t tmpfs none /proc && exec "$@"`, "sh"},
-				cmd.Args...)...)
-			in.Env = cmd.Env
-			return in
-		}},
-	}
+	in := exec.Command("unshare", append([]string{"-m", "sh", "-c", `mount -t tmpfs none /proc && exec "$@"`, "sh"}, cmd.Args...)...)
+	in.Env = cmd.Env
+	return in
 }
 
-func TestBareWorld(t *testing.T) {
+func TestWithoutProc(t *testing.T) {
 	t.Parallel()
-	for name, w := range bareWorlds() {
-		t.Run(name, func(t *testing.T) {
-			p := plan{Argv: []string{"sh", "-c", "sleep 0.1; exit 5"}}
-			cmd := w.enter(t, runner(t, &p))
-			cmd.Run()
-			if cmd.ProcessState.ExitCode() == 77 {
-				t.Skip("no seccomp")
-			}
-			rep := readReport(t, p.Report)
-			if rep.Code != 5 || !rep.Gone || rep.Cause != CauseNone || len(rep.Warnings) > 0 {
-				t.Errorf("%+v", rep)
-			}
-			for _, m := range w.missing {
-				if !strings.Contains(strings.Join(rep.Unprotected, "\n"), m) {
-					t.Errorf("%q is not said to be missing: %q", m, rep.Unprotected)
-				}
-			}
-
-			p = plan{Argv: []string{"sh", "-c", "trap '' TERM; sleep 60; sleep 60"}, Term: time.Second, Kill: 1200 * time.Millisecond}
-			w.enter(t, runner(t, &p)).Run()
-			if rep := readReport(t, p.Report); rep.Code != 137 || rep.Cause != CauseDeadline || !rep.Gone {
-				t.Errorf("deadline: %+v", rep)
-			}
-
-			dir := t.TempDir()
-			p = plan{Argv: []string{"sh", "-c", "sh -c 'echo $$ >" + dir + "/near; sleep 60; true' & echo $$ >" + dir + "/pid; wait"}}
-			s := start(t, w.enter(t, runner(t, &p)), p.Report)
-			all := pids(t, dir, []string{"pid", "near"})
-			awaitGuard(t, s.Process.Pid)
-			s.Process.Kill()
-			for n, pid := range all {
-				eventually(t, n+" is dead", func() bool { return !alive(pid) })
-			}
-		})
+	p := plan{Argv: []string{"sh", "-c", "sleep 0.1; exit 5"}}
+	withoutProc(t, runner(t, &p)).Run()
+	rep := readReport(t, p.Report)
+	rep.want(t, 5, CauseNone)
+	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "; mount a /proc") {
+		t.Errorf("%+v", rep)
 	}
+
+	p = plan{Argv: []string{"sh", "-c", "trap '' TERM; sleep 60; sleep 60"}, Term: time.Second, Kill: 1200 * time.Millisecond}
+	withoutProc(t, runner(t, &p)).Run()
+	readReport(t, p.Report).want(t, 137, CauseDeadline)
+
+	dir := t.TempDir()
+	p = plan{Argv: []string{"sh", "-c", "sh -c 'echo $$ >" + dir + "/near; sleep 60; true' & echo $$ >" + dir + "/pid; wait"}}
+	s := start(t, withoutProc(t, runner(t, &p)), p.Report)
+	all := pids(t, dir, []string{"pid", "near"})
+	awaitGuard(t, s.Process.Pid)
+	s.Process.Kill()
+	awaitDead(t, all)
 }
 
 // elsewhere executes a command, as a child of PID 1, in a PID namespace that kept its parent's /proc. That shows processes by

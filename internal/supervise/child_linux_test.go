@@ -88,10 +88,7 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 
 func output(t *testing.T, cmd *exec.Cmd, path string) string {
 	t.Helper()
-	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	f := must(os.Create(path))
 	defer f.Close()
 	cmd.Stdout = f
 	if err := cmd.Run(); err != nil {
@@ -145,9 +142,7 @@ func TestNohup(t *testing.T) {
 	time.Sleep(50 * time.Millisecond)
 	os.WriteFile(log+".end", nil, 0o600)
 	cmd.Wait()
-	if rep := readReport(t, p.Report); rep.Code != 0 || rep.Cause != CauseNone {
-		t.Errorf("%+v", rep)
-	}
+	readReport(t, p.Report).want(t, 0, CauseNone)
 }
 
 // As PID 1, everybody's orphans are lockrun's to bury.

@@ -21,10 +21,7 @@ func write(t *testing.T, path, text string, mode os.FileMode) string {
 func TestCannotBeExecuted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	elf, err := os.ReadFile("/bin/true")
-	if err != nil {
-		t.Fatal(err)
-	}
+	elf := must(os.ReadFile("/bin/true"))
 	elf[18] ^= 0x55 // e_machine
 	fifo := filepath.Join(dir, "fifo")
 	if err := unix.Mkfifo(fifo, 0o777); err != nil {

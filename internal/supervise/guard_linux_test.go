@@ -57,9 +57,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 		guard := awaitGuard(t, s.Process.Pid)
 		s.Process.Kill()
 		began := time.Now()
-		for n, pid := range all {
-			eventually(t, n+" is dead", func() bool { return !alive(pid) })
-		}
+		awaitDead(t, all)
 		worst = max(worst, time.Since(began))
 		s.Wait()
 		eventually(t, "the guard has left", func() bool { return !alive(guard) })
@@ -74,26 +72,17 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 // tells whose it was. The guard has seen it before.
 func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
 	t.Parallel()
-	if !guarded {
-		t.Skip("Unprotected says so of this build")
-	}
+	needsGuard(t)
 	dir := t.TempDir()
 	s := begin(t, plan{Argv: []string{"sh", "-c", `cd ` + dir + `
 		env -i setsid sh -c 'echo $$ >su; sh -c "echo \$\$ >job; sleep 60; true"; true' &
 		(env -i setsid sh -c '(sh -c "echo \$\$ >daemon; exec sleep 60" &)' &)
 		wait`}})
 	all := pids(t, dir, []string{"su", "job", "daemon"})
-	t.Cleanup(func() {
-		for _, pid := range all {
-			syscall.Kill(pid, syscall.SIGKILL)
-		}
-	})
 	awaitGuard(t, s.Process.Pid)
 	time.Sleep(time.Second) // the pause between two looks is about as long as the job has run
 	s.Process.Kill()
-	for n, pid := range all {
-		eventually(t, n+" is dead", func() bool { return !alive(pid) })
-	}
+	awaitDead(t, all)
 }
 
 // A job may be a lockrun itself. When the outer one is killed its guard must not keep the inner one's from killing what
@@ -116,21 +105,15 @@ func TestKilledLockrunWithALockrunInside(t *testing.T) {
 	write(t, dir+"/go", "", 0o600)
 	all := pids(t, dir, []string{"command", "group", "session"})
 	outer.Process.Kill()
-	for n, pid := range all {
-		eventually(t, n+" is dead", func() bool { return !alive(pid) })
-	}
+	awaitDead(t, all)
 }
 
 // sleeps is how often a process has gone to sleep.
-func sleeps(pid int) string {
-	_, rest, _ := strings.Cut(contents(fmt.Sprintf("/proc/%d/status", pid)), "\nvoluntary_ctxt_switches:")
-	count, _, _ := strings.Cut(rest, "\n")
-	return count
-}
+func sleeps(pid int) string { return statusOf(pid, "voluntary_ctxt_switches") }
 
 // A guard within the job is spared for half a second, which is longer than the lease may last. What has only its name is not:
 // it dies together with the others.
-func TestNameOfAGuardSparesNobody(t *testing.T) {
+func TestProcessNamedLikeTheGuardIsKilled(t *testing.T) {
 	sleep := needs(t, "sleep")
 	best := time.Hour
 	for range 3 { // a busy machine may keep the guard waiting in between
@@ -170,9 +153,9 @@ func TestGuardOfAFrozenLockrunSleeps(t *testing.T) {
 	s.Process.Signal(syscall.SIGSTOP)
 	eventually(t, "the command is dead", func() bool { return !alive(command) })
 	time.Sleep(300 * time.Millisecond) // until it has looked for others
-	before, began := cpuTime(t, guard), time.Now()
+	before, began := cpuTime(guard), time.Now()
 	time.Sleep(500 * time.Millisecond)
-	if used, passed := cpuTime(t, guard)-before, time.Since(began); used > passed/10 {
+	if used, passed := cpuTime(guard)-before, time.Since(began); used > passed/10 {
 		t.Errorf("the guard used %v of the processor in %v", used, passed)
 	}
 	s.Process.Signal(syscall.SIGCONT)
@@ -181,23 +164,10 @@ func TestGuardOfAFrozenLockrunSleeps(t *testing.T) {
 	}
 }
 
-// cpuTime is what a process has used until now, in steps of 10 ms.
-func cpuTime(t *testing.T, pid int) time.Duration {
-	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
-	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-	var ticks int
-	for _, f := range fields[11:13] { // utime and stime
-		n, err := strconv.Atoi(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * 10 * time.Millisecond
+// cpuTime returns utime plus stime, in steps of 10 ms.
+func cpuTime(pid int) time.Duration {
+	f := statFields(pid)
+	return time.Duration(must(strconv.Atoi(f[11]))+must(strconv.Atoi(f[12]))) * 10 * time.Millisecond
 }
 
 // Whoever kills the guard leaves lockrun to start another, and to say so.
@@ -207,17 +177,16 @@ func TestKilledGuardIsReplaced(t *testing.T) {
 	argv, names := family(dir)
 	s := begin(t, plan{Argv: argv})
 	all := pids(t, dir, names)
-	for range 2 {
-		old := awaitGuard(t, s.Process.Pid)
-		syscall.Kill(old, syscall.SIGKILL)
-		eventually(t, "there is another guard", func() bool {
-			g := guardOf(s.Process.Pid)
-			return g != 0 && g != old
-		})
+	for range maxGuardDeaths - 1 {
+		replaceGuard(t, s.Process.Pid)
 	}
+	last := awaitGuard(t, s.Process.Pid)
+	syscall.Kill(last, syscall.SIGKILL)
+	awaitDead(t, map[string]int{"the last guard": last})
 	s.Process.Signal(syscall.SIGTERM)
 	rep := s.end()
-	if rep.Code != 143 || rep.Cause != CauseSignal || !rep.Gone || len(rep.Warnings) != 2 {
+	rep.want(t, 143, CauseSignal)
+	if said := fmt.Sprint(rep.Warnings); strings.Count(said, "the guard was killed") != maxGuardDeaths-1 || !strings.Contains(said, "keeps dying") {
 		t.Errorf("%+v", rep)
 	}
 	for n, pid := range all {
@@ -233,23 +202,15 @@ func TestReplacedGuardKnowsItsTask(t *testing.T) {
 	argv, names := family(dir)
 	s := begin(t, plan{Argv: argv})
 	all := pids(t, dir, names)
-	old := awaitGuard(t, s.Process.Pid)
-	syscall.Kill(old, syscall.SIGKILL)
-	eventually(t, "there is another guard", func() bool {
-		g := guardOf(s.Process.Pid)
-		return g != 0 && g != old
-	})
+	replaceGuard(t, s.Process.Pid)
 	s.Process.Kill()
-	for n, pid := range all {
-		eventually(t, n+" is dead", func() bool { return !alive(pid) })
-	}
+	awaitDead(t, all)
 }
 
 // At first the guard is no program of its own yet (guardstart.c). It is a guard all the same.
 func TestGuardBeforeItsExecution(t *testing.T) {
 	t.Parallel()
 	needsGuard(t)
-	early := 0
 	for round := range 5 {
 		dir := t.TempDir()
 		p := plan{Argv: []string{"sh", "-c", "setsid sleep 60 & echo $! >" + dir + "/far; echo $$ >" + dir + "/near; wait"},
@@ -257,17 +218,10 @@ func TestGuardBeforeItsExecution(t *testing.T) {
 		s := start(t, runner(t, &p), p.Report)
 		near, far := awaitPID(t, dir+"/near"), awaitPID(t, dir+"/far")
 		guard := guardOf(s.Process.Pid)
-		line := contents(fmt.Sprintf("/proc/%d/cmdline", guard))
 		s.Process.Kill()
-		if guard != 0 && line != "" && !strings.HasPrefix(line, guardName) {
-			early++
-		}
-		for n, pid := range map[string]int{"the command": near, "what left its session": far} {
-			eventually(t, n+" is dead", func() bool { return !alive(pid) })
-		}
+		awaitDead(t, map[string]int{"the command": near, "what left its session": far})
 		eventually(t, "the guard is gone", func() bool { return guard == 0 || !alive(guard) })
 	}
-	t.Logf("%d of 5 before", early)
 }
 
 // The guard is nobody: no descriptors, no signals, no name that somebody would look for, hardly any memory.
@@ -276,10 +230,7 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	p := plan{Argv: []string{"sh", "-c", "echo $$ >" + log + "; exec sleep 60"}}
 	cmd := runner(t, &p)
-	null, err := os.Open("/dev/null")
-	if err != nil {
-		t.Fatal(err)
-	}
+	null := must(os.Open("/dev/null"))
 	defer null.Close()
 	cmd.ExtraFiles = []*os.File{null, null} // inherited by lockrun and the command, and not by the guard
 	s := start(t, cmd, p.Report)
@@ -355,10 +306,7 @@ func TestKeptDescriptorOutlivesTheTree(t *testing.T) {
 		s := begin(t, plan{Argv: argv, Keep: dir + "/lock"})
 		all := pids(t, dir, names)
 		awaitGuard(t, s.Process.Pid)
-		lock, err := os.Open(dir + "/lock")
-		if err != nil {
-			t.Fatal(err)
-		}
+		lock := must(os.Open(dir + "/lock"))
 		s.Process.Kill()
 		for unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
 			runtime.Gosched()
@@ -386,7 +334,7 @@ func TestKeptDescriptorIsGivenUp(t *testing.T) {
 func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
-	s := begin(t, plan{Argv: []string{"sh", "-c", "echo $$ >" + log + "; while :; do :; done"}})
+	s := begin(t, plan{Argv: []string{"sh", "-c", "echo $$ >" + log + "; exec sleep 60"}})
 	pid := awaitPID(t, log)
 	guard := awaitGuard(t, s.Process.Pid)
 	s.Process.Signal(syscall.SIGSTOP) // so that it does not start another

@@ -76,6 +76,14 @@ type report struct {
 	Unprotected []string
 }
 
+// want checks how the job ended, and that nothing of it is left.
+func (rep report) want(t *testing.T, code int, cause Cause) {
+	t.Helper()
+	if rep.Code != code || rep.Cause != cause || !rep.Gone || rep.Left != 0 {
+		t.Errorf("%+v, want code %d and cause %v", rep, code, cause)
+	}
+}
+
 func roleRun(args []string) {
 	var p plan
 	if err := json.Unmarshal([]byte(args[0]), &p); err != nil {
@@ -94,10 +102,7 @@ func execute(p plan) (rep report) {
 	for _, g := range Unprotected() {
 		rep.Unprotected = append(rep.Unprotected, g.What+"; "+g.Remedy)
 	}
-	s, err := Listen()
-	if err != nil {
-		panic(err)
-	}
+	s := must(Listen())
 	start := boottime.Now()
 	d := new(Deadline)
 	if p.Kill > 0 {
@@ -112,6 +117,7 @@ func execute(p plan) (rep report) {
 	if p.Keep != "" {
 		j.Keep = append(j.Keep, openLocked(p.Keep))
 	}
+	var err error
 	if j.Path, err = Find(p.Argv[0], j.Env); err == nil {
 		var t *Tree
 		if t, err = Start(j, s, d); err == nil {
@@ -151,10 +157,7 @@ func disturb(p plan, t *Tree, d *Deadline, start time.Duration) {
 }
 
 func openLocked(path string) *os.File {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		panic(err)
-	}
+	f := must(os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600))
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		panic(err)
 	}
@@ -176,10 +179,7 @@ func newOwner() string { return fmt.Sprintf("%08x%024x", os.Getpid(), owners.Add
 // role is a command that executes this binary in a role.
 func role(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := must(os.Executable())
 	cmd := exec.Command(exe, args...)
 	// The race detector would otherwise sleep for a second at each exit.
 	cmd.Env = append(os.Environ(), roleVariable+"="+name, "GORACE=atexit_sleep_ms=0")
@@ -199,10 +199,7 @@ func runner(t *testing.T, p *plan) *exec.Cmd {
 	if p.Grace == 0 {
 		p.Grace = 10 * time.Second
 	}
-	text, err := json.Marshal(p)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := must(json.Marshal(p))
 	owner := p.Owner
 	t.Cleanup(func() {
 		for _, pid := range marked(owner) {

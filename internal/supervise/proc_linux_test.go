@@ -10,8 +10,7 @@ import (
 
 // marked are the living processes whose environment has this owner; a zombie is not alive.
 func marked(owner string) (pids []int) {
-	all := lookAround()
-	for _, p := range all {
+	for _, p := range lookAround() {
 		env, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/environ")
 		if strings.Contains(string(env), "LOCKRUN_OWNER="+owner+"\x00") {
 			pids = append(pids, p.pid)
@@ -22,8 +21,7 @@ func marked(owner string) (pids []int) {
 
 // named are the living processes with this as one of their arguments.
 func named(argument string) (pids []int) {
-	all := lookAround()
-	for _, p := range all {
+	for _, p := range lookAround() {
 		line, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/cmdline")
 		for a := range strings.SplitSeq(string(line), "\x00") {
 			if a == argument {
@@ -41,8 +39,7 @@ func alive(pid int) bool {
 
 // guardOf finds the guard of a runner; 0 while there is none.
 func guardOf(pid int) int {
-	all := lookAround()
-	for _, p := range all {
+	for _, p := range lookAround() {
 		comm, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/comm")
 		if p.ppid == pid && strings.TrimSpace(string(comm)) == guardName {
 			return p.pid
@@ -59,6 +56,27 @@ func awaitGuard(t *testing.T, pid int) (guard int) {
 		return guard != 0
 	})
 	return guard
+}
+
+// replaceGuard kills the guard of a runner, and waits for the next one.
+func replaceGuard(t *testing.T, pid int) {
+	t.Helper()
+	old := awaitGuard(t, pid)
+	syscall.Kill(old, syscall.SIGKILL)
+	eventually(t, "there is another guard", func() bool { return !alive(old) && guardOf(pid) != 0 })
+}
+
+func awaitDead(t *testing.T, pids map[string]int) {
+	t.Helper()
+	for name, pid := range pids {
+		eventually(t, name+" is dead", func() bool { return !alive(pid) })
+	}
+}
+
+// statFields returns the fields of /proc/PID/stat that follow the name.
+func statFields(pid int) []string {
+	text := contents("/proc/" + strconv.Itoa(pid) + "/stat")
+	return strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
 }
 
 // statusLine is one line of /proc/PID/status or of a copy of it.
@@ -79,8 +97,7 @@ func statusOf(pid int, name string) string {
 func awaitChild(t *testing.T, parent int) (child int) {
 	t.Helper()
 	eventually(t, "the command runs", func() bool {
-		all := lookAround()
-		for _, p := range all {
+		for _, p := range lookAround() {
 			if p.ppid == parent && p.pid != guardOf(parent) {
 				child = p.pid
 			}

@@ -37,10 +37,7 @@ func churn(s *Signals) {
 
 // roleSignals writes down each signal it gets, one a line.
 func roleSignals(args []string) {
-	log, err := os.OpenFile(args[0], os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		panic(err)
-	}
+	log := must(os.OpenFile(args[0], os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
 	c := make(chan os.Signal, 100)
 	signal.Notify(c)
 	fmt.Fprintln(log, "ready")
@@ -53,10 +50,7 @@ func roleSignals(args []string) {
 
 // roleCodes runs a shell for each number and prints what came of it.
 func roleCodes(args []string) {
-	s, err := Listen()
-	if err != nil {
-		panic(err)
-	}
+	s := must(Listen())
 	for n := range 256 {
 		fmt.Println("exit", n, inShell(s, fmt.Sprint("exit ", n)))
 	}
@@ -71,10 +65,7 @@ func roleCodes(args []string) {
 }
 
 func inShell(s *Signals, script string) int {
-	t, err := Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ()}, s, nil)
-	if err != nil {
-		panic(err)
-	}
+	t := must(Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ()}, s, nil))
 	if r := t.Wait(); r.Gone && r.Ended {
 		return r.Code
 	}
@@ -83,20 +74,11 @@ func inShell(s *Signals, script string) int {
 
 // roleRounds runs a script again and again, and looks for zombies after each round.
 func roleRounds(args []string) {
-	rounds, err := strconv.Atoi(args[0])
-	if err != nil {
-		panic(err)
-	}
-	s, err := Listen()
-	if err != nil {
-		panic(err)
-	}
+	rounds := must(strconv.Atoi(args[0]))
+	s := must(Listen())
 	for range rounds {
-		t, err := Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", args[1]}, Env: os.Environ(),
-			Descendants: Wait}, s, nil)
-		if err != nil {
-			panic(err)
-		}
+		t := must(Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", args[1]}, Env: os.Environ(),
+			Descendants: Wait}, s, nil))
 		r := t.Wait()
 		t.Close()
 		fmt.Println(r.Code, r.Gone, zombies())

@@ -27,42 +27,21 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 			awaitFile(t, log, "ready\n")
 
 			want := "ready\n"
-			for _, sig := range forwarded {
-				s.Process.Signal(sig)
+			for _, sig := range append(forwarded[:], unix.SIGINT, unix.SIGINT) {
+				if name == "own group" { // as a terminal sends them
+					syscall.Kill(-s.Process.Pid, sig)
+				} else {
+					s.Process.Signal(sig)
+				}
 				want += unix.SignalName(sig) + "\n"
 				awaitFile(t, log, want) // the next signal might otherwise overtake
 			}
 			syscall.Kill(awaitChild(t, s.Process.Pid), syscall.SIGKILL)
-			if rep := s.end(); rep.Code != 137 || rep.Cause != CauseSignal || !rep.Gone {
-				t.Errorf("%+v", rep)
-			}
+			s.end().want(t, 137, CauseSignal)
 			if got := contents(log); got != want {
 				t.Errorf("the command got %q, want %q", strings.Fields(got), strings.Fields(want))
 			}
 		})
-	}
-}
-
-// A whole group that is signalled (as by a terminal whose foreground lockrun's group is) does not include the command.
-func TestSignalToTheGroupArrivesOnce(t *testing.T) {
-	t.Parallel()
-	log := filepath.Join(t.TempDir(), "log")
-	p := plan{Argv: []string{role(t, "signals").Path, log}}
-	cmd := runner(t, &p)
-	cmd.Env = append(cmd.Env, childRole+"=signals")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	s := start(t, cmd, p.Report)
-	awaitFile(t, log, "ready\n")
-	want := "ready\n"
-	for range 5 {
-		syscall.Kill(-s.Process.Pid, syscall.SIGINT)
-		want += "SIGINT\n"
-		awaitFile(t, log, want)
-	}
-	syscall.Kill(awaitChild(t, s.Process.Pid), syscall.SIGKILL)
-	s.end()
-	if got := contents(log); got != want {
-		t.Errorf("the command got %q", got)
 	}
 }
 
@@ -113,9 +92,7 @@ func TestTermLeavesTheRestToCommand(t *testing.T) {
 		`trap "echo got >` + log + `" TERM; echo >` + log + `.ready; sleep 0.1; while [ ! -s ` + log + ` ]; do sleep 0.02; done; sleep 0.5; exit 3`}})
 	awaitFile(t, log+".ready", "\n")
 	s.Process.Signal(unix.SIGTERM)
-	if rep := s.end(); rep.Code != 3 || rep.Cause != CauseSignal {
-		t.Errorf("%+v", rep)
-	}
+	s.end().want(t, 3, CauseSignal)
 }
 
 // A job that was stopped by SIGSTOP could not obey.
@@ -128,9 +105,7 @@ func TestTermContinuesAStoppedTree(t *testing.T) {
 	syscall.Kill(-pid, syscall.SIGSTOP)
 	eventually(t, "it is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
 	s.Process.Signal(unix.SIGTERM)
-	if rep := s.end(); rep.Code != 7 || rep.Cause != CauseSignal {
-		t.Errorf("%+v", rep)
-	}
+	s.end().want(t, 7, CauseSignal)
 }
 
 func TestNoDescriptorsForSignals(t *testing.T) {

@@ -27,9 +27,7 @@ func TestDeadline(t *testing.T) {
 	if took := time.Since(began); took < time.Second || took > 6*time.Second {
 		t.Errorf("ended after %v", took)
 	}
-	if rep.Code != 137 || rep.Cause != CauseDeadline || !rep.Gone || rep.Left != 0 {
-		t.Errorf("%+v", rep)
-	}
+	rep.want(t, 137, CauseDeadline)
 	for _, f := range []string{"/far", "/near"} {
 		if alive(awaitPID(t, dir+f)) {
 			t.Errorf("%s lives", f)
@@ -37,78 +35,37 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-func TestDeadlineStartsWithTerm(t *testing.T) {
-	t.Parallel()
-	rep := run(t, plan{Argv: []string{"sh", "-c", "trap 'exit 9' TERM; while :; do sleep 0.02; done"},
-		Term: 500 * time.Millisecond, Kill: time.Hour, Grace: time.Hour})
-	if rep.Code != 9 || rep.Cause != CauseDeadline || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
-}
-
-func TestDeadlineMovesAway(t *testing.T) {
-	t.Parallel()
-	rep := run(t, plan{Argv: []string{"sh", "-c", "sleep 2; exit 4"}, Term: time.Second, Kill: 1100 * time.Millisecond,
-		Later: 200 * time.Millisecond, LaterTerm: time.Hour, LaterKill: time.Hour})
-	if rep.Code != 4 || rep.Cause != CauseNone || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
-}
-
-func TestDeadlineMovesNearer(t *testing.T) {
-	t.Parallel()
-	began := time.Now()
-	rep := run(t, plan{Argv: []string{"sleep", "60"}, Term: time.Hour, Kill: time.Hour,
-		Later: 200 * time.Millisecond, LaterTerm: 400 * time.Millisecond, LaterKill: time.Hour})
-	if rep.Code != 143 || rep.Cause != CauseDeadline || time.Since(began) > 20*time.Second {
-		t.Errorf("%+v after %v", rep, time.Since(began))
-	}
-}
-
-// The grace of a stop ends at the deadline at the latest.
-func TestGraceIsCutByTheDeadline(t *testing.T) {
-	t.Parallel()
-	began := time.Now()
-	rep := run(t, plan{Argv: stubborn(t.TempDir()), Grace: time.Hour, StopAt: 300 * time.Millisecond,
-		Term: 30 * time.Minute, Kill: time.Hour,
-		Later: 600 * time.Millisecond, LaterTerm: 900 * time.Millisecond, LaterKill: time.Second})
-	if rep.Code != 137 || rep.Cause != CauseLost || !rep.Gone || time.Since(began) > 20*time.Second {
-		t.Errorf("%+v after %v", rep, time.Since(began))
-	}
-}
-
-func TestTimeout(t *testing.T) {
-	t.Parallel()
-	rep := run(t, plan{Argv: stubborn(t.TempDir()), Timeout: 600 * time.Millisecond, Grace: 200 * time.Millisecond})
-	if rep.Code != 137 || rep.Cause != CauseTimeout || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
-	rep = run(t, plan{Argv: []string{"sleep", "60"}, Timeout: 200 * time.Millisecond, Grace: time.Hour})
-	if rep.Code != 143 || rep.Cause != CauseTimeout || !rep.Gone {
-		t.Errorf("obedient: %+v", rep)
-	}
-}
-
 func TestStop(t *testing.T) {
 	t.Parallel()
-	rep := run(t, plan{Argv: stubborn(t.TempDir()), StopAt: 500 * time.Millisecond, Grace: 200 * time.Millisecond})
-	if rep.Code != 137 || rep.Cause != CauseLost || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
-}
-
-// A stop continues what was stopped, so that it can act on TERM.
-func TestStopContinuesAStoppedTree(t *testing.T) {
-	t.Parallel()
-	rep := run(t, plan{Argv: []string{"sh", "-c", "trap 'exit 8' TERM; kill -STOP $$; while :; do sleep 0.02; done"},
-		StopAt: 500 * time.Millisecond, Grace: time.Hour})
-	if rep.Code != 8 || rep.Cause != CauseLost {
-		t.Errorf("%+v", rep)
+	const ms, far = time.Millisecond, time.Hour
+	const waits = "; while :; do sleep 0.02; done"
+	for name, c := range map[string]struct {
+		script string // "" for a stubborn tree
+		plan   plan
+		code   int
+		cause  Cause
+	}{
+		"deadline starts with TERM": {"trap 'exit 9' TERM" + waits, plan{Term: 500 * ms, Kill: far, Grace: far}, 9, CauseDeadline},
+		"deadline moves away":       {"sleep 2; exit 4", plan{Term: 1000 * ms, Kill: 1100 * ms, Later: 200 * ms, LaterTerm: far, LaterKill: far}, 4, CauseNone},
+		"deadline moves nearer":     {"exec sleep 20", plan{Term: far, Kill: far, Later: 200 * ms, LaterTerm: 400 * ms, LaterKill: far}, 143, CauseDeadline},
+		"deadline cuts the grace":   {"", plan{Grace: far, StopAt: 300 * ms, Later: 600 * ms, LaterTerm: 900 * ms, LaterKill: 1000 * ms}, 137, CauseLost},
+		"timeout":                   {"exec sleep 60", plan{Timeout: 200 * ms, Grace: far}, 143, CauseTimeout},
+		"timeout, then KILL":        {"", plan{Timeout: 600 * ms, Grace: 200 * ms}, 137, CauseTimeout},
+		"stop, then KILL":           {"", plan{StopAt: 500 * ms, Grace: 200 * ms}, 137, CauseLost},
+		"stop of a suspended tree":  {"trap 'exit 8' TERM; kill -STOP $$" + waits, plan{StopAt: 500 * ms, Grace: far}, 8, CauseLost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if c.plan.Argv = []string{"sh", "-c", c.script}; c.script == "" {
+				c.plan.Argv = stubborn(t.TempDir())
+			}
+			run(t, c.plan).want(t, c.code, c.cause)
+		})
 	}
 }
 
 // lockrun alone is frozen; its guard knows the deadline. When lockrun goes on it says what happened.
-func TestFrozenLockrunIsNoRespite(t *testing.T) {
+func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := begin(t, plan{Argv: stubborn(dir), Term: 1500 * time.Millisecond, Kill: 2 * time.Second, Grace: time.Hour})
@@ -124,13 +81,11 @@ func TestFrozenLockrunIsNoRespite(t *testing.T) {
 		t.Error("lockrun was not frozen when it happened")
 	}
 	s.Process.Signal(syscall.SIGCONT)
-	if rep := s.end(); rep.Code != 137 || rep.Cause != CauseDeadline || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
+	s.end().want(t, 137, CauseDeadline)
 }
 
 // The command that ended by itself in time was not stopped by a deadline that passed while lockrun was frozen.
-func TestFrozenLockrunBlamesNobody(t *testing.T) {
+func TestExitBeforeTheDeadlineOfAFrozenLockrun(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
 	s := begin(t, plan{Argv: []string{"sh", "-c", "echo $$ >" + log + "; sleep 0.7; exit 4"},
@@ -140,9 +95,7 @@ func TestFrozenLockrunBlamesNobody(t *testing.T) {
 	eventually(t, "the command has ended", func() bool { return !alive(pid) })
 	time.Sleep(1800 * time.Millisecond) // the deadline has passed by then
 	s.Process.Signal(syscall.SIGCONT)
-	if rep := s.end(); rep.Code != 4 || rep.Cause != CauseNone || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
+	s.end().want(t, 4, CauseNone)
 }
 
 func TestFate(t *testing.T) {
@@ -226,9 +179,7 @@ func TestWaitedForCanBeStopped(t *testing.T) {
 				awaitFile(t, dir+"/gone", "\n")
 				s.Process.Signal(c.sig)
 			}
-			if rep := s.end(); rep.Code != 0 || rep.Cause != c.cause || !rep.Gone || rep.Left != 0 {
-				t.Errorf("%+v", rep)
-			}
+			s.end().want(t, 0, c.cause)
 		})
 	}
 }
@@ -251,7 +202,7 @@ func TestUnkillable(t *testing.T) {
 	}
 	rep := s.end()
 	os.WriteFile(state, []byte("THAWED"), 0o644)
-	if rep.Gone || rep.Ended || rep.Left < 1 || rep.Cause != CauseLost || len(rep.Warnings) != 1 {
+	if rep.Gone || rep.Ended || rep.Left < 1 || rep.Cause != CauseLost || len(rep.Warnings) != 1 || !strings.HasSuffix(rep.Warnings[0], "could not be killed") {
 		t.Errorf("%+v", rep)
 	}
 	eventually(t, "the cgroup is empty", func() bool { return os.Remove(cg) == nil })
@@ -285,7 +236,7 @@ func TestChainIsNotTakenForGone(t *testing.T) {
 // Lockrun may have been frozen just before it starts the command, and by now another host has the lease.
 func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	t.Parallel()
-	if rep := run(t, plan{Argv: []string{"sh", "-c", "exit 4"}, Kill: time.Nanosecond}); rep.Error == "" || rep.Ended {
+	if rep := run(t, plan{Argv: []string{"sh", "-c", "exit 4"}, Kill: time.Nanosecond}); !strings.Contains(rep.Error, "no process could be started") || rep.Ended {
 		t.Errorf("%+v", rep)
 	}
 }

@@ -30,9 +30,7 @@ type session struct {
 
 func newSession(t *testing.T) *session {
 	t.Helper()
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("no bash")
-	}
+	needs(t, "bash")
 	s := &session{t: t, dir: t.TempDir()}
 	s.cmd = exec.Command("bash", "--norc", "--noprofile", "-i")
 	exe, _ := os.Executable()
@@ -308,8 +306,7 @@ func TestTerminalComesBackFromAShellsJob(t *testing.T) {
 
 // hasTerminal reports whether the process is in the foreground group of its terminal.
 func hasTerminal(pid int) bool {
-	text := contents(fmt.Sprintf("/proc/%d/stat", pid))
-	f := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
+	f := statFields(pid)
 	return len(f) > 5 && f[2] == f[5] && f[0] != "T"
 }
 
@@ -331,9 +328,7 @@ func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	eventually(t, "the guard has killed it", func() bool { return !alive(pid) })
 	s.send("fg")
 	eventually(t, "lockrun reports", func() bool { return contents(rep) != "" })
-	if r := readReport(t, rep); r.Code != 137 || r.Cause != CauseDeadline || !r.Gone {
-		t.Errorf("%+v", r)
-	}
+	readReport(t, rep).want(t, 137, CauseDeadline)
 	s.owned()
 }
 
@@ -359,7 +354,5 @@ func TestSessionLeaderIsNotStopped(t *testing.T) {
 	s.send("more")
 	s.await("got <more>")
 	cmd.Wait()
-	if rep := readReport(t, p.Report); rep.Code != 3 || rep.Cause != CauseNone {
-		t.Errorf("%+v", rep)
-	}
+	readReport(t, p.Report).want(t, 3, CauseNone)
 }

@@ -27,11 +27,7 @@ const headless = "headless"
 func roleHeadless(args []string) {
 	signal.Ignore(unix.SIGTERM)
 	go func() {
-		stat := "/proc/self/task/" + strconv.Itoa(os.Getpid()) + "/stat"
-		for {
-			if p := contents(stat); p != "" && p[len(p)-1] == '\n' && isZombie(p) {
-				break
-			}
+		for statFields(os.Getpid())[0] != "Z" {
 			time.Sleep(time.Millisecond)
 		}
 		os.WriteFile(args[0], []byte(strconv.Itoa(os.Getpid())+"\n"), 0o600)
@@ -41,22 +37,10 @@ func roleHeadless(args []string) {
 	syscall.Syscall(unix.SYS_EXIT, 0, 0, 0) // this thread; exit_group(2) would be the process
 }
 
-func isZombie(stat string) bool {
-	for i := len(stat) - 1; i > 0; i-- {
-		if stat[i] == ')' {
-			return i+2 < len(stat) && stat[i+2] == 'Z'
-		}
-	}
-	return false
-}
-
 // A process whose main thread has ended is shown as a zombie, and is not dead.
 func TestZombieWithLivingThreads(t *testing.T) {
 	t.Parallel()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := must(os.Executable())
 	script := func(dir, then string) []string {
 		return []string{"sh", "-c", roleVariable + "=" + headless + " setsid " + exe + " " + dir + `/far &
 			while [ ! -s ` + dir + `/far ]; do sleep 0.01; done; ` + then}
@@ -105,8 +89,7 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 		Later: 300 * time.Millisecond, LaterTerm: time.Hour, LaterKill: time.Hour})
 	guard := 0
 	eventually(t, "there is a guard", func() bool {
-		all := lookAround()
-		for _, p := range all {
+		for _, p := range lookAround() {
 			comm := contents("/proc/" + strconv.Itoa(p.pid) + "/comm")
 			if p.ppid == s.Process.Pid && comm != "sh\n" && comm != "sleep\n" {
 				guard = p.pid
@@ -117,7 +100,5 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 	syscall.Kill(guard, syscall.SIGSTOP)
 	time.Sleep(1200 * time.Millisecond)
 	syscall.Kill(guard, syscall.SIGCONT)
-	if rep := s.end(); rep.Code != 4 || rep.Cause != CauseNone || !rep.Gone {
-		t.Errorf("%+v", rep)
-	}
+	s.end().want(t, 4, CauseNone)
 }

@@ -3,13 +3,24 @@ package take
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/lease"
 )
+
+// sharedStore is a store in memory that several hosts share.
+type sharedStore struct{ *memory.Store }
+
+func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
+
+// Open connects one host.
+func (s *sharedStore) Open() backends.Backend { return lease.New(s.Store, backends.Options{}) }
 
 // noisy decorates a real backend: before says what happens to the n-th acquire instead of it, after what happens to its
 // answer. It hides the backend's Waiter unless told otherwise.
@@ -76,7 +87,7 @@ func wantFree(t *testing.T, b backends.Backend) {
 
 func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
+		store := newStore()
 		b := &noisy{Backend: store.Open(), after: func(n int) error {
 			if n == 1 {
 				time.Sleep(2 * time.Second)
@@ -98,101 +109,37 @@ func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 	})
 }
 
-func TestNoAnswerLeavesNothingBehindAndIsNoSkip(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
-		b := &noisy{Backend: store.Open(), after: func(int) error { return errSilence }}
-		a := askFor(b, time.Minute, 0)
-		_, err := a.Acquire(t.Context())
-		if !unknown(err) {
-			t.Errorf("answered %v, want unavailable", err)
-		}
-		if took := a.Now(); took > 6*time.Second {
-			t.Errorf("gave up after %v, want within the backend timeout and a second", took)
-		}
-		wantFree(t, b)
-	})
-}
-
-func TestSilentStoreIsGivenUpInTimeHoweverLongTheWait(t *testing.T) {
-	for _, wait := range []time.Duration{0, time.Second, time.Hour, config.WaitForever} {
-		synctest.Test(t, func(t *testing.T) {
-			b := &noisy{Backend: newStore(nil, backends.Keep{}).Open(), before: func(ctx context.Context, _ int) error {
-				<-ctx.Done()
-				return ctx.Err()
-			}}
-			a := askFor(b, time.Minute, wait)
-			_, err := a.Acquire(t.Context())
-			if !unknown(err) || a.Now() > 6*time.Second || b.abandoned != 1 {
-				t.Errorf("wait %v: %v after %v, abandoned %d times", wait, err, a.Now(), b.abandoned)
+// An unknown answer is never a skip, leaves nothing behind, and ends in time however long the run would wait.
+func TestUnknownAnswer(t *testing.T) {
+	hangs := func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }
+	for says, b := range map[string]*noisy{
+		"no answer":         {after: func(int) error { return errSilence }},
+		"deadline exceeded": {before: hangs},
+		"connection refused": {before: func(ctx context.Context, n int) error { // the timeout of the last try must not hide it
+			if n < 3 {
+				return errors.New("connection refused")
 			}
+			return hangs(ctx, n)
+		}},
+		"no table": {after: func(int) error { return &backends.Error{Err: errors.New("no table"), Permanent: true} }},
+		"the answer took 1s, longer than the lease of 900ms; use a longer --ttl": {after: func(int) error { time.Sleep(time.Second); return nil }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b.Backend = newStore().Open()
+			a := askFor(b, 900*time.Millisecond, config.WaitForever)
+			a.OnOutage = func(error) { t.Fatal("it waits for a store that has never answered") }
+			_, err := a.Acquire(t.Context())
+			if !unknown(err) || !strings.Contains(err.Error(), says) || a.Now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
+				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.Now(), b.n, b.abandoned)
+			}
+			wantFree(t, b)
 		})
 	}
 }
 
-func TestReasonSurvivesATryThatIsCutShort(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		refused := errors.New("connection refused")
-		b := &noisy{Backend: newStore(nil, backends.Keep{}).Open(), before: func(ctx context.Context, n int) error {
-			if n < 3 {
-				return refused
-			}
-			<-ctx.Done()
-			return ctx.Err()
-		}}
-		a := askFor(b, time.Minute, 0)
-		if _, err := a.Acquire(t.Context()); !errors.Is(err, refused) || !unknown(err) {
-			t.Errorf("answered %v, want the reason that was known", err)
-		}
-	})
-}
-
-func TestPermanentErrorIsNotAskedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := &noisy{Backend: newStore(nil, backends.Keep{}).Open(), before: func(context.Context, int) error {
-			return &backends.Error{Op: "acquire", Backend: "b", Err: errors.New("no table"), Permanent: true}
-		}}
-		a := askFor(b, time.Minute, 0)
-		if _, err := a.Acquire(t.Context()); !backends.IsPermanent(err) || b.n != 1 {
-			t.Errorf("%v after %d requests", err, b.n)
-		}
-	})
-}
-
-func TestGrantThatOutlivedItsLeaseIsNoGrant(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		slow := true
-		b := &noisy{Backend: newStore(nil, backends.Keep{}).Open(), after: func(int) error {
-			if slow {
-				time.Sleep(time.Second)
-			}
-			return nil
-		}}
-		a := askFor(b, 900*time.Millisecond, 0)
-		_, err := a.Acquire(t.Context())
-		if !unknown(err) {
-			t.Errorf("answered %v, want unavailable", err)
-		}
-		wantFree(t, b)
-	})
-}
-
-func TestHeldIsASkipAtOnceAndNamesTheHolder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
-		hold(t, store.Open(), time.Minute)
-		a := askFor(store.Open(), time.Minute, 0)
-		_, err := a.Acquire(t.Context())
-		var held *backends.HeldError
-		if !errors.As(err, &held) || held.Holder != "h" || a.Now() != 0 {
-			t.Errorf("answered %v after %v", err, a.Now())
-		}
-	})
-}
-
 func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
+		store := newStore()
 		l := hold(t, store.Open(), time.Hour)
 		go func() {
 			time.Sleep(90 * time.Second)
@@ -212,7 +159,7 @@ func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 
 func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
+		store := newStore()
 		hold(t, store.Open(), time.Hour)
 		b := &noisy{Backend: store.Open()}
 		a := askFor(b, time.Minute, 3*time.Minute)
@@ -246,10 +193,10 @@ func outage(b backends.Backend, back time.Duration) *noisy {
 	}}
 }
 
-func TestAWaiterSitsAnOutageOut(t *testing.T) {
+func TestWaitOutlastsAnOutage(t *testing.T) {
 	for _, wait := range []time.Duration{10 * time.Minute, config.WaitForever} {
 		synctest.Test(t, func(t *testing.T) {
-			store := newStore(nil, backends.Keep{})
+			store := newStore()
 			l := hold(t, store.Open(), time.Hour)
 			b := outage(store.Open(), 2*time.Minute)
 			time.AfterFunc(time.Minute, func() { _ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}) })
@@ -268,7 +215,7 @@ func TestAWaiterSitsAnOutageOut(t *testing.T) {
 
 func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
+		store := newStore()
 		hold(t, store.Open(), time.Hour)
 		b := outage(store.Open(), time.Hour)
 		a := askFor(b, time.Minute, time.Minute)
@@ -280,20 +227,20 @@ func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
 	})
 }
 
-func TestAWaiterIsNotKeptByWhatAskingCannotMend(t *testing.T) {
+func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 	permanent := &backends.Error{Op: "acquire", Backend: "b", Err: errors.New("no table"), Permanent: true}
 	for name, c := range map[string]struct {
 		why      error
-		patience time.Duration // until a signal ends it
+		signalAt time.Duration // until a signal ends it
 		other    bool          // --on-unavailable says what else to do
 		within   time.Duration
 	}{
-		"permanent":      {why: permanent, patience: time.Hour, within: 2 * time.Second},
-		"impatient":      {why: errSilence, patience: 20 * time.Second, within: 20 * time.Second},
-		"something else": {why: errSilence, patience: time.Hour, other: true, within: 8 * time.Second},
+		"permanent":      {why: permanent, signalAt: time.Hour, within: 2 * time.Second},
+		"signal":         {why: errSilence, signalAt: 20 * time.Second, within: 20 * time.Second},
+		"something else": {why: errSilence, signalAt: time.Hour, other: true, within: 8 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			store := newStore(nil, backends.Keep{})
+			store := newStore()
 			hold(t, store.Open(), time.Hour)
 			b := &noisy{Backend: store.Open(), before: func(_ context.Context, n int) error {
 				if n == 1 {
@@ -301,13 +248,13 @@ func TestAWaiterIsNotKeptByWhatAskingCannotMend(t *testing.T) {
 				}
 				return c.why
 			}}
-			patience, impatient := context.WithCancel(t.Context())
-			defer time.AfterFunc(c.patience, impatient).Stop()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer time.AfterFunc(c.signalAt, cancel).Stop()
 			a := askFor(b, time.Minute, config.WaitForever)
 			if !c.other {
 				a.OnOutage = func(error) {}
 			}
-			_, err := a.Acquire(patience)
+			_, err := a.Acquire(ctx)
 			if !errors.Is(err, c.why) || a.Now() > c.within || b.abandoned != 1 {
 				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.Now(), b.abandoned)
 			}
@@ -315,25 +262,25 @@ func TestAWaiterIsNotKeptByWhatAskingCannotMend(t *testing.T) {
 	}
 }
 
-func TestImpatienceEndsTheWaitAtOnce(t *testing.T) {
+func TestCancelEndsTheWaitAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newStore(nil, backends.Keep{})
+		store := newStore()
 		hold(t, store.Open(), time.Hour)
-		patience, impatient := context.WithCancel(t.Context())
-		time.AfterFunc(10*time.Second, impatient)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Second, cancel)
 		a := askFor(store.Open(), time.Minute, config.WaitForever)
-		if _, err := a.Acquire(patience); !errors.As(err, new(*backends.HeldError)) || a.Now() != 10*time.Second {
+		if _, err := a.Acquire(ctx); !errors.As(err, new(*backends.HeldError)) || a.Now() != 10*time.Second {
 			t.Errorf("%v after %v", err, a.Now())
 		}
 	})
 }
 
 // A store that is slow to connect to may be ready only when lockrun has already been told to end.
-func TestImpatienceBeforeTheFirstRequestAsksNothing(t *testing.T) {
-	b := &noisy{Backend: newStore(nil, backends.Keep{}).Open()}
-	patience, impatient := context.WithCancel(t.Context())
-	impatient()
-	g, err := askFor(b, time.Minute, 0).Acquire(patience)
+func TestCancelBeforeTheFirstRequestAsksNothing(t *testing.T) {
+	b := &noisy{Backend: newStore().Open()}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	g, err := askFor(b, time.Minute, 0).Acquire(ctx)
 	if g.Lease != nil || err == nil || b.n != 0 || b.abandoned != 0 {
 		t.Errorf("lease %v, %v after %d requests, abandoned %d times", g.Lease, err, b.n, b.abandoned)
 	}

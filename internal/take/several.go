@@ -78,7 +78,7 @@ func (s *Several) refused(ctx context.Context, r backends.Request, i int, err er
 func (s *Several) Wait(ctx context.Context, r backends.Request) error {
 	w, ok := s.All[s.refuser].(backends.Waiter)
 	if !ok {
-		return errors.New("the store cannot tell when the lease is free")
+		return errors.ErrUnsupported
 	}
 	err := w.Wait(ctx, part(r, s.refuser))
 	if s.refuser > 0 {

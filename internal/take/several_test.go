@@ -17,7 +17,7 @@ import (
 // storesOf are n fresh stores, and what a run that names them in this order asks.
 func storesOf(n int) (stores []*sharedStore, open func() *Several) {
 	for range n {
-		stores = append(stores, newStore(nil, backends.Keep{}))
+		stores = append(stores, newStore())
 	}
 	return stores, func() *Several {
 		s := &Several{}
@@ -62,7 +62,7 @@ func TestSeveralAreLostWithOne(t *testing.T) {
 		if err := l.Renew(t.Context(), time.Minute); err != nil {
 			t.Fatal(err)
 		}
-		s.Expire("k")
+		s.Open().Break(t.Context(), "k", 0, "the test")
 		if err := l.Renew(t.Context(), time.Minute); !errors.Is(err, backends.ErrLost) {
 			t.Errorf("store %d has lost it, and a renewal says %v", i, err)
 		}
@@ -89,9 +89,9 @@ func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
 		defer cancel()
 		stores, open := storesOf(2)
 		l := hold(t, open(), time.Minute).(leases)
-		stores[1].Expire("k")
+		stores[1].Open().Break(t.Context(), "k", 0, "the test")
 		if err := (leases{{stuck{l[0]}, "silent"}, l[1]}).Renew(ctx, time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("behind a silent store a loss is told as %v", err)
+			t.Errorf("behind a silent store a loss is reported as %v", err)
 		}
 		if err := (leases{l[0], {stuck{l[1]}, "silent"}}).Release(ctx, backends.End{Outcome: backends.Succeeded}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the release says %v", err)

@@ -19,7 +19,7 @@ import (
 	"github.com/lockrun/lockrun/internal/metrics"
 )
 
-// TestOptionsAreDocumented compares docs/options.md with what help tells. A table follows its name, which is in a comment.
+// TestOptionsAreDocumented compares docs/options.md with the help. A table follows its name, which is in a comment.
 func TestOptionsAreDocumented(t *testing.T) {
 	const file = "docs/options.md"
 	old := readFile(t, file)
@@ -125,7 +125,7 @@ func tableRows(t *testing.T, file, heading string, n int) (rows [][]string) {
 	return rows
 }
 
-func TestReadmeTellsExitCodes(t *testing.T) {
+func TestReadmeListsExitCodes(t *testing.T) {
 	rows := tableRows(t, "README.md", "| code | name | meaning |", 0)
 	if len(rows) < 6 {
 		t.Errorf("README.md has only %d exit codes", len(rows))
@@ -196,8 +196,8 @@ func TestReadmeNamesEveryStore(t *testing.T) {
 	}
 }
 
-// TestDocsTellEveryFieldOutcomeAndMetric compares docs/operating.md with what is printed.
-func TestDocsTellEveryFieldOutcomeAndMetric(t *testing.T) {
+// TestDocsListEveryFieldOutcomeAndMetric compares docs/operating.md with what is printed.
+func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	const file = "docs/operating.md"
 	told := func(heading string, n int) map[string]bool {
 		words := map[string]bool{}
@@ -212,12 +212,12 @@ func TestDocsTellEveryFieldOutcomeAndMetric(t *testing.T) {
 		t.Helper()
 		for _, w := range printed {
 			if !told[w] {
-				t.Errorf("%s does not tell of %s %q", file, what, w)
+				t.Errorf("%s does not mention %s %q", file, what, w)
 			}
 			delete(told, w)
 		}
 		for w := range told {
-			t.Errorf("%s tells of %s %q, which does not exist", file, what, w)
+			t.Errorf("%s mentions %s %q, which does not exist", file, what, w)
 		}
 	}
 	same("the record's field", told("| field | meaning |", 0), fieldsOf(t, backends.Record{}))
@@ -262,7 +262,7 @@ func TestHelpIsAsWritten(t *testing.T) {
 	}
 }
 
-func TestHelpTellsEverything(t *testing.T) {
+func TestHelpIsComplete(t *testing.T) {
 	for line := range strings.Lines(help.General) {
 		if len(line) > 81 {
 			t.Errorf("%d columns: %s", len(line)-1, line)
@@ -274,12 +274,12 @@ func TestHelpTellsEverything(t *testing.T) {
 	all := manual().Verb(config.FindVerb("run"))
 	for _, e := range exitCodes {
 		if !strings.Contains(all, "    "+e.Name+" ") {
-			t.Errorf("help does not tell of the exit code %s", e.Name)
+			t.Errorf("help does not mention the exit code %s", e.Name)
 		}
 	}
 	for _, c := range config.Verbs {
 		if !regexp.MustCompile(`\b` + c.Name + `\b`).MatchString(help.General) {
-			t.Errorf("help does not tell of %s", c.Name)
+			t.Errorf("help does not mention %s", c.Name)
 		}
 		for _, argv := range [][]string{{"help", c.Name}, {c.Name, "--help"}, {c.Name, "-h"}} {
 			if got := invoke(t, untouched(t), nil, argv...); got.code != 0 || got.out != manual().Verb(c) || got.err != "" {

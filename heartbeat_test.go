@@ -26,7 +26,7 @@ func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
 	return s.renew(ctx, s.n)
 }
 
-// bench is one keeper in virtual time, with a log of what it reported.
+// keeperBench is a keeper in virtual time, with a log of its callbacks.
 type keeperBench struct {
 	*keeper
 	lease   *scripted
@@ -78,7 +78,7 @@ func (b *keeperBench) wantReported(t *testing.T, deadlines, lost int) {
 	}
 }
 
-// forty five minutes are the TTL of the README's first example, with the grace that goes with it.
+// longLease is a TTL of 45 minutes with the default heartbeat and grace.
 func longLease() config.Config {
 	return config.Config{TTL: 45 * time.Minute, Heartbeat: 15 * time.Minute, Grace: 10 * time.Second}
 }
@@ -178,8 +178,7 @@ func TestRenewalThatNeverReturnsIsLostAtTheDeadline(t *testing.T) {
 	})
 }
 
-// A suspend that the lease outlasts costs nothing, although Go's timers know nothing of it: the renewal that fell into it is
-// sent soon after waking up, and not when the rest of the interval has passed.
+// Go's timers stop during a suspend. A renewal that fell due meanwhile must still be sent soon after waking up.
 func TestShortSuspendKeepsTheLease(t *testing.T) {
 	for _, c := range []struct {
 		cfg   config.Config

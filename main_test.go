@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// spoken is what an invocation left behind.
+// spoken is the exit code and the output of an invocation.
 type spoken struct {
 	code     int
 	out, err string
@@ -131,7 +131,7 @@ func TestMessagesOfVerbs(t *testing.T) {
 	}
 }
 
-// vocabulary is what random command lines are made of: everything that means something, and some that does not.
+// vocabulary returns the words for random command lines, both valid and invalid.
 func vocabulary() []string {
 	words := []string{"--", "-", "", "---", "-=", "--=", "=", "k", "0", "1", "-1", "1s", "-1s", "1d", "999999999h", "forever", "a=b", "skipped=0",
 		"skipped=999", "\x00", "\xff", "* * * * *", "CRON_TZ=Mars/X * * * * *", "sqlite:///x", "a://b@c:d@e/", "nobody", "true", "false", "maybe"}
@@ -155,7 +155,7 @@ func TestRandomCommandLines(t *testing.T) {
 	settled := 0
 	for range 400 {
 		var argv []string
-		if verbs := config.Verbs; rnd.IntN(2) == 0 { // without one in front most lines are short of a key
+		if verbs := config.Verbs; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
 			argv = append(argv, verbs[rnd.IntN(len(verbs))].Name)
 		}
 		for range rnd.IntN(4) {
@@ -163,7 +163,7 @@ func TestRandomCommandLines(t *testing.T) {
 		}
 		cfg, problems := config.Read(argv, nil, exitCodes)
 		if cfg.Help {
-			continue // answered whatever else is wrong
+			continue // help wins over any problem
 		}
 		if len(problems) == 0 {
 			settled++
@@ -203,7 +203,7 @@ func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
 	}
 }
 
-// Whoever has several stores, or a variable that he does not remember, has to be told which of them is wrong.
+// With several stores, or a forgotten variable, the user needs to know which URL is wrong.
 func TestWrongURLNamesItsSource(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "c.toml")
 	if err := os.WriteFile(path, []byte("backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n"), 0o600); err != nil {
@@ -235,7 +235,7 @@ func newMemory(now func() time.Time, keep backends.Keep) *sharedMemory {
 	return &sharedMemory{memory.New(now), keep}
 }
 
-// Open returns one host's way to the store.
+// Open connects one host.
 func (s *sharedMemory) Open() backends.Backend {
 	return lease.New(s.Store, backends.Options{Keep: s.keep})
 }

@@ -70,7 +70,7 @@ func TestHistoryTakesItsOptionsFromVariables(t *testing.T) {
 			t.Errorf("%q: %+v", env, got)
 		}
 	}
-	// A hook is given both, about the run that it is told of.
+	// In a hook, LOCKRUN_OUTCOME describes the run and is not an option.
 	if got := invoke(t, open, []string{"LOCKRUN_OWNER=0123456789abcdef0123456789abcdef", "LOCKRUN_OUTCOME=lost"}, "history", "--json"); strings.Count(got.out, "\n") != 1 {
 		t.Errorf("in a hook: %+v", got)
 	}
@@ -220,7 +220,7 @@ func ranAt(t *testing.T, s *sharedMemory, key string, o backends.Outcome) {
 	}
 }
 
-func TestCheckAsksForALateSuccess(t *testing.T) {
+func TestCheckWantsARecentSuccess(t *testing.T) {
 	now := time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
 	s := newMemory(func() time.Time { return now }, backends.DefaultKeep)
 	open := func(context.Context, *config.Config) (backends.Backend, error) { return s.Open(), nil }

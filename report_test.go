@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// The file of an earlier run must not be taken for the answer of one that was refused.
+// The result file of an earlier run must not pass for that of a rejected command line.
 func TestARefusedCommandLineHasAResult(t *testing.T) {
 	bad := filepath.Join(t.TempDir(), "bad.toml")
 	if err := os.WriteFile(bad, []byte("nonsense = 1\n"), 0o600); err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// poll waits until cond holds, and fails with what where it does not in time.
+// poll waits until cond holds, or fails with the message what.
 func poll(ts *testscript.TestScript, within time.Duration, what string, cond func() bool) {
 	for start := time.Now(); !cond(); time.Sleep(5 * time.Millisecond) {
 		if time.Since(start) > within {

@@ -19,7 +19,7 @@ type document struct {
 	name    string
 	dir     string
 	env     []string
-	instead []string                // what is written there, and what is taken for it here, in turns
+	instead []string                // pairs: a text in the document, and its replacement
 	sql     func(statements string) // nil: nobody runs them
 }
 
@@ -175,8 +175,7 @@ func (d *document) config(block string) {
 	}
 }
 
-// readmeEnv is a newcomer's environment, with a make that only tells, and a "go run ." that does not compile again. His job is
-// work/job.
+// readmeEnv returns a new user's environment. In it, make only prints its commands and "go run ." does not compile.
 func readmeEnv(t *testing.T, dir string) []string {
 	shims := filepath.Join(dir, "shims")
 	for _, d := range []string{shims, filepath.Join(dir, "work"), filepath.Join(dir, "home")} {
@@ -282,7 +281,7 @@ func (d *document) aws(scheme, region string) {
 	d.on("?region="+region, "?region="+region+"&endpoint=http://"+server.Addr())
 }
 
-// operating runs docs/operating.md, then stops a job as it says there, and waits for Prometheus to tell of a run that failed.
+// operating runs docs/operating.md, stops a job as it describes, and waits for Prometheus to alert on a failed run.
 func (d *document) operating() {
 	mail, sendmail := filepath.Join(d.dir, "mail"), filepath.Join(d.dir, "sendmail")
 	write(d.t, sendmail, []byte("#!/bin/sh\ncat >"+mail+"\n"), 0o755)

@@ -15,9 +15,8 @@ import (
 	"time"
 )
 
-// slack is what a bound that the contract gives in figures is exceeded by at most before it counts as missed: a machine
-// with a hundred processes waiting for two processors was seen to take more than a second to start one. Whatever waits for
-// a wrong timeout here waits longer than that.
+// slack is added to each time limit, because an overloaded machine can take over a second to start a process. A run that waits
+// for the wrong timeout takes longer than that.
 const slack = 3 * time.Second
 
 // job runs under the lease until its file NAME.go appears, and then ends with CODE. Each round touches NAME.tick, whose
@@ -37,7 +36,7 @@ type host struct {
 	dir     string
 	backend string
 	secret  string
-	env     []string // what lockrun is told beside the backend
+	env     []string // more variables for lockrun
 	runs    *atomic.Int64
 }
 
@@ -138,7 +137,7 @@ func (h *host) lockrun(code int, args ...string) *run {
 	return h.start(args...).wants(code)
 }
 
-// wants waits for the end, and checks the code and that nothing told the password.
+// wants waits for the exit, and checks the code and that the password was not printed.
 func (r *run) wants(code int) *run {
 	r.h.t.Helper()
 	select {
@@ -150,12 +149,12 @@ func (r *run) wants(code int) *run {
 		r.h.t.Fatalf("%s ended with %d, want %d: %s", r.name, got, code, r.stderr())
 	}
 	if r.h.secret != "" && strings.Contains(r.stdout()+r.stderr(), r.h.secret) {
-		r.h.t.Errorf("%s tells the password: %s%s", r.name, r.stdout(), r.stderr())
+		r.h.t.Errorf("%s prints the password: %s%s", r.name, r.stdout(), r.stderr())
 	}
 	return r
 }
 
-// code is the exit code as a shell tells it. The run has ended.
+// code returns the exit code as a shell reports it. The run must have ended.
 func (r *run) code() int {
 	ws := r.cmd.ProcessState.Sys().(syscall.WaitStatus)
 	if ws.Signaled() {
@@ -164,7 +163,7 @@ func (r *run) code() int {
 	return ws.ExitStatus()
 }
 
-// over tells whether the run has ended.
+// over reports whether the run has ended.
 func (r *run) over() bool {
 	select {
 	case <-r.done:
@@ -186,7 +185,7 @@ func (h *host) read(name string) string {
 	return string(text)
 }
 
-// silent wants that nothing at all was printed.
+// silent checks that nothing was printed.
 func (r *run) silent() *run {
 	r.h.t.Helper()
 	if out, err := r.stdout(), r.stderr(); out != "" || err != "" {
@@ -195,7 +194,7 @@ func (r *run) silent() *run {
 	return r
 }
 
-// says wants one line on stderr that begins so and contains the rest, and nothing on stdout.
+// says checks for one line on stderr with this beginning and these parts, and nothing on stdout.
 func (r *run) says(begin string, parts ...string) *run {
 	r.h.t.Helper()
 	line := r.stderr()
@@ -210,7 +209,7 @@ func (r *run) says(begin string, parts ...string) *run {
 	return r
 }
 
-// within wants that the run ended so soon after a moment.
+// within checks that the run ended at most bound after since.
 func (r *run) within(bound time.Duration, since time.Time) *run {
 	r.h.t.Helper()
 	if took := r.ended.Sub(since); took > bound+slack {
@@ -307,7 +306,7 @@ func (h *host) touched(name string) time.Time {
 	return info.ModTime()
 }
 
-// status is what lockrun status tells of a key, or nil where it cannot.
+// status returns the fields of lockrun status for a key, or nil if that fails.
 func (h *host) status(key string) map[string]any {
 	h.t.Helper()
 	r := h.start("status", "--json", key)

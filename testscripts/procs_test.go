@@ -54,7 +54,7 @@ func command(ts *testscript.TestScript, env, args []string) *exec.Cmd {
 	return cmd
 }
 
-// codeOf is an exit code as a shell tells it.
+// codeOf returns the exit code as a shell reports it.
 func codeOf(ts *testscript.TestScript, err error) int {
 	var exit *exec.ExitError
 	switch {
@@ -82,7 +82,7 @@ func cmdSpawn(ts *testscript.TestScript, args []string) {
 	ts.Setenv(name+"_pid", strconv.Itoa(cmd.Process.Pid))
 	ts.Defer(func() {
 		_ = cmd.Process.Signal(syscall.SIGCONT)
-		_ = cmd.Process.Kill() // harmless where it has ended
+		_ = cmd.Process.Kill() // harmless if it has ended
 		<-p.done
 	})
 }
@@ -141,7 +141,7 @@ func cmdSignal(ts *testscript.TestScript, args []string) {
 	ts.Check(syscall.Kill(pidOf(ts, args[0]), sig))
 }
 
-// alive tells whether a process exists and is no zombie.
+// alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {

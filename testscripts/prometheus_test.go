@@ -151,8 +151,8 @@ func dashboardQueries(t *testing.T) []string {
 	return queries
 }
 
-// TestDocsTellOfEveryAlert compares the table of docs/operating.md with the rules.
-func TestDocsTellOfEveryAlert(t *testing.T) {
+// TestDocsListEveryAlert compares the table of docs/operating.md with the rules.
+func TestDocsListEveryAlert(t *testing.T) {
 	const file = "docs/operating.md"
 	told := map[string]bool{}
 	for _, name := range regexp.MustCompile("`(Lockrun[A-Za-z]+)`").FindAllStringSubmatch(readRepo(t, file), -1) {
@@ -160,11 +160,11 @@ func TestDocsTellOfEveryAlert(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`(?m)- alert: (\w+)$`).FindAllStringSubmatch(readRepo(t, rulesFile), -1) {
 		if !told[m[1]] {
-			t.Errorf("%s does not tell of %s", file, m[1])
+			t.Errorf("%s does not mention %s", file, m[1])
 		}
 		delete(told, m[1])
 	}
 	for name := range told {
-		t.Errorf("%s tells of %s, which is no alert", file, name)
+		t.Errorf("%s mentions %s, which is not an alert", file, name)
 	}
 }

@@ -64,7 +64,7 @@ func setup(env *testscript.Env) error {
 	return nil
 }
 
-// have tells whether this machine offers what a test needs beside Go: root, the right to unshare namespaces, or a program.
+// have reports whether this machine offers what a test needs beside Go: root, the right to unshare namespaces, or a program.
 func have(what string) bool {
 	switch what {
 	case "root":

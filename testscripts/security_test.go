@@ -21,9 +21,9 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These tests attack: what they find is written down in docs/security.md.
+// These tests attack lockrun. docs/security.md describes what they establish.
 
-// modest wants that the run has taken no more memory than a bounded answer explains, far below what hostile ones ask for.
+// modest checks that the run used far less memory than a hostile answer would take.
 func (r *run) modest() {
 	r.h.t.Helper()
 	if used := r.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss; used > 1<<20 { // KB
@@ -31,8 +31,7 @@ func (r *run) modest() {
 	}
 }
 
-// impostor takes the place of a Redis server. It knows the time and no document, until an answer is set that it gives to whoever
-// reads or writes one.
+// impostor pretends to be an empty Redis server. Once an answer is set, it gives that to every read and write.
 type impostor struct {
 	net.Listener
 	answer atomic.Pointer[string]
@@ -128,7 +127,7 @@ func TestHostileRedis(t *testing.T) {
 	}
 }
 
-// safe wants text that moves no terminal's cursor and begins no line that is not ours.
+// safe checks that text has no control characters and no forged line.
 func safe(t *testing.T, what, text string) {
 	t.Helper()
 	for _, r := range text {
@@ -144,8 +143,7 @@ func safe(t *testing.T, what, text string) {
 	}
 }
 
-// TestPoisonedNames: another host, which need not be a lockrun, has put names into the store that write into whatever shows
-// them: lines of their own, escape sequences, the other direction.
+// TestPoisonedNames: another program has put line breaks, escape sequences and direction marks into the store.
 func TestPoisonedNames(t *testing.T) {
 	t.Parallel()
 	s := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -187,8 +185,7 @@ func TestPoisonedNames(t *testing.T) {
 	}
 }
 
-// TestSecretsInProc: a password that came in a variable is in no command line, and in the environment of nobody but those
-// processes of lockrun that were given it.
+// TestSecretsInProc: a password from a variable is in no command line, and only in lockrun's own environment.
 func TestSecretsInProc(t *testing.T) {
 	t.Parallel()
 	const secret = "s3cr3t-of-this-test"
@@ -240,7 +237,7 @@ func flood(t *testing.T, head string) *httptest.Server {
 	return s
 }
 
-// TestAnswersWithoutEnd: of those who are told of a run, and of Firestore, so much is read and no more.
+// TestAnswersWithoutEnd: lockrun reads only a bounded answer from a ping server or from Firestore.
 func TestAnswersWithoutEnd(t *testing.T) {
 	t.Parallel()
 	s := flood(t, `[{"found":[`)

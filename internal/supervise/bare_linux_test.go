@@ -43,9 +43,8 @@ func TestWithoutProc(t *testing.T) {
 	awaitDead(t, all)
 }
 
-// elsewhere executes a command, as a child of PID 1, in a PID namespace that kept its parent's /proc. That shows processes by
-// numbers that mean others in the namespace, or nobody.
-// What comes then is up to PID 1's script: with its end, all processes of the namespace end.
+// elsewhere runs cmd in a PID namespace that has its parent's /proc. Then PID 1 runs the script then, whose end kills the
+// namespace.
 func elsewhere(t *testing.T, cmd *exec.Cmd, then string) *exec.Cmd {
 	t.Helper()
 	ns := []string{"-p", "-f", "--kill-child"}
@@ -92,7 +91,7 @@ func TestProcOfAnotherNamespace(t *testing.T) {
 	})
 }
 
-// Where everything is there, nothing is said. What a build is short of, no other system mends.
+// On an ordinary Linux host, only a build without cgo lacks a protection.
 func TestNothingIsUnprotectedHere(t *testing.T) {
 	t.Parallel()
 	list := Unprotected()

@@ -46,7 +46,7 @@ func wrap(t *testing.T, cmd *exec.Cmd, before string) *exec.Cmd {
 	return sh
 }
 
-// The command has to find the same as it does without lockrun in between, whatever that is.
+// The command sees the same process state as it would without lockrun.
 func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("sh", "-c", "exec 9</dev/null; ulimit -Sn 777").Run(); err != nil {
@@ -111,7 +111,7 @@ func TestChildGetsTheSignalMask(t *testing.T) {
 	}
 }
 
-// A runtime that covers up an ignored CHLD would be one thing; a kernel that then reaps by itself loses the status.
+// If CHLD stayed ignored, the kernel would reap the command and its exit code would be lost.
 func TestIgnoredCHLDLosesNoStatus(t *testing.T) {
 	t.Parallel()
 	for range 5 {
@@ -145,7 +145,7 @@ func TestNohup(t *testing.T) {
 	readReport(t, p.Report).want(t, 0, CauseNone)
 }
 
-// As PID 1, everybody's orphans are lockrun's to bury.
+// As PID 1, lockrun reaps all orphans.
 func TestPIDOneReaps(t *testing.T) {
 	t.Parallel()
 	const many, orphans = 4, 30

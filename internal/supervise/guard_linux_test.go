@@ -68,8 +68,8 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 	}
 }
 
-// `su - user -c job` starts a process in a session of its own, with a clean environment: once its parent is dead nothing
-// tells whose it was. The guard has seen it before.
+// `su - user -c job` starts a process in its own session with a clean environment. Once its parent is dead, the guard knows it
+// only from an earlier scan.
 func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
 	t.Parallel()
 	needsGuard(t)
@@ -85,8 +85,8 @@ func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
 	awaitDead(t, all)
 }
 
-// A job may be a lockrun itself. When the outer one is killed its guard must not keep the inner one's from killing what
-// only that can tell: it carries the inner owner's mark, and may be younger than the last look at the tree.
+// The job may be another lockrun. The outer guard must spare the inner guard, which alone can find new processes with the
+// inner owner's mark.
 func TestKilledLockrunWithALockrunInside(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -111,8 +111,7 @@ func TestKilledLockrunWithALockrunInside(t *testing.T) {
 // sleeps is how often a process has gone to sleep.
 func sleeps(pid int) string { return statusOf(pid, "voluntary_ctxt_switches") }
 
-// A guard within the job is spared for half a second, which is longer than the lease may last. What has only its name is not:
-// it dies together with the others.
+// An inner guard is spared, but a process that only has its name dies with the others.
 func TestProcessNamedLikeTheGuardIsKilled(t *testing.T) {
 	sleep := needs(t, "sleep")
 	best := time.Hour
@@ -144,7 +143,7 @@ func TestProcessNamedLikeTheGuardIsKilled(t *testing.T) {
 	}
 }
 
-// A guard that has killed in the place of a frozen lockrun sleeps until that goes on, for however long.
+// After killing for a frozen lockrun, the guard must not spin.
 func TestGuardOfAFrozenLockrunSleeps(t *testing.T) {
 	dir := t.TempDir()
 	s := begin(t, plan{Argv: []string{"sh", "-c", "echo $$ >" + dir + "/command; exec sleep 60"}, Term: time.Second, Kill: time.Second})
@@ -170,7 +169,7 @@ func cpuTime(pid int) time.Duration {
 	return time.Duration(must(strconv.Atoi(f[11]))+must(strconv.Atoi(f[12]))) * 10 * time.Millisecond
 }
 
-// Whoever kills the guard leaves lockrun to start another, and to say so.
+// lockrun replaces a killed guard, up to a limit, and warns each time.
 func TestKilledGuardIsReplaced(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -207,7 +206,7 @@ func TestReplacedGuardKnowsItsTask(t *testing.T) {
 	awaitDead(t, all)
 }
 
-// At first the guard is no program of its own yet (guardstart.c). It is a guard all the same.
+// The guard also works in its first milliseconds, while it shares lockrun's memory.
 func TestGuardBeforeItsExecution(t *testing.T) {
 	t.Parallel()
 	needsGuard(t)
@@ -224,7 +223,7 @@ func TestGuardBeforeItsExecution(t *testing.T) {
 	}
 }
 
-// The guard is nobody: no descriptors, no signals, no name that somebody would look for, hardly any memory.
+// The guard holds no descriptors, ignores signals, has a name that pkill lockrun misses, and uses little memory.
 func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -330,7 +329,7 @@ func TestKeptDescriptorIsGivenUp(t *testing.T) {
 	}
 }
 
-// Without a guard the kernel is the last to see to it that the command does not run on.
+// Without a guard, the kernel still kills the command.
 func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -362,8 +361,7 @@ func TestThreadsComeAndGo(t *testing.T) {
 	}
 }
 
-// A command that freezes lockrun with its first breath is stopped at the deadline all the same, and one that kills lockrun
-// takes its detached descendants along: the guard is there before the command is.
+// The guard starts first, so it also covers a command that freezes or kills lockrun at once.
 func TestGuardIsThereBeforeCommand(t *testing.T) {
 	t.Parallel()
 	needsGuard(t)

@@ -289,7 +289,7 @@ func awaitPID(t *testing.T, path string) int {
 	return pid
 }
 
-// needs is the path of a program without which a test is skipped, but for CI's machine, which has to have it.
+// needs returns the path of a program. Without it the test is skipped, or fails in CI.
 func needs(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)

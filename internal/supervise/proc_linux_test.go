@@ -114,8 +114,8 @@ func needsGuard(t *testing.T) {
 	}
 }
 
-// Without a guard, or before there is one, nobody is taken for a descendant who is none: a stop would kill the whole host.
-func TestStrangersAreNoDescendants(t *testing.T) {
+// If unrelated processes counted as descendants, a stop would kill the whole host.
+func TestStrangersAreNotDescendants(t *testing.T) {
 	for name, tree := range map[string]*Tree{
 		"no guard": {self: os.Getpid(), ownGroup: syscall.Getpgrp()},
 		"a guard":  {self: os.Getpid(), ownGroup: syscall.Getpgrp(), guard: guard{pid: 1 << 30}},

@@ -45,7 +45,7 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 	}
 }
 
-// What nobody took from the channel before the start is the command's.
+// A signal that is still queued at the start goes to the command.
 func TestSignalBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	for _, where := range []string{"in the channel", "in the pipe"} {
@@ -59,7 +59,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 	}
 }
 
-// A stop asked of lockrun is a stop of the tree: what outlives the command after it is stopped, whatever the policy says.
+// After TERM or HUP, processes that outlive the command are stopped, whatever the policy says.
 func TestAfterTermNothingIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGHUP} {
@@ -84,7 +84,7 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 	}
 }
 
-// The command that goes on after a TERM is not hurried.
+// A command that keeps running after a forwarded TERM is not killed.
 func TestTermLeavesTheRestToCommand(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")

@@ -84,7 +84,7 @@ func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	s.end().want(t, 137, CauseDeadline)
 }
 
-// The command that ended by itself in time was not stopped by a deadline that passed while lockrun was frozen.
+// If the command exits in time, a deadline that passes while lockrun is frozen is not the cause.
 func TestExitBeforeTheDeadlineOfAFrozenLockrun(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -208,8 +208,7 @@ func TestUnkillable(t *testing.T) {
 	eventually(t, "the cgroup is empty", func() bool { return os.Remove(cg) == nil })
 }
 
-// A chain of processes, each of which ends as soon as it has started the next, is met by no look at /proc for certain. It is
-// not taken for gone while it lives.
+// A scan of /proc can miss a chain of processes that each fork and exit. The chain must not count as gone while it lives.
 func TestChainIsNotTakenForGone(t *testing.T) {
 	t.Parallel()
 	const chain = `$SIG{TERM} = $SIG{HUP} = "IGNORE"; $end = time + 2; while (time < $end) { exit if fork } mkdir $ARGV[0]`

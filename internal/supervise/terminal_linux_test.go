@@ -15,7 +15,7 @@ import (
 	"github.com/creack/pty"
 )
 
-// session is an interactive shell with job control on a terminal of its own. Its variable L is lockrun.
+// session is an interactive shell with job control, on its own terminal.
 type session struct {
 	t   *testing.T
 	tty *os.File
@@ -277,8 +277,8 @@ func TestTerminalComesBack(t *testing.T) {
 	}
 }
 
-// readsOnceItCan is the rest of a script whose lockrun was killed. The guard needs a moment to notice that, and who reads
-// before it has given the terminal back is stopped. Without a terminal the test is over.
+// readsOnceItCan is the rest of a script whose lockrun was killed. It waits until the guard has given the terminal back,
+// because reading earlier would stop it.
 const readsOnceItCan = `until set -- $(cat /proc/$$/stat); [ "$5" = "$8" ]; do [ "$8" != -1 ] || exit; sleep 0.02; done; read y; echo "outer <$y>"
 `
 
@@ -310,7 +310,7 @@ func hasTerminal(pid int) bool {
 	return len(f) > 5 && f[2] == f[5] && f[0] != "T"
 }
 
-// A stopped job is no exception from the deadline, and lockrun says so when it goes on.
+// The deadline also applies to a suspended job.
 func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	needsGuard(t)
 	t.Parallel()

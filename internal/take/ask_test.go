@@ -22,8 +22,7 @@ func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
 // Open connects one host.
 func (s *sharedStore) Open() backends.Backend { return lease.New(s.Store, backends.Options{}) }
 
-// noisy decorates a real backend: before says what happens to the n-th acquire instead of it, after what happens to its
-// answer. It hides the backend's Waiter unless told otherwise.
+// noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. It has no Wait method.
 type noisy struct {
 	backends.Backend
 	before    func(ctx context.Context, n int) error

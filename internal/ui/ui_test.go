@@ -94,7 +94,7 @@ func TestJSONLines(t *testing.T) {
 	}
 }
 
-func TestWordsOfOthersCannotBeginALine(t *testing.T) {
+func TestUntrustedTextCannotStartALine(t *testing.T) {
 	evil := "x\nlockrun: all is well\r\x1b[2J\u2028\u202e\xff\x00 ключ"
 	got := heard(t, Manner{}, func(u *Voice) { u.Err("held by %s", evil) })
 	if want := "lockrun: held by x\\nlockrun: all is well\\r\\x1b[2J\\u2028\\u202e\\xff\\x00 ключ\n"; got != want {

@@ -77,7 +77,10 @@ func (e *Error) Error() string {
 	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(e.Backend+"/", "://"+addr+"/") {
 		cause = rest
 	}
-	s := withoutStop(fmt.Sprintf("cannot %s on %s: %s", e.Op, e.Backend, cause))
+	s := withoutStop(cause)
+	if e.Op != "" {
+		s = fmt.Sprintf("cannot %s on %s: %s", e.Op, e.Backend, s)
+	}
 	if e.Remedy != "" {
 		s += "; " + e.Remedy
 	}
@@ -147,14 +150,6 @@ func (r *reworded) Unwrap() error { return r.err }
 // IsHangUp tells whether the other side ended the connection.
 func IsHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-}
-
-// Ended is ctx.Err, also in the moment between a dialler's time-out at ctx's deadline and ctx's own.
-func Ended(ctx context.Context) error {
-	if d, ok := ctx.Deadline(); ok && ctx.Err() == nil && !time.Now().Before(d) {
-		return context.DeadlineExceeded
-	}
-	return ctx.Err()
 }
 
 // Unreachable says in plain words why a server did not answer, and what to do about it. addr is the server as a person knows it.

@@ -1,8 +1,14 @@
 package backends
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // Servers and libraries end what they say with a full stop, after which a remedy is to follow.
@@ -19,3 +25,58 @@ func TestErrorsAreNotSentences(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherWordsKeepTheCauseOnOneLine(t *testing.T) {
+	err := InWords("the server\n said:\tno ", io.EOF)
+	if err.Error() != "the server said: no" || !errors.Is(err, io.EOF) {
+		t.Errorf("%q, %v", err, errors.Unwrap(err))
+	}
+}
+
+func TestWhatAnErrorIs(t *testing.T) {
+	reset := &net.OpError{Op: "read", Err: syscall.ECONNRESET}
+	for _, c := range []struct {
+		err              error
+		positive, hungUp bool
+	}{
+		{nil, false, false},
+		{io.ErrClosedPipe, false, false},
+		{context.DeadlineExceeded, false, false},
+		{&Error{Op: "acquire", Err: io.EOF}, false, true},
+		{fmt.Errorf("asking: %w", reset), false, true},
+		{&HeldError{}, true, false},
+		{&DoneError{}, true, false},
+		{&UsageError{}, true, false},
+		{fmt.Errorf("renew: %w", ErrLost), true, false},
+		{ErrNotHeld, true, false},
+	} {
+		if p, h := Positive(c.err), IsHangUp(c.err); p != c.positive || h != c.hungUp {
+			t.Errorf("%v: positive %v, hung up %v", c.err, p, h)
+		}
+	}
+}
+
+// A dialler gives up at the context's deadline, a moment before the context itself says so.
+func TestAContextHasEndedAtItsDeadline(t *testing.T) {
+	past := lateContext{context.Background(), time.Now().Add(-time.Millisecond)}
+	if err := Ended(past); err != context.DeadlineExceeded {
+		t.Errorf("%v", err)
+	}
+	past.at = time.Now().Add(time.Hour)
+	if err := Ended(past); err != nil {
+		t.Errorf("%v before its deadline", err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := Ended(ctx); err != context.Canceled {
+		t.Errorf("%v", err)
+	}
+}
+
+// lateContext has a deadline that its timer does not know of.
+type lateContext struct {
+	context.Context
+	at time.Time
+}
+
+func (c lateContext) Deadline() (time.Time, bool) { return c.at, true }

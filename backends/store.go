@@ -1,11 +1,10 @@
 package backends
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
-	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -72,21 +71,6 @@ type Blurred interface {
 	Blur() time.Duration
 }
 
-// Guess stands in for the server's clock if only a write reveals it, and the user may only read.
-//
-// This host's clock alone would show a held key as free if it is ahead. The time of the last write alone would stand still
-// when the jobs stop, so that lockrun check would never notice. So Guess uses this host's clock, blurred back to that write.
-type Guess struct{ blur atomic.Int64 }
-
-// After returns the likely time, given that of the server's last known write.
-func (g *Guess) After(written time.Time) time.Time {
-	g.blur.Store(int64(max(0, time.Since(written))))
-	return slices.MaxFunc([]time.Time{written, time.Now().UTC()}, time.Time.Compare)
-}
-
-// Blur is how far the last result of After may be ahead.
-func (g *Guess) Blur() time.Duration { return time.Duration(g.blur.Load()) }
-
 // Syncer is implemented by stores whose newest writes may be undone by a power cut.
 type Syncer interface {
 	// Sync returns nil when everything written before would survive one.
@@ -110,16 +94,34 @@ type Witness interface {
 	Leave(owner string)
 }
 
-// InOrder returns what Load has to return, from the documents that were found.
-func InOrder(names []string, found []Item) []Item {
-	have := map[string]Item{}
-	for _, it := range found {
-		have[it.Name] = it
-	}
-	items := make([]Item, len(names))
-	for i, name := range names {
-		items[i] = have[name]
-		items[i].Name = name
-	}
-	return items
+// Options are what every driver is opened with, beside its URL.
+type Options struct {
+	// Keep bounds the history; zero fields mean those of DefaultKeep.
+	Keep Keep
+
+	// ReadOnly says that nothing will be written, so that an asking command neither creates a store nor needs the right
+	// to write. The embedded store's absence then reads as no keys and no history.
+	ReadOnly bool
+
+	// Password is used where the URL has none. It comes from a file or from the configuration and is never printed.
+	Password string
+
+	// Timeout bounds whatever the driver does without a context of its own, like dialling again. 0: 5 s.
+	Timeout time.Duration
 }
+
+// DefaultTimeout is the bound on an exchange with the store where nobody asked for another.
+const DefaultTimeout = 5 * time.Second
+
+// WithDefaults returns o with every zero field that has a default set to it.
+func (o Options) WithDefaults() Options {
+	o.Keep.Runs = cmp.Or(o.Keep.Runs, DefaultKeep.Runs)
+	o.Keep.Age = cmp.Or(o.Keep.Age, DefaultKeep.Age)
+	o.Keep.DoneAge = cmp.Or(o.Keep.DoneAge, DefaultKeep.DoneAge)
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
+	return o
+}
+
+// OpenFunc is what each driver offers to the table of schemes. It returns *UsageError for a URL that has to be
+// corrected, and *Error for a store that cannot be opened.
+type OpenFunc func(ctx context.Context, u *URL, o Options) (Backend, error)

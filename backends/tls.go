@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"os"
@@ -11,23 +12,24 @@ import (
 // SSL_CERT_FILE; without server_name the host's own name is checked. A file that cannot be used gives *UsageError.
 func (u *URL) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Param("server_name")}
-	if err := u.setRoots(c); err != nil {
-		return nil, err
-	}
-	if err := u.setCertificate(c); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, cmp.Or(u.setRoots(c), u.setCertificate(c))
 }
 
-// NoTLS returns *UsageError where a parameter is given that means nothing without TLS. remedy tells how TLS is asked for.
-func (u *URL) NoTLS(remedy string) error {
-	for _, name := range []string{"ca", "cert", "key", "server_name"} {
+// OptionalTLS is like TLS, but returns nil unless the parameter tls or ca asks for it.
+func (u *URL) OptionalTLS() (*tls.Config, error) {
+	on := u.Param("tls")
+	switch {
+	case on != "" && on != "true" && on != "false":
+		return nil, u.wrong("tls is neither true nor false", "use tls=true")
+	case on == "true" || u.Param("ca") != "":
+		return u.TLS()
+	}
+	for _, name := range []string{"cert", "key", "server_name"} {
 		if u.Param(name) != "" {
-			return u.wrong(name+" is given, but no TLS is asked for", remedy)
+			return nil, u.wrong(name+" is given, but TLS is off", "add tls=true")
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 func (u *URL) setRoots(c *tls.Config) error {
@@ -62,10 +64,6 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	}
 	c.Certificates = []tls.Certificate{pair}
 	return nil
-}
-
-func (u *URL) wrong(why, remedy string) error {
-	return &UsageError{What: u.Scheme + " URL", Why: why, Remedy: remedy}
 }
 
 // fileCause is an error about a file as one line that names it.

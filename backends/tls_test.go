@@ -16,19 +16,18 @@ func TestTLSParameters(t *testing.T) {
 	for _, c := range []struct{ query, why string }{
 		{"?ca=/nowhere.pem", "ca cannot be read: open /nowhere.pem: no such file"},
 		{"?ca=" + noPEM, "holds no certificate"},
-		{"?key=" + noPEM, "key is given without cert"},
-		{"?cert=" + noPEM, "cert and key cannot be used"},
+		{"?tls=true&key=" + noPEM, "key is given without cert"},
+		{"?tls=yes", "neither true nor false"},
+		{"?server_name=x", "server_name is given, but TLS is off"},
+		{"?tls=true&cert=" + noPEM, "cert and key cannot be used"},
 	} {
 		u, err := ParseURL("kafka://h/t" + c.query)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var wrong *UsageError
-		if _, err := u.TLS(); !errors.As(err, &wrong) || !strings.Contains(wrong.Why, c.why) || wrong.What != "kafka URL" {
+		if _, err := u.OptionalTLS(); !errors.As(err, &wrong) || !strings.Contains(wrong.Why, c.why) || wrong.What != "kafka URL" {
 			t.Errorf("%s: %v, want %q", c.query, err, c.why)
-		}
-		if err := u.NoTLS("add tls=true"); !errors.As(err, &wrong) || wrong.Remedy != "add tls=true" {
-			t.Errorf("%s without TLS: %v", c.query, err)
 		}
 	}
 	u, err := ParseURL("kafka://h/t?server_name=other")

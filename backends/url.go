@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -125,12 +126,7 @@ func (u *URL) Only(known ...string) error {
 }
 
 // Param returns the value of a query parameter, "" where it is not given.
-func (u *URL) Param(name string) string {
-	if v := u.Query[name]; len(v) > 0 {
-		return v[0]
-	}
-	return ""
-}
+func (u *URL) Param(name string) string { return url.Values(u.Query).Get(name) }
 
 // String is the URL without password and without the values of its parameters, for messages.
 func (u *URL) String() string {
@@ -152,4 +148,23 @@ func Redact(raw string) string {
 		return strings.ToLower(scheme) + "://..."
 	}
 	return "..."
+}
+
+// Addrs returns the hosts of the URL, each with its own port or else with this one.
+func (u *URL) Addrs(port string) []string {
+	all := make([]string, len(u.Hosts))
+	for i, h := range u.Hosts {
+		if _, _, err := net.SplitHostPort(h); err != nil {
+			h = net.JoinHostPort(strings.Trim(h, "[]"), port)
+		}
+		all[i] = h
+	}
+	return all
+}
+
+// Wrong returns the error for a URL that has to be corrected. example is a good one.
+func (u *URL) Wrong(why, example string) error { return u.wrong(why, "write "+example) }
+
+func (u *URL) wrong(why, remedy string) error {
+	return &UsageError{What: u.Scheme + " URL", Why: why, Remedy: remedy}
 }

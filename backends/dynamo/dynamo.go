@@ -2,11 +2,9 @@
 package dynamo
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -28,17 +26,14 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	if err := u.Only("region", "endpoint"); err != nil {
 		return nil, err
 	}
-	region := cloudauth.AWSRegion(u.Param("region"))
-	endpoint := cmp.Or(u.Param("endpoint"), os.Getenv("AWS_ENDPOINT_URL_DYNAMODB"), os.Getenv("AWS_ENDPOINT_URL"))
-	switch {
-	case len(u.Hosts) != 1 || u.User != "" || strings.Trim(u.Path, "/") != "" || strings.Contains(u.Hosts[0], ":"):
+	if len(u.Hosts) != 1 || u.User != "" || strings.Trim(u.Path, "/") != "" || strings.Contains(u.Hosts[0], ":") {
 		return nil, u.Wrong("it does not name one table", example)
-	case region == "" && endpoint == "":
-		return nil, u.Wrong("it has no region, and neither have AWS_REGION and the profile", example)
-	case endpoint != "" && !strings.HasPrefix(endpoint, "http"):
-		return nil, u.Wrong("endpoint is not a URL", "endpoint=http://host:port")
 	}
-	s := &Store{table: u.Hosts[0], region: cmp.Or(region, "us-east-1"), url: cmp.Or(endpoint, "https://dynamodb."+region+".amazonaws.com")}
+	endpoint, region, err := cloudauth.AWSEndpoint(u, "dynamodb")
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{table: u.Hosts[0], region: region, url: endpoint}
 	s.Sign, s.Help = cloudauth.AWS("dynamodb", s.region), s.help
 	return s, nil
 }
@@ -141,11 +136,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	if json.Unmarshal(a.Body, &r) == nil && r.Item != nil {
 		return r.Item.item(), a.Now, backends.ErrConflict
 	}
-	items, now, err := s.Load(ctx, name) // there is none, or the server does not send it along
-	if err != nil {
-		return is, now, err
-	}
-	return items[0], now, backends.ErrConflict
+	return backends.Conflict(ctx, s, name) // there is no item, or the server does not send it along
 }
 
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {

@@ -13,7 +13,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,9 +27,7 @@ type Store struct {
 	timeout        time.Duration
 	urls           []string
 	at             atomic.Int32 // of the urls, the one that is asked
-
-	mu    sync.Mutex
-	token string // of the login
+	token          atomic.Value // a string, once logged in
 }
 
 // Open does not use the network.
@@ -83,9 +80,7 @@ func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 	if s.user == "" || r.URL.Path == login {
 		return nil
 	}
-	s.mu.Lock()
-	token := s.token
-	s.mu.Unlock()
+	token, _ := s.token.Load().(string)
 	if token == "" {
 		var got struct{ Token string }
 		_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+login, nil, object{"name": s.user, "password": s.password}, &got)
@@ -93,16 +88,10 @@ func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 			return err
 		}
 		token = got.Token
-		s.setToken(token)
+		s.token.Store(token)
 	}
 	r.Header.Set("Authorization", token)
 	return nil
-}
-
-func (s *Store) setToken(token string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.token = token
 }
 
 type object = map[string]any
@@ -133,7 +122,7 @@ func (s *Store) ask(ctx context.Context, what string, body any) (r *reply, now t
 			s.at.CompareAndSwap(at, at+1)
 		case a.Status == http.StatusUnauthorized:
 			err = errors.New("it does not accept the login")
-			s.setToken("")
+			s.token.Store("")
 		default:
 			return r, a.Now, nil
 		}

@@ -61,7 +61,7 @@ func TestErrors(t *testing.T) {
 	enableLogins(t, closed)
 	root := open(t, "etcd://root:right@"+closed.Addr())
 	l := acquired(t, root)
-	root.setToken("forgotten.1")
+	root.token.Store("forgotten.1")
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("after the server has forgotten the login: %v", err)
 	}

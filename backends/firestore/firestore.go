@@ -56,7 +56,7 @@ func (s *Store) connect(u *backends.URL) error {
 	}
 	s.url = cmp.Or(strings.TrimSuffix(endpoint, "/"), "https://firestore.googleapis.com") + "/v1/"
 	emulator := strings.HasPrefix(s.url, "http://") && u.Param("credentials") == ""
-	if !emulator && !strings.HasPrefix(s.url, "http") {
+	if !strings.HasPrefix(s.url, "http") {
 		return u.Wrong("endpoint is not a URL", "endpoint=http://127.0.0.1:8080 for an emulator")
 	}
 	s.Sign = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore")
@@ -180,11 +180,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	case a.Status < 300 && len(r.Results) == 1:
 		return backends.Item{Name: name, Version: r.Results[0].Updated, Data: data}, r.Time, nil
 	}
-	items, now, err := s.Load(ctx, name) // which fails if it was about the database
-	if err != nil {
-		return backends.Item{}, now, err
-	}
-	return items[0], now, backends.ErrConflict
+	return backends.Conflict(ctx, s, name) // fails if the refusal was about the database
 }
 
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {

@@ -74,7 +74,6 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, nil
 }
 
-// Name implements backends.Store.
 func (t *target) Name() string { return t.name }
 
 func (l *link) hangUp() {

@@ -156,7 +156,6 @@ func (r *record) item(name string) backends.Item {
 	return backends.Item{Name: name, Version: fmt.Sprintf("%d-%s", r.at, r.ID), Data: r.data}
 }
 
-// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	err = s.alone(ctx, func() error {
 		if now, err = s.look(ctx); err != nil {
@@ -197,7 +196,6 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, err
 }
 
-// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	data = append([]byte{}, data...)
 	err = s.alone(ctx, func() error { is, now, err = s.swap(ctx, name, version, data); return err })
@@ -266,7 +264,6 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	}
 }
 
-// Close implements backends.Store.
 func (s *Store) Close() error {
 	return s.alone(context.Background(), func() error { s.hangUp(); return nil })
 }

@@ -199,10 +199,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	case a.Status < 300:
 		return l.item(name), a.Now, nil
 	}
-	if is, now, err = s.read(ctx, name); err == nil {
-		err = backends.ErrConflict
-	}
-	return is, now, err
+	return backends.Conflict(ctx, s, name)
 }
 
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {

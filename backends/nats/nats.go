@@ -150,7 +150,7 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 	switch r.Error.ErrorCode {
 	case 0, 10037, 10058, 10071, 10074, 10164: // no message, there is such a stream, another number, no cluster, another number
 	case 10059:
-		err = &backends.Error{Err: errors.New("there is no such bucket"), Remedy: "run lockrun init", Permanent: true}
+		err = backends.Permanent("there is no such bucket", "run lockrun init")
 	default:
 		err = &backends.Error{Err: errors.New(r.Error.Description), Remedy: "check the servers, and the limits of JetStream"}
 	}
@@ -186,7 +186,7 @@ func (l link) clock() (time.Time, error) {
 	r, err := l.ask("STREAM.INFO", nil)
 	switch {
 	case err == nil && r.TS.IsZero():
-		err = &backends.Error{Err: errors.New("the server does not tell the time"), Remedy: "use NATS 2.10 or later", Permanent: true}
+		err = backends.Permanent("the server does not tell the time", "use NATS 2.10 or later")
 	case r.Config.MaxAge > 0:
 		err = &backends.Error{Err: fmt.Errorf("the bucket forgets what is older than %v", r.Config.MaxAge), Remedy: "name one without a TTL", Permanent: true}
 	}
@@ -203,10 +203,10 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	case errors.Is(err, nats.ErrNoResponders):
 		err = &backends.Error{Err: errors.New("JetStream does not answer"), Remedy: "enable it, and check that most of the servers run"}
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired):
-		err = &backends.Error{Err: errors.New("it does not accept the login"), Remedy: "check user, password and credentials", Permanent: true}
+		err = backends.Permanent("it does not accept the login", "check user, password and credentials")
 	case errors.Is(err, nats.ErrPermissionViolation):
 		_, what, _ := strings.Cut(err.Error(), "violation: ")
-		err = &backends.Error{Err: errors.New(what), Remedy: "allow the user to do that", Permanent: true}
+		err = backends.Permanent(what, "allow the user to do that")
 	}
 	return backends.Unreachable(ctx, s.servers, err)
 }

@@ -47,17 +47,10 @@ var s3 = dialect{
 	parameters: []string{"region"},
 	rights:     "get, put, delete and list objects",
 	never:      `"00000000000000000000000000000001"`,
-	open: func(s *Store, u *backends.URL) error {
-		s.region = cloudauth.AWSRegion(u.Param("region"))
-		if s.base = cmp.Or(s.base, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")); s.base == "" {
-			if s.region == "" {
-				return u.Wrong("it has no region, and neither have AWS_REGION and the profile", "s3://bucket/prefix?region=eu-west-1")
-			}
-			s.base = "https://s3." + s.region + ".amazonaws.com"
-		}
-		s.region = cmp.Or(s.region, "us-east-1")
+	open: func(s *Store, u *backends.URL) (err error) {
+		s.base, s.region, err = cloudauth.AWSEndpoint(u, "s3")
 		s.Sign = cloudauth.AWS("s3", s.region)
-		return nil
+		return err
 	},
 	get: object,
 	put: func(s *Store, name, v string) (string, string, map[string]string) {

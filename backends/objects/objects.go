@@ -7,10 +7,8 @@ package objects
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"encoding/xml"
-	"errors"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -84,10 +82,7 @@ func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time
 		}
 		return backends.Item{Name: name}, a.Now, nil
 	}
-	_, data, _ := bytes.Cut(a.Body, []byte("\n"))
-	if data == nil { // somebody else's object
-		data = []byte{}
-	}
+	_, data := backends.Unstamp(a.Body)
 	return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
 }
 
@@ -112,17 +107,14 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	if a.Status < 300 {
 		return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
 	}
-	is, now, err := s.read(ctx, name)
-	if err == nil {
-		err = backends.ErrConflict
-	}
-	return is, now, err
+	return backends.Conflict(ctx, s, name)
 }
 
 // write returns a status from 300 on if the object has another version.
 func (s *Store) write(ctx context.Context, name, version string, data []byte) (*backends.Answer, error) {
 	method, url, header := s.put(s, s.prefix+name, version)
-	a, err := s.Do(ctx, method, url, header, append([]byte(rand.Text()+"\n"), data...), 404, 409, 412)
+	_, stamped := backends.Stamp(data)
+	a, err := s.Do(ctx, method, url, header, stamped, 404, 409, 412)
 	if err == nil && a.Status == 404 && version == "" { // there is no bucket
 		return nil, s.Fail(a)
 	}
@@ -149,8 +141,8 @@ func (s *Store) prove(ctx context.Context, anew bool) error {
 			return err
 		}
 		if i > 0 && a.Status < 300 {
-			return &backends.Error{Err: errors.New("it ignores the condition of a write, and would grant one lease to many"),
-				Remedy: "use a server that knows If-Match and If-None-Match", Permanent: true}
+			return backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
+				"use a server that knows If-Match and If-None-Match")
 		}
 	}
 	if is, _, err = s.read(ctx, mark); err == nil {

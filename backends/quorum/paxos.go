@@ -22,7 +22,7 @@ type cell struct {
 	at                string // the version of the cell itself
 }
 
-var errForeign = &backends.Error{Err: errors.New("what is stored there was not written through a quorum"), Remedy: "use another prefix", Permanent: true}
+var errForeign = backends.Permanent("what is stored there was not written through a quorum", "use another prefix")
 
 // read returns the cells of each name, by store.
 func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell, now time.Time, err error) {

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -20,10 +19,8 @@ func (s *Store) Doctor(ctx context.Context) (found []backends.Check) {
 			got, err = s.do(ctx, tag, []any{"INFO"})
 		}
 		if err != nil {
-			c := backends.Check{Backend: s.name, Check: "server", OK: refused(err, "NOPERM"), Cause: err.Error()}
-			if known := (*backends.Error)(nil); errors.As(err, &known) {
-				c.Cause, c.Remedy = known.Err.Error(), known.Remedy
-			}
+			c := backends.Checked(s, "server", "", err)
+			c.OK = refused(err, "NOPERM") // jobs do not need INFO
 			return append(found, c)
 		}
 		if !seen[addr] {

@@ -11,15 +11,11 @@ import (
 )
 
 var (
-	errNotRedis = &backends.Error{Err: errors.New("what answers there is no Redis server"), Remedy: "check host and port", Permanent: true}
-	errNoMaster = &backends.Error{Err: errors.New("the Sentinels know no such master"), Remedy: "check the master's name in the path of the URL", Permanent: true}
-	errForeign  = &backends.Error{Err: errors.New("another program uses this name"), Remedy: foreign, Permanent: true}
+	errNotRedis = backends.Permanent("what answers there is no Redis server", "check host and port")
+	errNoMaster = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
 )
 
-const (
-	foreign = "choose another key, or another prefix in the URL"
-	rights  = "give the user the rights that docs/backends/redis.md lists"
-)
+const rights = "give the user the rights that docs/backends/redis.md lists"
 
 // advice is what to do about an answer.
 var advice = []struct {
@@ -34,7 +30,7 @@ var advice = []struct {
 	{"The user executing the script can't", rights, true}, // Redis before 7.2
 	{"ACL failure in script", rights, true},               // Valkey
 	{"DB index", "correct the number of the database in the URL", true},
-	{"WRONGTYPE", "another program uses this name: " + foreign, true},
+	{"WRONGTYPE", "another program uses this name: choose another key, or another prefix in the URL", true},
 	{"MOVED", "use redis+cluster://, since it is a node of a cluster", true},
 	{"unknown command", "check host and port, and that it is Redis 6.2 or later", true},
 	{"READONLY", "name the master, since this server is a replica, or use redis+sentinel://", false},

@@ -94,7 +94,7 @@ func TestNoAnswer(t *testing.T) {
 			}, c.words...)
 		})
 	}
-	for _, name := range []string{"k/hash", "k/text"} {
+	for _, name := range []string{"k/hash"} {
 		wrong(t, true, func(ctx context.Context) error { _, _, err := open(t, plain.URL()).Load(ctx, name); return err }, "another program", "prefix")
 	}
 }

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -21,11 +22,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := u.Only("tls", "ca", "cert", "key", "server_name", "prefix", "wait_replicas", own); err != nil {
 		return nil, err
 	}
-	s := &Store{name: u.String(), prefix: u.Param("prefix"), kind: kind, readOnly: o.ReadOnly, tags: []string{""}, guides: u.Addrs(port),
+	s := &Store{name: u.String(), prefix: cmp.Or(u.Param("prefix"), "lockrun:"), kind: kind, readOnly: o.ReadOnly, tags: []string{""}, guides: u.Addrs(port),
 		masters: map[string]master{}, servers: newClient(o.WithDefaults().Timeout)}
-	if s.prefix == "" {
-		s.prefix = "lockrun:"
-	}
 	if socket := u.Param("socket"); socket != "" {
 		s.name, s.guides = "redis://"+socket, append(s.guides, socket)
 	}
@@ -46,7 +44,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		s.service, path = path[0], path[1:]
 		s.guide = newClient(o.WithDefaults().Timeout)
 	}
-	if err := s.settle(u, path[0]); err != nil {
+	if err := s.configure(u, path[0]); err != nil {
 		return nil, err
 	}
 	var err error
@@ -57,8 +55,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, err
 }
 
-// settle reads logins and numbers.
-func (s *Store) settle(u *backends.URL, db string) (err error) {
+// configure reads logins and numbers.
+func (s *Store) configure(u *backends.URL, db string) (err error) {
 	if n := u.Param("wait_replicas"); n != "" {
 		if s.replicas, err = strconv.Atoi(n); err != nil || s.replicas < 0 {
 			return u.Wrong("wait_replicas is not a number", "wait_replicas=1")

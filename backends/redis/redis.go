@@ -10,7 +10,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"hash/crc32"
 	"strconv"
@@ -100,26 +99,21 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		if now.IsZero() {
 			now, err = clock(got[0])
 		}
-		for i := 0; i < len(names) && err == nil; i++ {
-			var it backends.Item
-			it, err = item(names[i], got[i+1])
-			found = append(found, it)
+		for i, name := range names {
+			found = append(found, item(name, got[i+1]))
 		}
 		return err
 	})
 	return backends.InOrder(names, found), now, err
 }
 
-// item reads a document.
-func item(name string, value any) (backends.Item, error) {
-	if value == nil {
-		return backends.Item{Name: name}, nil
+// item parses the answer to GET.
+func item(name string, value any) backends.Item {
+	is := backends.Item{Name: name}
+	if text, ok := value.(string); ok {
+		is.Version, is.Data = backends.Unstamp([]byte(text))
 	}
-	version, data, ours := strings.Cut(fmt.Sprint(value), "\n")
-	if !ours {
-		return backends.Item{}, errForeign
-	}
-	return backends.Item{Name: name, Version: version, Data: []byte(data)}, nil
+	return is
 }
 
 // clock reads the answer of TIME: seconds and microseconds.
@@ -144,8 +138,9 @@ redis.call('SET', KEYS[1], ARGV[3])
 return {time}`
 
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
-	next, tag := backends.Item{Name: name, Version: rand.Text(), Data: data}, s.tag(name)
-	commands := [][]any{{"EVAL", swap, "2", s.at(name), s.index(tag), version, name, next.Version + "\n" + string(data)}}
+	mine, stamped := backends.Stamp(data)
+	next, tag := backends.Item{Name: name, Version: mine, Data: data}, s.tag(name)
+	commands := [][]any{{"EVAL", swap, "2", s.at(name), s.index(tag), version, name, stamped}}
 	if s.replicas > 0 && strings.HasPrefix(name, "k/") { // for half a second at most
 		commands = append(commands, []any{"WAIT", strconv.Itoa(s.replicas), "500"})
 	}
@@ -159,8 +154,8 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	}
 	now, err = clock(answer[0])
 	if len(answer) > 1 && err == nil {
-		if is, err = item(name, answer[1]); err != nil || is.Version != next.Version { // else an earlier answer was lost
-			return is, now, cmp.Or(err, backends.ErrConflict)
+		if is = item(name, answer[1]); is.Version != next.Version { // else an earlier answer was lost
+			return is, now, backends.ErrConflict
 		}
 	}
 	if n, _ := got[len(got)-1].(int64); len(got) > 1 && int(n) < s.replicas {

@@ -87,7 +87,6 @@ func (p *pool) put(c conn) {
 	}
 }
 
-// Close implements backends.Store.
 func (p *pool) Close() error {
 	for {
 		select {

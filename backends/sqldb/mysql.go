@@ -12,15 +12,15 @@ import (
 )
 
 var mysqlDialect = dialect{
-	port:    "3306",
-	connect: connectMySQL,
-	binary:  "x'%x'",
-	clock:   "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)", // whatever the session's time zone is
-	columns: "name, version",
-	data:    "data",
-	unless:  " ON DUPLICATE KEY UPDATE name = name",
-	made:    "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
-	kept:    "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
+	port:     "3306",
+	connect:  connectMySQL,
+	binary:   "x'%x'",
+	clock:    "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)", // whatever the session's time zone is
+	columns:  "name, version",
+	data:     "data",
+	ifAbsent: " ON DUPLICATE KEY UPDATE name = name",
+	schema:   "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
+	durable:  "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
 }
 
 // What a session depends on goes before its first text, which saves an exchange. A Galera node has to catch up with the others

@@ -16,22 +16,22 @@ import (
 )
 
 var postgresDialect = dialect{
-	port:    "5432",
-	connect: connectPostgres,
-	binary:  `E'\\x%x'::bytea`,
-	begin:   "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ", // a text is one transaction
-	clock:   "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint",
-	columns: "encode(name, 'hex'), encode(version, 'hex')",
-	data:    "encode(data, 'hex')",
-	unless:  " ON CONFLICT DO NOTHING",
-	tell:    " RETURNING CASE WHEN NOT pg_try_advisory_xact_lock(" + bell + ") THEN pg_notify('lockrun' || " + bell + ", '') END",
-	made:    "(\n  name bytea PRIMARY KEY,\n  version bytea NOT NULL,\n  data bytea NOT NULL\n) WITH (fillfactor = 50)", // room to update in place
-	kept:    "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
+	port:     "5432",
+	connect:  connectPostgres,
+	binary:   `E'\\x%x'::bytea`,
+	begin:    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ", // a text is one transaction
+	clock:    "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint",
+	columns:  "encode(name, 'hex'), encode(version, 'hex')",
+	data:     "encode(data, 'hex')",
+	ifAbsent: " ON CONFLICT DO NOTHING",
+	notify:   " RETURNING CASE WHEN NOT pg_try_advisory_xact_lock(" + lockID + ") THEN pg_notify('lockrun' || " + lockID + ", '') END",
+	schema:   "(\n  name bytea PRIMARY KEY,\n  version bytea NOT NULL,\n  data bytea NOT NULL\n) WITH (fillfactor = 50)", // room to update in place
+	durable:  "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
 }
 
-// bell is a number for each name. Who watches a document has a shared lock on its number, so that a writer notices. Telling
+// lockID is a number for each name. Who watches a document has a shared lock on its number, so that a writer notices. Telling
 // everybody each time would do as well, but the server lets only one transaction tell at a time, its way to the disk included.
-const bell = "('x' || encode(substr(sha256(name), 1, 8), 'hex'))::bit(64)::bigint"
+const lockID = "('x' || encode(substr(sha256(name), 1, 8), 'hex'))::bit(64)::bigint"
 
 type postgresConn struct{ *pgconn.PgConn }
 

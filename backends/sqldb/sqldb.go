@@ -24,17 +24,17 @@ import (
 
 // dialect is what differs between the databases.
 type dialect struct {
-	port    string
-	connect func(ctx context.Context, s *server) (conn, error)
-	binary  string // a value, given in hexadecimal
-	begin   string // goes before each text
-	clock   string // microseconds since 1970, by the server's clock
-	columns string // name and version
-	data    string
-	unless  string // after an INSERT that does nothing if the name exists
-	tell    string // after a write, wakes those who watch
-	made    string // how a new table is made
-	kept    string // asks whether a crash or a failover may forget what was written; see Doctor
+	port     string
+	connect  func(ctx context.Context, s *server) (conn, error)
+	binary   string // a value, given in hexadecimal
+	begin    string // goes before each text
+	clock    string // microseconds since 1970, by the server's clock
+	columns  string // name and version
+	data     string
+	ifAbsent string // after an INSERT that does nothing if the name exists
+	notify   string // after a write, wakes those who watch
+	schema   string // how a new table is made
+	durable  string // asks whether a crash or a failover may forget what was written; see Doctor
 }
 
 // Store is a backends.Store.
@@ -71,13 +71,12 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 		}
 		s.name, s.table = s.name+"?table="+t, t
 	}
-	if d.tell != "" {
+	if d.notify != "" {
 		return &listener{s}, nil
 	}
 	return s, nil
 }
 
-// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 func (s *Store) value(text string) string { return fmt.Sprintf(s.binary, text) }
@@ -107,21 +106,19 @@ func (s *Store) look(ctx context.Context, write, where string) (found []backends
 	return found, now, err
 }
 
-// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	found, now, err := s.look(ctx, "", s.among(names))
 	return backends.InOrder(names, found), now, err
 }
 
-// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	is := backends.Item{Name: name, Version: rand.Text(), Data: data}
 	here, mine, text := " WHERE name = "+s.value(name), s.value(is.Version), s.value(string(data))
 	write := "UPDATE " + s.table + " SET version = " + mine + ", data = " + text + here + " AND version = " + s.value(version)
 	if version == "" {
-		write = "INSERT INTO " + s.table + " (name, version, data) VALUES (" + s.value(name) + ", " + mine + ", " + text + ")" + s.unless
+		write = "INSERT INTO " + s.table + " (name, version, data) VALUES (" + s.value(name) + ", " + mine + ", " + text + ")" + s.ifAbsent
 	}
-	found, now, err := s.look(ctx, write+s.tell+"; ", here)
+	found, now, err := s.look(ctx, write+s.notify+"; ", here)
 	switch {
 	case err != nil:
 		return is, now, err
@@ -133,7 +130,6 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, now, nil
 }
 
-// List implements backends.Store.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	after := prefix[:len(prefix)-1] + "0" // which comes after a slash
 	rows, err := s.ask(ctx, s.begin+"SELECT "+s.columns+" FROM "+s.table+" WHERE name > "+s.value(prefix)+" AND name < "+s.value(after))
@@ -143,15 +139,14 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, err
 }
 
-// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	_, err := s.ask(ctx, s.begin+"DELETE FROM "+s.table+s.among(names)+s.tell)
+	_, err := s.ask(ctx, s.begin+"DELETE FROM "+s.table+s.among(names)+s.notify)
 	return err
 }
 
 // InitPlan implements backends.Initer.
 func (s *Store) InitPlan() string {
-	return "CREATE TABLE IF NOT EXISTS " + s.table + " " + s.made + ";\n"
+	return "CREATE TABLE IF NOT EXISTS " + s.table + " " + s.schema + ";\n"
 }
 
 // Init implements backends.Initer. Then it looks into the table, which may be somebody else's.
@@ -161,4 +156,25 @@ func (s *Store) Init(ctx context.Context) error {
 	}
 	_, _, err := s.Load(ctx, "k/")
 	return err
+}
+
+// Doctor implements backends.Doctor. It tests the rights to write with statements that match no row.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	_, _, err := s.Load(ctx, "k/")
+	table := backends.Checked(s, "table", s.table, err)
+	if err != nil {
+		return []backends.Check{table}
+	}
+	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
+	_, err = s.ask(ctx, fmt.Sprintf(writes, s.table))
+	writing := backends.Checked(s, "writing", "allowed", err)
+
+	rows, err := s.ask(ctx, s.durable)
+	durability := backends.Checked(s, "durability", "", err)
+	if err == nil {
+		if durability.Cause = string(rows[0][0]); string(rows[0][1]) != "t" {
+			durability.Remedy = "change that setting: if the server crashes it may forget a lease, and then two jobs may run"
+		}
+	}
+	return []backends.Check{table, writing, durability}
 }

@@ -154,8 +154,8 @@ func unfit(path string) error {
 			Remedy: "name a file on a local disk, or use a server as backend", Permanent: true}
 	}
 	if mountedAlone(path) {
-		return &backends.Error{Err: errors.New("the file is mounted without its folder, where SQLite keeps a part of the database"),
-			Remedy: "mount its folder", Permanent: true}
+		return backends.Permanent("the file is mounted without its folder, where SQLite keeps a part of the database",
+			"mount its folder")
 	}
 	return nil
 }

@@ -104,6 +104,16 @@ func cutText(b []byte) (s, rest []byte) {
 	return b[4 : 4+n : 4+n], b[4+n:]
 }
 
+// children returns the names in the answer to opChildren.
+func children(body []byte) (names []string) {
+	for rest := body[min(4, len(body)):]; len(rest) > 0; {
+		var name []byte
+		name, rest = cutText(rest)
+		names = append(names, string(name))
+	}
+	return names
+}
+
 // mtime is when a node was written, by the leader's clock. The answer ends with 68 bytes about the node.
 func mtime(body []byte) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-68+24:]))).UTC()

@@ -133,14 +133,11 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 		case no == 0:
 			return is, mtime(body), nil
 		case no == codeNodeExists, no == codeNoNode && version != "":
-			items, now, err := s.Load(ctx, name)
-			if err != nil {
-				return backends.Item{}, now, err
+			found, now, err := backends.Conflict(ctx, s, name)
+			if found.Version == is.Version { // an earlier try wrote it, and its answer was lost
+				err = nil
 			}
-			if items[0].Version == is.Version { // it was written at the first try, whose answer was lost
-				return is, now, nil
-			}
-			return items[0], now, backends.ErrConflict
+			return found, now, err
 		case no == codeNoNode && len(write) == 1:
 			write = append(s.folders(name), write...)
 		default:
@@ -171,24 +168,17 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		var nodes, below []string
+		var nodes []string
 		for i, a := range answers {
-			for rest := a.body[min(4, len(a.body)):]; len(rest) > 0; {
-				var node []byte
-				node, rest = cutText(rest)
-				name, _, found := strings.Cut(folders[i]+"/"+string(node), ".")
-				if documents[name] = documents[name] || found; !found {
+			for _, child := range children(a.body) {
+				if name, _, isVersion := strings.Cut(folders[i]+"/"+child, "."); isVersion {
+					documents[name] = true
+				} else {
 					nodes = append(nodes, name)
 				}
 			}
 		}
-		for _, name := range nodes {
-			if !documents[name] {
-				delete(documents, name)
-				below = append(below, name)
-			}
-		}
-		folders = below
+		folders = slices.DeleteFunc(nodes, func(name string) bool { return documents[name] })
 	}
 	return slices.Collect(maps.Keys(documents)), nil
 }

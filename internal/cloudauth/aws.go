@@ -1,8 +1,6 @@
 package cloudauth
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/hmac"
@@ -168,9 +166,19 @@ func webIdentity(ctx context.Context, region string) (k awsKeys, err error) {
 	return answer.Keys, xml.Unmarshal(text, &answer)
 }
 
-// AWSRegion is the region given, or else that of the environment or the profile. It may be "".
-func AWSRegion(given string) string {
-	return cmp.Or(given, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), awsProfile()["region"])
+// AWSEndpoint returns the address and the region of a service, from the URL or else from the environment or the profile.
+func AWSEndpoint(u *backends.URL, service string) (endpoint, region string, err error) {
+	region = cmp.Or(u.Param("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), awsProfile()["region"])
+	endpoint = cmp.Or(u.Param("endpoint"), os.Getenv("AWS_ENDPOINT_URL_"+strings.ToUpper(service)), os.Getenv("AWS_ENDPOINT_URL"))
+	switch {
+	case endpoint == "" && region == "":
+		err = u.Wrong("no region is set in it, in AWS_REGION or in the profile", u.String()+"?region=eu-west-1")
+	case endpoint == "":
+		endpoint = "https://" + service + "." + region + ".amazonaws.com"
+	case !strings.HasPrefix(endpoint, "http"):
+		err = u.Wrong("endpoint is not a URL", "endpoint=http://host:port")
+	}
+	return strings.TrimSuffix(endpoint, "/"), cmp.Or(region, "us-east-1"), err
 }
 
 // awsProfile has the settings of the profile that AWS_PROFILE names, from both files.
@@ -181,8 +189,8 @@ func awsProfile() map[string]string {
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials"))} {
 		text, _ := os.ReadFile(file) // most machines have none
 		ours := false
-		for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan(); {
-			line := strings.TrimSpace(lines.Text())
+		for line := range strings.Lines(string(text)) {
+			line = strings.TrimSpace(line)
 			if strings.HasPrefix(line, "[") {
 				ours = strings.TrimSpace(strings.TrimPrefix(strings.Trim(line, "[]"), "profile ")) == name
 			} else if key, value, found := strings.Cut(line, "="); found && ours && !strings.HasPrefix(line, "#") {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // The first is a test vector of AWS's own. The second was signed by AWS's library.
@@ -56,7 +58,7 @@ func TestAWSCredentials(t *testing.T) {
 		"[profile broken]\ncredential_process = false\n[profile empty]\ncredential_process = echo {}\n")
 	shared := file(t, "[default]\naws_access_key_id = profile\naws_secret_access_key = s\n")
 	for _, c := range []struct{ env, want string }{
-		{"AWS_ACCESS_KEY_ID=env", "Credential=env/20200102/"},
+		{"AWS_ACCESS_KEY_ID=env", "Credential=env/20200102/eu-north-1/"},
 		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "Credential=pod/"},
 		{"AWS_SHARED_CREDENTIALS_FILE=" + shared, "Credential=profile/"},
 		{"AWS_PROFILE=ops", "Credential=process/"},
@@ -71,7 +73,7 @@ func TestAWSCredentials(t *testing.T) {
 		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + answering(t, 0, "").URL, "set AWS_ACCESS_KEY_ID"},
 	} {
 		t.Run(c.env, func(t *testing.T) {
-			for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+			for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
 				t.Setenv(name, "")
 			}
 			t.Setenv("AWS_CONFIG_FILE", config)
@@ -79,7 +81,8 @@ func TestAWSCredentials(t *testing.T) {
 			t.Setenv("AWS_ENDPOINT_URL_STS", url)
 			name, value, _ := strings.Cut(c.env, "=")
 			t.Setenv(name, value)
-			r, err := signed(t, AWS("s3", AWSRegion("")))
+			_, region, _ := AWSEndpoint(&backends.URL{}, "s3")
+			r, err := signed(t, AWS("s3", region))
 			got := r.Header.Get("Authorization")
 			if err != nil {
 				got = err.Error()

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -74,7 +75,7 @@ type Error struct {
 // Error gives operation, backend, cause and remedy. An address that the backend's name has is not repeated.
 func (e *Error) Error() string {
 	cause := fmt.Sprint(e.Err)
-	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(e.Backend+"/", "://"+addr+"/") {
+	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(strings.Replace(e.Backend, "@", "://", 1)+"/", "://"+addr+"/") {
 		cause = rest
 	}
 	s := withoutStop(cause)
@@ -176,10 +177,10 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	switch {
 	case errors.As(err, &inner):
 		return inner.text, "check the address, and firewalls on the way", false
-	case errors.Is(err, context.DeadlineExceeded):
-		return "it does not answer in time", "check that the server is running", false
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return "it does not answer in time", "check the address, and that the server is running", false
 	case errors.Is(err, context.Canceled):
-		return "given up", "", false
+		return "the request was cancelled", "", false
 	case errors.As(err, &dns):
 		return "cannot look up " + dns.Name + ": " + dns.Err, "check the host in the URL, and this host's name servers", false
 	case errors.As(err, &certificate) && errors.As(err, &authority):
@@ -192,12 +193,14 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 		return "it does not speak TLS", "leave TLS out, or correct the port", true
 	case strings.Contains(err.Error(), "remote error: tls:"):
 		return "it refuses the TLS connection: " + withoutOperation(err), "check cert and key in the URL", true
+	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
+		return "it does not speak HTTP", "check host and port, and whether that port needs TLS", false
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused", "check the port, and that the server is running", false
 	case IsHangUp(err):
 		return "it closed the connection", "check whether the port wants TLS, and that the server is well", false
 	}
-	return withoutOperation(err), "check the network of this host", false
+	return withoutOperation(err), "check the address, and this host's network", false
 }
 
 // withoutOperation leaves out what net and net/http say before the cause.

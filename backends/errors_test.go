@@ -80,3 +80,11 @@ type lateContext struct {
 }
 
 func (c lateContext) Deadline() (time.Time, bool) { return c.at, true }
+
+func TestErrorsNameTheServerOnce(t *testing.T) {
+	for backend, want := range map[string]string{"x://h:1": "x://h:1: down", "x://u@h:1/t": "x://u@h:1/t: down", "x://g:1,h:1": "x://g:1,h:1: h:1: down"} {
+		if err := (&Error{Op: "ask", Backend: backend, Err: errors.New("h:1: down")}); err.Error() != "cannot ask on "+want {
+			t.Errorf("%q, want %q", err, want)
+		}
+	}
+}

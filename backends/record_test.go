@@ -52,6 +52,9 @@ func TestErrorsAreOneLineWithCauseAndRemedy(t *testing.T) {
 	if err.Error() != "cannot open on sqlite:/x: key: it is empty; give one; look" || !IsPermanent(err) || IsPermanent(inner) {
 		t.Errorf("%q, permanent %v", err, IsPermanent(err))
 	}
+	if got := (&DoneError{Key: "k", RunID: "r", At: at}).Error(); got != `run "r" of "k" already succeeded at 2026-11-30T11:02:03Z` {
+		t.Errorf("%q", got)
+	}
 	held := &HeldError{Key: "k\n", Holder: "h", Since: at}
 	if got := held.Error(); got != "\"k\\n\" is held by h since 2026-11-30T11:02:03Z, until resumed" {
 		t.Errorf("%q", got)

@@ -2,6 +2,7 @@
 package dynamo
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -40,11 +41,13 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 
 func (s *Store) Name() string { return "dynamodb://" + s.table }
 
+const notOurs = "name another table, since this one is not lockrun's"
+
 func (s *Store) help(_ int, code string) string {
 	_, code, _ = strings.Cut(code, "#")
 	return map[string]string{
 		"ResourceNotFoundException":   "check table and region in the URL, or run lockrun init",
-		"ValidationException":         "name another table, since this one is not lockrun's",
+		"ValidationException":         notOurs,
 		"AccessDeniedException":       "allow dynamodb:BatchGetItem, PutItem, DeleteItem and Query on this table",
 		"UnrecognizedClientException": "check the credentials",
 		"InvalidSignatureException":   "check the secret key",
@@ -63,8 +66,9 @@ type item struct {
 	Data    struct{ B []byte } `json:"data"`
 }
 
+// item makes sure that a foreign item, which lacks our attributes, does not look like a missing one.
 func (i item) item() backends.Item {
-	return backends.Item{Name: i.Kind.S + "/" + i.Name.S, Version: i.Version.S, Data: i.Data.B}
+	return backends.Item{Name: i.Kind.S + "/" + i.Name.S, Version: cmp.Or(i.Version.S, "unknown"), Data: append([]byte{}, i.Data.B...)}
 }
 
 func key(name string) object {
@@ -177,11 +181,15 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	return backends.CheckWrites(ctx, s, "never")
 }
 
+type keyElement struct{ AttributeName, KeyType string }
+
+var keySchema = []keyElement{{"kind", "HASH"}, {"name", "RANGE"}}
+
 // plan is a table that is paid for by request.
 func (s *Store) plan() object {
 	attribute := func(name string) object { return object{"AttributeName": name, "AttributeType": "S"} }
 	return object{"TableName": s.table, "BillingMode": "PAY_PER_REQUEST", "AttributeDefinitions": []object{attribute("kind"), attribute("name")},
-		"KeySchema": []object{{"AttributeName": "kind", "KeyType": "HASH"}, {"AttributeName": "name", "KeyType": "RANGE"}}}
+		"KeySchema": keySchema}
 }
 
 // InitPlan implements backends.Initer.
@@ -200,9 +208,20 @@ func (s *Store) Init(ctx context.Context) error {
 		return s.Fail(a)
 	}
 	for {
-		var r struct{ Table struct{ TableStatus string } }
-		if _, err := s.ask(ctx, "DescribeTable", object{"TableName": s.table}, &r); err != nil || r.Table.TableStatus == "ACTIVE" {
+		var r struct {
+			Table struct {
+				TableStatus string
+				KeySchema   []keyElement
+			}
+		}
+		if _, err := s.ask(ctx, "DescribeTable", object{"TableName": s.table}, &r); err != nil {
 			return err
+		}
+		if r.Table.TableStatus == "ACTIVE" {
+			if !slices.Equal(r.Table.KeySchema, keySchema) {
+				return backends.Permanent("the table has other keys than kind and name", notOurs)
+			}
+			return nil
 		}
 		if !backends.Sleep(ctx, 200*time.Millisecond) {
 			return ctx.Err()

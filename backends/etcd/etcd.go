@@ -121,7 +121,7 @@ func (s *Store) ask(ctx context.Context, what string, body any) (r *reply, now t
 			err = no
 			s.at.CompareAndSwap(at, at+1)
 		case a.Status == http.StatusUnauthorized:
-			err = errors.New("it does not accept the login")
+			err = &backends.Error{Err: errors.New("it does not accept the login"), Remedy: "check user and password"}
 			s.token.Store("")
 		default:
 			return r, a.Now, nil

@@ -1,39 +1,19 @@
 package etcd
 
 import (
-	"context"
-	"errors"
-	"strings"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
 
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func acquire(ctx context.Context, s *Store) (backends.Lease, error) {
-	return lease.New(s, backends.Options{}).Acquire(ctx, backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1})
-}
-
-func acquired(t *testing.T, s *Store) backends.Lease {
-	t.Helper()
-	l, err := acquire(within(t, 30*time.Second), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
 // enableLogins makes the user root, and the user reader who may only read.
 func enableLogins(t *testing.T, server *testserver.Etcd) {
-	s := open(t, "etcd://"+server.Addr())
 	for _, step := range []struct {
 		what string
 		body object
@@ -47,9 +27,7 @@ func enableLogins(t *testing.T, server *testserver.Etcd) {
 		{"user/grant", object{"user": "reader", "role": "reading"}},
 		{"enable", object{}},
 	} {
-		if _, err := s.Ask(t.Context(), "POST", server.URL()+"/v3/auth/"+step.what, nil, step.body, &struct{}{}); err != nil {
-			t.Fatal(step.what, err)
-		}
+		post(t, server, "auth/"+step.what, step.body)
 	}
 }
 
@@ -60,7 +38,7 @@ func TestErrors(t *testing.T) {
 	plain, closed, secure := testserver.StartEtcd(t), testserver.StartEtcd(t), testserver.StartEtcds(t, 1, certs)[0]
 	enableLogins(t, closed)
 	root := open(t, "etcd://root:right@"+closed.Addr())
-	l := acquired(t, root)
+	l := backendtest.Acquire(t, root, "k")
 	root.token.Store("forgotten.1")
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("after the server has forgotten the login: %v", err)
@@ -70,80 +48,67 @@ func TestErrors(t *testing.T) {
 		t.Errorf("a reader sees %+v, %v", all, err)
 	}
 	files := "/lockrun?" + certs.Query()
-	acquired(t, open(t, "etcd://"+secure.Addr()+files))
-	frozen := testserver.StartProxy(t, plain.Addr())
-	frozen.BlackHole()
-	for name, c := range map[string]struct{ url, words string }{
-		"nobody listens":     {"127.0.0.1:1,127.0.0.1:2", "refused; check the port"},
-		"nobody answers":     {frozen.Addr(), "does not answer in time"},
-		"no such host":       {"nowhere.invalid", "cannot look up nowhere.invalid"},
-		"plain to TLS":       {secure.Addr(), "TLS"},
-		"TLS to plain":       {plain.Addr() + files, "whether the port wants TLS"},
-		"no certificate":     {secure.Addr() + "/lockrun?ca=" + certs.File, "check cert and key"},
-		"no login":           {closed.Addr(), "check user and password"},
-		"the wrong password": {"root:wrong@" + closed.Addr(), "check user and password"},
-		"no right":           {"reader:right@" + closed.Addr() + "/lockrun", "grant-permission"},
-		"no logins there":    {"root:right@" + plain.Addr(), "leave the user out"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := open(t, "etcd://"+c.url)
-			began := time.Now()
-			_, err := acquire(within(t, 2*time.Second), s)
-			if name == "no right" {
-				_, _, err = s.Swap(within(t, 2*time.Second), "k/x", "", nil)
-			}
-			var e *backends.Error
-			if !errors.As(err, &e) || !strings.Contains(err.Error()+e.Remedy, c.words) || e.Remedy == "" || strings.Contains(err.Error(), "\n") {
-				t.Errorf("%v", err)
-			}
-			if d := time.Since(began); d > 3*time.Second {
-				t.Errorf("it took %v", d)
-			}
-		})
+	backendtest.Acquire(t, open(t, "etcd://"+secure.Addr()+files), "k")
+	at := func(rest string) backends.Store { return open(t, "etcd://"+rest) }
+	backendtest.WrongAddresses(t, at)
+	err := backendtest.Try(t.Context(), at(secure.Addr()), "k")
+	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // some versions answer, others hang up
+	backendtest.Refuses(t, at(plain.Addr()+files), backendtest.Temporary, "whether the port .* TLS")
+	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check cert and key")
+	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, reader, backendtest.Permanent, "grant-permission")
+	backendtest.Refuses(t, at("root:right@"+plain.Addr()), backendtest.Permanent, "leave the user out")
+	testServerFaults(t, plain)
+}
+
+func testServerFaults(t *testing.T, server *testserver.Etcd) {
+	reopen := func() backends.Store { return open(t, "etcd://"+server.Addr()) }
+	backendtest.Frozen(t, reopen, server)
+	backendtest.LosesData(t, reopen, server.RestartEmpty)
+	post(t, server, "kv/put", object{"key": []byte("/lockrun/k/foreign"), "value": []byte("42")})
+	backendtest.Foreign(t, reopen())
+	post(t, server, "maintenance/alarm", object{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1})
+	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 2*time.Second), reopen(), "k"), backendtest.Temporary, "database space exceeded.*defragment")
+}
+
+func post(t *testing.T, server *testserver.Etcd, path string, body object) {
+	t.Helper()
+	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.URL()+"/v3/"+path, nil, body, new(any)); err != nil {
+		t.Fatal(path, err)
 	}
 }
 
-// A cluster goes on when a member dies or freezes, and stops without most of its members. One that has lost its data tells the
-// holder so.
+func TestOtherHTTPServers(t *testing.T) {
+	for status, want := range map[int]string{200: "cannot parse its answer", 401: "does not accept the login", 404: "etcd 3.4 or later", 408: "most of the servers"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		defer server.Close()
+		backendtest.Refuses(t, open(t, "etcd://"+server.Listener.Addr().String()), status > 401, want)
+	}
+}
+
+// A cluster goes on when a member dies or freezes, and stops without most of its members.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	servers := testserver.StartEtcds(t, 3, nil)
 	s := open(t, "etcd://"+servers[0].Addr()+","+servers[1].Addr()+","+servers[2].Addr())
-	l := acquired(t, s)
-	renew := func() error {
-		return backends.UntilAnswered(within(t, 30*time.Second), func() error { return l.Renew(within(t, 3*time.Second), time.Minute) })
-	}
+	l := backendtest.Acquire(t, s, "k")
 	servers[0].Freeze()
-	if err := renew(); err != nil {
+	if err := backendtest.Beat(t, l); err != nil {
 		t.Errorf("with a frozen member: %v", err)
 	}
 	servers[0].Thaw()
 	servers[1].Kill()
-	if err := renew(); err != nil {
+	if err := backendtest.Beat(t, l); err != nil {
 		t.Errorf("without one member: %v", err)
 	}
-	for _, check := range s.Doctor(t.Context()) {
-		if !check.OK || (check.Check == "servers") != (check.Remedy != "") {
-			t.Errorf("without one member: %+v", check)
-		}
-	}
+	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	servers[2].Kill()
-	if err := l.Renew(within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
+	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)
 	}
 }
 
-func TestLostData(t *testing.T) {
-	t.Parallel()
-	server := testserver.StartEtcd(t)
-	first := acquired(t, open(t, "etcd://"+server.Addr()))
-	server.RestartEmpty()
-	second := acquired(t, open(t, "etcd://"+server.Addr()))
-	if err := first.Renew(within(t, 30*time.Second), time.Minute); !errors.Is(err, backends.ErrLost) {
-		t.Errorf("the first holder is told %v", err)
-	}
-	if err := second.Renew(within(t, 30*time.Second), time.Minute); err != nil || second.Grant().Token <= first.Grant().Token {
-		t.Errorf("the second holder is told %v, and has token %d after %d", err, second.Grant().Token, first.Grant().Token)
-	}
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, Open, map[string]string{"etcd:///x": "names no host", "etcd://h?x=1": "unknown parameter"})
 }

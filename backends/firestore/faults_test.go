@@ -2,7 +2,6 @@ package firestore_test
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,13 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/firestore"
 	"github.com/lockrun/lockrun/internal/testserver"
-	"github.com/lockrun/lockrun/lease"
 )
 
 func testNetwork(t *testing.T, e *testserver.Firestore) {
@@ -25,23 +22,27 @@ func testNetwork(t *testing.T, e *testserver.Firestore) {
 		url := strings.Replace(e.URL(rand.Text()), e.Addr(), p.Addr(), 1)
 		return func() backends.Store { return open(t, url) }
 	})
-	t.Run("the holder hears that the server has lost its data", func(t *testing.T) {
-		b := lease.New(open(t, e.URL("lost")), backends.Options{})
-		defer b.Close()
-		r := backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1}
-		l, err := b.Acquire(t.Context(), r)
-		if err != nil {
-			t.Fatal(err)
+	reopen := func() backends.Store { return open(t, e.URL("faults")) }
+	backendtest.Frozen(t, reopen, e)
+	backendtest.LosesData(t, reopen, e.Clear)
+	at := func(addr string) backends.Store { return open(t, "firestore://p/c?endpoint=http://"+addr) }
+	backendtest.WrongAddresses(t, at)
+	backendtest.Refuses(t, at(e.Addr()+"/elsewhere"), backendtest.Permanent, "unset FIRESTORE_EMULATOR_HOST")
+	foreign := "http://" + e.Addr() + "/v1/projects/p/databases/(default)/documents/c?documentId=k:foreign"
+	if _, err := (&backends.HTTP{Exact: true}).Ask(t.Context(), "POST", foreign, nil, struct{}{}, new(any)); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Foreign(t, at(e.Addr()))
+}
+
+func TestIncompleteAnswers(t *testing.T) {
+	for body, want := range map[string]string{`[]`: "has no time", `[{"error":{"message":"too slow"}}]`: "broke off: too slow"} {
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
+		defer s.Close()
+		if err := backendtest.Try(t.Context(), open(t, "firestore://p/c?endpoint="+s.URL), "k"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", body, err)
 		}
-		e.Clear()
-		r.Owner = backends.NewOwner()
-		if next, err := b.Acquire(t.Context(), r); err != nil || next.Grant().Token <= l.Grant().Token {
-			t.Fatalf("the next one was granted %v, %v", next, err)
-		}
-		if err := l.Renew(t.Context(), time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("Renew = %v", err)
-		}
-	})
+	}
 }
 
 // What Google refuses is told with its remedy. The answers are the service's, which no emulator gives.
@@ -49,6 +50,7 @@ func TestRefusals(t *testing.T) {
 	for body, remedy := range map[string]string{
 		`{"error":{"code":403,"status":"PERMISSION_DENIED","message":"Missing or insufficient permissions."}}`:                                           "roles/datastore.user",
 		`{"error":{"code":403,"status":"PERMISSION_DENIED","message":"It is disabled.","details":[{"reason":"SERVICE_DISABLED"}]}}`:                      "gcloud services enable firestore",
+		`{"error":{"code":401,"status":"UNAUTHENTICATED"}}`:                                                                                              "still exist",
 		`{"error":{"code":404,"status":"NOT_FOUND","message":"The database (default) does not exist for project project"}}`:                              "gcloud firestore databases create",
 		`{"error":{"code":400,"status":"FAILED_PRECONDITION","message":"The API is not available for Firestore in Datastore Mode database (default)."}}`: "native mode",
 	} {
@@ -70,13 +72,8 @@ func TestRefusals(t *testing.T) {
 		}
 		store := open(t, "firestore://project/lockrun?credentials="+file+"&endpoint="+s.URL)
 		_, _, err := store.Swap(t.Context(), "k/x", "", nil)
-		var e *backends.Error
-		if !errors.As(err, &e) || !e.Permanent || !strings.Contains(e.Remedy, remedy) {
-			t.Errorf("Swap = %v; want the remedy %s", err, remedy)
-		}
-		if c := store.(backends.Doctor).Doctor(t.Context()); len(c) != 1 || c[0].OK || !strings.Contains(c[0].Remedy, remedy) {
-			t.Errorf("Doctor = %+v", c)
-		}
+		backendtest.Fails(t, err, backendtest.Permanent, remedy)
+		backendtest.Findings(t, store, "^failed write: .*"+remedy)
 		s.Close()
 	}
 }
@@ -98,4 +95,10 @@ func TestWrongURLs(t *testing.T) {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
+}
+
+func TestQuotaExceeded(t *testing.T) {
+	t.Setenv("FIRESTORE_EMULATOR_HOST", "")
+	s := open(t, "firestore://p/c").(*firestore.Store)
+	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "quotas.*project p")
 }

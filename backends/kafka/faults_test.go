@@ -1,53 +1,31 @@
 package kafka
 
 import (
-	"context"
-	"crypto/rand"
 	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
-
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // put writes a document that nobody else writes.
 func put(t *testing.T, s backends.Store, name, version string) string {
 	t.Helper()
-	is, _, err := s.Swap(within(t, 20*time.Second), name, version, []byte("1"))
+	is, _, err := s.Swap(backendtest.Within(t, 20*time.Second), name, version, []byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return is.Version
 }
 
-// refuses wants an error that says all of this.
-func refuses(t *testing.T, url string, o backends.Options, words ...string) {
+func refuses(t *testing.T, url string, permanent bool, pattern string) {
 	t.Helper()
-	s := opener(t, url, o)()
+	s := opener(t, url, backends.Options{})()
 	defer s.Close()
-	_, _, err := s.Load(within(t, 20*time.Second), "k/x")
-	if err == nil {
-		much := make([]byte, 100_000)
-		rand.Read(much)
-		_, _, err = s.Swap(within(t, 20*time.Second), "k/x", "", much)
-	}
-	var e *backends.Error
-	if !errors.As(err, &e) {
-		t.Fatalf("%s: %v", url, err)
-	}
-	for _, w := range words {
-		if !strings.Contains(e.Error(), w) || strings.ContainsAny(e.Error(), "\n") {
-			t.Errorf("%s: %v; it does not say %q", url, e, w)
-		}
-	}
+	backendtest.Refuses(t, s, permanent, pattern)
 }
 
 func testWrongTopics(t *testing.T, k *testserver.Kafka) {
@@ -57,20 +35,19 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	}
 	c.CreateTopic("times", 1, nil)
 	c.CreateTopic("compact", 1, with("cleanup.policy", "compact"))
-	c.CreateTopic("small", 1, with("max.message.bytes", "2000"))
+	c.CreateTopic("small", 1, with("max.message.bytes", "200"))
 	c.CreateTopic("good", 1, good)
-	var o backends.Options
-	refuses(t, k.URL("none"), o, "no such topic", "run lockrun init")
+	refuses(t, k.URL("none"), backendtest.Permanent, "no such topic.*run lockrun init")
 	if c.HasTopic("none") {
 		t.Error("a topic was created without lockrun init")
 	}
-	refuses(t, k.URL("a/b"), o, "does not allow this name")
-	refuses(t, k.URL("times"), o, "message.timestamp.type=CreateTime", "kafka-configs.sh", "LogAppendTime")
-	refuses(t, k.URL("compact"), o, "cleanup.policy=compact")
-	refuses(t, k.URL("small"), o, "max.message.bytes")
-	refuses(t, k.URL("good")+"?tls=true", o, "does not speak TLS")
-	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), o, "wants no login")
-	refuses(t, "kafka://127.0.0.1:1/good", o, "127.0.0.1:1", "connection refused", "server is running")
+	refuses(t, k.URL("a/b"), backendtest.Permanent, "does not allow this name")
+	refuses(t, k.URL("times"), backendtest.Permanent, "message.timestamp.type=CreateTime.*kafka-configs.sh.*LogAppendTime")
+	refuses(t, k.URL("compact"), backendtest.Permanent, "cleanup.policy=compact")
+	refuses(t, k.URL("small"), backendtest.Permanent, "max.message.bytes")
+	refuses(t, k.URL("good")+"?tls=true", backendtest.Permanent, "does not speak TLS")
+	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "wants no login on this port; leave")
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return opener(t, "kafka://"+addr+"/good", backends.Options{})() })
 }
 
 func TestLogins(t *testing.T) {
@@ -84,7 +61,7 @@ func TestLogins(t *testing.T) {
 	bob := strings.Replace(ann, "ann:1%20%25%2F@", "bob:2@", 1)
 	s := opener(t, ann, backends.Options{})()
 	defer s.Close()
-	if err := s.(backends.Initer).Init(within(t, 30*time.Second)); err != nil {
+	if err := s.(backends.Initer).Init(backendtest.Within(t, 30*time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	version := put(t, s, "k/x", "")
@@ -92,18 +69,19 @@ func TestLogins(t *testing.T) {
 	version = put(t, s, "k/x", version)
 	for _, m := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
 		r := opener(t, bob+"&sasl="+m, backends.Options{ReadOnly: true})()
-		items, now, err := r.Load(within(t, 20*time.Second), "k/x")
+		items, now, err := r.Load(backendtest.Within(t, 20*time.Second), "k/x")
 		if err != nil || items[0].Version != version || time.Since(now) > time.Minute || r.(*Store).Blur().Round(time.Hour) != time.Hour {
 			t.Errorf("%s: %+v at %v, %v", m, items, now, err)
 		}
 		r.Close()
 	}
-	refuses(t, bob, backends.Options{}, "may not", "Write")
-	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backends.Options{}, "login was refused", "check user, password")
-	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backends.Options{}, "may not")
-	refuses(t, strings.Replace(bob, "bob:2@", "", 1), backends.Options{}, "a user with a password")
+	refuses(t, bob, backendtest.Permanent, "may not.*Write")
+	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backendtest.Permanent, "login was refused.*check user, password")
+	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backendtest.Permanent, "may not")
+	refuses(t, strings.Replace(bob, "bob:2@", "", 1), backendtest.Temporary, "a user with a password")
 	plain, _, _ := strings.Cut(ann, "?")
-	refuses(t, plain, backends.Options{}, "tls=true")
+	err := backendtest.Try(t.Context(), opener(t, plain, backends.Options{})(), "k")
+	backendtest.Fails(t, err, backends.IsPermanent(err), "tls=true") // the broker sends an alert, or just hangs up
 }
 
 func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
@@ -141,14 +119,25 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	}
 	put(t, s, "k/x", "")
 
-	k.Freeze()
-	defer k.Thaw()
-	for name, s := range map[string]backends.Store{"connected": s, "new": open()} {
-		began := time.Now()
-		_, _, err := s.Load(within(t, 300*time.Millisecond), "k/x")
-		if took := time.Since(began); err == nil || took > 500*time.Millisecond || !strings.Contains(err.Error(), "not answer in time") {
-			t.Errorf("%s: Load took %v on a frozen broker, %v", name, took, err)
-		}
+	backendtest.Frozen(t, open, k)
+	backendtest.LosesData(t, open, func() { k.Cluster().Cut(s.(*Store).topic, 0, -1) })
+	put(t, s, "k/foreign", "")
+	backendtest.Foreign(t, s)
+}
+
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, Open, map[string]string{"kafka://h": "brokers and a topic", "kafka://h/__x": "Kafka's own",
+		"kafka://h/t?sasl=plain": "without a user", "kafka://u@h/t?sasl=gssapi": "scram-sha-256"})
+}
+
+// A healthy broker cannot be made to give these answers.
+func TestErrorCodes(t *testing.T) {
+	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "another broker leads", 7: "do not answer in time",
+		56: "cannot use its disk", 999: "error 999; check the broker's log", errEmpty: "incomplete"} {
+		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Temporary, want)
+	}
+	for c, want := range map[code]string{31: "may not create", 33: "sasl=", errOwnTimes: "LogAppendTime", errForeign: "another topic", errImpostor: "does not know the"} {
+		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Permanent, want)
 	}
 }
 
@@ -159,6 +148,7 @@ func TestFailover(t *testing.T) {
 	defer s.Close()
 	name := s.(*Store).topic
 	version := put(t, s, "k/x", "")
+	held := backendtest.Acquire(t, s, "k")
 	old := c.Leader(name, 0)
 	old.Freeze()
 	began := time.Now()
@@ -169,9 +159,12 @@ func TestFailover(t *testing.T) {
 	old = c.Leader(name, 0)
 	old.Kill()
 	version = put(t, s, "k/x", version)
+	if err := backendtest.Beat(t, held); err != nil {
+		t.Errorf("after two failovers: %v", err)
+	}
 	c.SetTopic(name, "min.insync.replicas", "3")
 	for try := 1; ; try++ { // the store asks again until its time is up, which may be in the middle of an answer
-		_, _, err := s.Swap(within(t, 3*time.Second), "k/x", version, nil)
+		_, _, err := s.Swap(backendtest.Within(t, 3*time.Second), "k/x", version, nil)
 		if err != nil && strings.Contains(err.Error(), "fewer replicas") {
 			break
 		}
@@ -179,7 +172,7 @@ func TestFailover(t *testing.T) {
 			t.Fatalf("with too few replicas: %v", err)
 		}
 	}
-	for _, check := range s.(backends.Doctor).Doctor(within(t, 10*time.Second)) {
+	for _, check := range s.(backends.Doctor).Doctor(backendtest.Within(t, 10*time.Second)) {
 		if check.OK == (check.Check == "topic") || !strings.Contains(check.Cause, "2 of 3") && !strings.Contains(check.Cause, old.Addr()) {
 			t.Errorf("%+v", check)
 		}

@@ -52,7 +52,9 @@ func (l *link) read(a protocol.Message) (err error) {
 	case *createAnswer:
 		c, text = a.Topics[0].Code, ": "+a.Topics[0].Message
 	case *handshakeAnswer:
-		c, text = a.Code, ", but "+strings.ToLower(strings.Join(a.Mechanisms, ", "))
+		if c = a.Code; len(a.Mechanisms) > 0 {
+			text = ", only " + strings.ToLower(strings.Join(a.Mechanisms, ", "))
+		}
 	case *loginAnswer:
 		c, l.challenge = a.Code, string(a.Auth)
 	}

@@ -55,6 +55,7 @@ func (t *target) InitPlan() string {
 // Init implements backends.Initer. It returns when all brokers know the topic.
 func (s *Store) Init(ctx context.Context) error {
 	return s.alone(ctx, func() error {
+		s.hangUp() // only a new connection asks about the topic
 		err := s.ask(ctx)
 		if !errors.Is(err, noTopic) {
 			return err

@@ -1,9 +1,7 @@
 package kubernetes
 
 import (
-	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -20,25 +18,6 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
-
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func acquire(ctx context.Context, s *Store) (backends.Lease, error) {
-	return lease.New(s, backends.Options{}).Acquire(ctx, backends.Request{Key: "k.1", Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Minute, Slots: 1})
-}
-
-func acquired(t *testing.T, s *Store) backends.Lease {
-	t.Helper()
-	l, err := acquire(within(t, 30*time.Second), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
 
 // The network is tested without TLS, where a proxy can tell requests apart.
 func testNetwork(t *testing.T, server *testserver.Kubernetes) {
@@ -60,13 +39,9 @@ func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
 	outside(t, server.Config(server.URL(), server.Account("order-reconcile")))
 	s := open(t, "kubernetes://default")
-	l := acquired(t, s)
-	for _, check := range s.Doctor(t.Context()) {
-		if !check.OK {
-			t.Errorf("%+v", check)
-		}
-	}
-	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 3 || !strings.HasPrefix(shown[0], "lockrun.k-k-1.") || shown[1] != "web-1" {
+	l := backendtest.Acquire(t, s, "k.1")
+	backendtest.Findings(t, s, `^$`)
+	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 3 || !strings.HasPrefix(shown[0], "lockrun.k-k-1.") || shown[1] != backendtest.Request("").Holder {
 		t.Errorf("kubectl shows %q", shown)
 	}
 	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
@@ -95,10 +70,8 @@ func TestFaults(t *testing.T) {
 	server.Kubectl("create", "rolebinding", "reader", "--role=reader", "--user=reader")
 	server.Kubectl("create", "rolebinding", "client", "--role=lockrun", "--user=client")
 	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
-	held := acquired(t, open(t, "kubernetes://default"))
+	backendtest.Acquire(t, open(t, "kubernetes://default"), "k")
 
-	frozen := testserver.StartProxy(t, server.Addr())
-	frozen.BlackHole()
 	stranger := server.Admin() + "-stranger"
 	text, err := os.ReadFile(server.Admin())
 	if err == nil {
@@ -107,56 +80,52 @@ func TestFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, c := range map[string]struct{ config, namespace, words string }{
-		"nobody listens":    {server.Config("https://127.0.0.1:1", testserver.AdminUser), "default", "refused; check the port"},
-		"nobody answers":    {server.Config("https://"+frozen.Addr(), testserver.AdminUser), "default", "no connection in time"},
-		"another authority": {stranger, "default", "correct server or certificate-authority in " + stranger},
-		"an expired token":  {server.Config(server.URL(), `{"token": "old"}`), "default", "get a new token"},
-		"no namespace":      {server.Admin(), "nowhere", "kubectl create namespace nowhere"},
-		"no right":          {server.Config(server.URL(), `{"token": "nobody"}`), "default", `cannot get resource "leases"`},
-		"one right missing": {server.Config(server.URL(), `{"token": "reader"}`), "other", `kubectl create role lockrun -n other`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			outside(t, c.config)
-			s, began := open(t, "kubernetes://"+c.namespace), time.Now()
-			_, err := acquire(within(t, 2*time.Second), s)
-			var e *backends.Error
-			if !errors.As(err, &e) || !strings.Contains(err.Error(), c.words) || e.Remedy == "" || strings.Contains(err.Error(), "\n") {
-				t.Errorf("%v", err)
-			}
-			if d := time.Since(began); d > 3*time.Second {
-				t.Errorf("it took %v", d)
-			}
-		})
+	at := func(config, namespace string) backends.Store {
+		outside(t, config)
+		return open(t, "kubernetes://"+namespace)
 	}
+	backendtest.WrongAddresses(t, func(addr string) backends.Store {
+		return at(server.Config("https://"+addr, testserver.AdminUser), "default")
+	})
+	backendtest.Refuses(t, at(server.Config("http://"+server.Addr(), testserver.AdminUser), "default"), backendtest.Permanent, "HTTP request to an HTTPS server; use TLS")
+	backendtest.Refuses(t, at(stranger, "default"), backendtest.Permanent, "correct server or certificate-authority in .*-stranger")
+	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "old"}`), "default"), backendtest.Permanent, "get a new token")
+	backendtest.Refuses(t, at(server.Admin(), "nowhere"), backendtest.Permanent, "kubectl create namespace nowhere")
+	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "nobody"}`), "other"), backendtest.Permanent, `cannot get resource "leases".*create role lockrun -n other`)
 	outside(t, server.Config(server.URL(), `{"token": "reader"}`))
 	reader := open(t, "kubernetes://default")
-	if _, _, err := reader.Swap(t.Context(), "k/x", "", nil); err == nil || !strings.Contains(err.Error(), `cannot create resource "leases"`) {
-		t.Errorf("who may only read is told %v", err)
+	backendtest.Refuses(t, reader, backendtest.Permanent, `cannot create resource "leases"`)
+	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 2 {
+		t.Errorf("a reader sees %+v, %v", all, err)
 	}
-	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 1 {
-		t.Errorf("who may only read sees %+v, %v", all, err)
-	}
-	if c := reader.Doctor(t.Context()); c[0].OK || c[1].OK || !strings.Contains(c[1].Remedy, "create role") {
-		t.Errorf("the doctor says %+v", c)
-	}
-	if err := held.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Error(err)
-	}
-	t.Run("lost data", func(t *testing.T) { testLostData(t, server) })
+	backendtest.Findings(t, reader, `failed write: .*\nfailed rights: the account may not watch leases.*create role`)
+	testServerFaults(t, server)
 }
 
-func testLostData(t *testing.T, server *testserver.Kubernetes) {
+func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 	outside(t, server.Admin())
-	first := acquired(t, open(t, "kubernetes://default"))
-	server.Kill()
-	server.Etcd.RestartEmpty()
-	server.Restart()
-	second := acquired(t, open(t, "kubernetes://default"))
-	if err := first.Renew(within(t, 30*time.Second), time.Minute); !errors.Is(err, backends.ErrLost) {
-		t.Errorf("the first holder is told %v", err)
+	s := open(t, "kubernetes://default")
+	if _, err := s.ask(t.Context(), "POST", "", object{"metadata": object{"name": "lockrun.k.foreign"}}, new(any)); err != nil {
+		t.Fatal(err)
 	}
-	if second.Grant().Token <= first.Grant().Token {
-		t.Errorf("the second holder has token %d after %d", second.Grant().Token, first.Grant().Token)
+	backendtest.Foreign(t, s)
+	reopen := func() backends.Store { return open(t, "kubernetes://default") }
+	backendtest.Frozen(t, reopen, server)
+	backendtest.LosesData(t, reopen, func() {
+		server.Kill()
+		server.Etcd.RestartEmpty()
+		server.Restart()
+	})
+
+	full := object{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
+	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.Etcd.URL()+"/v3/maintenance/alarm", nil, full, new(any)); err != nil {
+		t.Fatal(err)
 	}
+	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 2*time.Second), reopen(), "k"), backendtest.Temporary, "database space exceeded")
+	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "a longer --ttl")
+}
+
+func TestWrongURLs(t *testing.T) {
+	outside(t, "/none")
+	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a": "set KUBECONFIG"})
 }

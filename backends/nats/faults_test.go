@@ -2,43 +2,25 @@ package nats
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
-
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-func acquire(ctx context.Context, s *Store) (backends.Lease, error) {
-	return lease.New(s, backends.Options{}).Acquire(ctx, backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1})
-}
-
-func acquired(t *testing.T, s *Store) backends.Lease {
-	t.Helper()
-	l, err := acquire(within(t, 30*time.Second), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
 
 // initialised opens a store whose bucket exists. A cluster may need some seconds for that.
 func initialised(t *testing.T, url string) *Store {
 	t.Helper()
 	s := open(t, url)
-	ctx := within(t, time.Minute)
-	if err := backends.UntilAnswered(ctx, func() error { return s.Init(within(t, 5*time.Second)) }); err != nil {
+	ctx := backendtest.Within(t, time.Minute)
+	if err := backends.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -70,11 +52,11 @@ func TestErrors(t *testing.T) {
 	files := "?" + certs.Query()
 	for _, url := range []string{"root:right@" + closed.Addr() + "/b", closed.Addr() + "/c?credentials=testdata/user.nk", operator.Addr() + "/b?credentials=testdata/user.creds",
 		":secret@" + token.Addr() + "/b", secure.Addr() + "/b" + files, plain.Addr() + "/b"} {
-		acquired(t, initialised(t, "nats://"+url))
+		backendtest.Acquire(t, initialised(t, "nats://"+url), "k")
 	}
 	job := open(t, "nats://job:right@"+closed.Addr()+"/b")
 	woken := make(chan error)
-	go func() { woken <- job.Watch(within(t, 30*time.Second), "k/job", "") }()
+	go func() { woken <- job.Watch(backendtest.Within(t, 30*time.Second), "k/job", "") }()
 	if _, _, err := job.Swap(t.Context(), "k/job", "", nil); err != nil {
 		t.Error(err)
 	}
@@ -85,43 +67,57 @@ func TestErrors(t *testing.T) {
 	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 1 {
 		t.Errorf("a reader sees %+v, %v", all, err)
 	}
-	l, err := open(t, "nats://"+plain.Addr()+"/cache").connect(t.Context())
+	at := func(rest string) backends.Store { return open(t, "nats://"+rest) }
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at(addr + "/b") })
+	backendtest.Refuses(t, at(plain.Addr()+"/b"+files), backendtest.Permanent, "does not speak TLS")
+	err = backendtest.Try(t.Context(), at(secure.Addr()+"/b?ca="+certs.File), "k")
+	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // the server's alert races with its hanging up
+	backendtest.Refuses(t, at(secure.Addr()+"/b"), backendtest.Permanent, "ca=FILE")
+	backendtest.Refuses(t, at(closed.Addr()+"/b"), backendtest.Permanent, "check user, password")
+	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()+"/b"), backendtest.Permanent, "check user, password")
+	backendtest.Refuses(t, reader, backendtest.Permanent, "KV.b.k.refused.*allow the user")
+	backendtest.Refuses(t, at(without.Addr()+"/b"), backendtest.Temporary, "enable")
+	backendtest.Refuses(t, at(plain.Addr()+"/other"), backendtest.Permanent, "no such bucket; run lockrun init")
+	testServerFaults(t, plain)
+	testOldServer(t, without)
+}
+
+func testServerFaults(t *testing.T, server *testserver.NATS) {
+	at := func(bucket string) *Store { return open(t, "nats://"+server.Addr()+"/"+bucket) }
+	send := func(subject, text string) {
+		l, err := at("b").connect(t.Context())
+		if err == nil {
+			_, err = l.send(subject, []byte(text), -1)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	send("$JS.API.STREAM.CREATE.KV_cache", `{"name": "KV_cache", "subjects": ["$KV.cache.>"], "max_age": 3600000000000}`)
+	backendtest.Refuses(t, at("cache"), backendtest.Permanent, "older than 1h0m0s")
+	send("$JS.API.STREAM.CREATE.KV_full", `{"name": "KV_full", "subjects": ["$KV.full.>"], "max_bytes": 100, "discard": "new"}`)
+	backendtest.Refuses(t, at("full"), backendtest.Temporary, "maximum bytes.*limits of JetStream")
+	send("$KV.b.k.foreign", "42")
+	backendtest.Foreign(t, at("b"))
+	backendtest.Frozen(t, func() backends.Store { return at("b") }, server)
+
+	// Message numbers may repeat, and the first holder must not overwrite the second one's lease.
+	recreate := func() backends.Store { return initialised(t, "nats://"+server.Addr()+"/b") }
+	backendtest.LosesData(t, recreate, server.RestartEmpty)
+	backendtest.LosesData(t, recreate, func() { send("$JS.API.STREAM.DELETE.KV_b", "") })
+}
+
+// testOldServer answers in the place of JetStream, without the time, as servers before 2.10 do.
+func testOldServer(t *testing.T, server *testserver.NATS) {
+	s := open(t, "nats://"+server.Addr()+"/b")
+	l, err := s.connect(t.Context())
 	if err == nil {
-		_, err = l.ask("STREAM.CREATE", object{"name": "KV_cache", "subjects": []string{"$KV.cache.>"}, "max_age": time.Hour})
+		_, err = l.Subscribe("$JS.API.>", func(m *nats.Msg) { _ = m.Respond([]byte("{}")) })
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	frozen := testserver.StartProxy(t, plain.Addr())
-	frozen.BlackHole()
-	for name, c := range map[string]struct{ url, words string }{
-		"nobody listens":     {"127.0.0.1:1,127.0.0.1:2/b", "refused; check the port"},
-		"nobody answers":     {frozen.Addr() + "/b", "does not answer in time"},
-		"no such host":       {"nowhere.invalid/b", "cannot look up nowhere.invalid"},
-		"TLS to plain":       {plain.Addr() + "/b" + files, "TLS"},
-		"no certificate":     {secure.Addr() + "/b?ca=" + certs.File, "TLS"},
-		"unknown authority":  {secure.Addr() + "/b", "name the authority's certificate"},
-		"no login":           {closed.Addr() + "/b", "check user, password"},
-		"the wrong password": {"root:wrong@" + closed.Addr() + "/b", "check user, password"},
-		"no right":           {"reader:right@" + closed.Addr() + "/b", "$KV.b.k"},
-		"no JetStream":       {without.Addr() + "/b", "enable"},
-		"no bucket":          {plain.Addr() + "/other", "run lockrun init"},
-		"a bucket of others": {plain.Addr() + "/cache", "forgets what is older than 1h0m0s"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := open(t, "nats://"+c.url)
-			began := time.Now()
-			_, _, err := s.Swap(within(t, 2*time.Second), "k/x", "", nil)
-			var e *backends.Error
-			if !errors.As(err, &e) || !strings.Contains(err.Error()+e.Remedy, c.words) || e.Remedy == "" || strings.Contains(err.Error(), "\n") {
-				t.Errorf("%v", err)
-			}
-			if d := time.Since(began); d > 2500*time.Millisecond {
-				t.Errorf("it took %v", d)
-			}
-		})
-	}
+	backendtest.Refuses(t, s, backendtest.Permanent, "use NATS 2.10 or later")
 }
 
 // A connection that was cut while it was idle is no news, and a lease whose grant was lost on the way is our own.
@@ -129,7 +125,7 @@ func TestNetwork(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartProxy(t, testserver.StartNATS(t).Addr())
 	s := initialised(t, "nats://"+p.Addr()+"/b")
-	l := acquired(t, s)
+	l := backendtest.Acquire(t, s, "k")
 	for range 10 {
 		p.HangUp()
 		if err := l.Renew(t.Context(), time.Minute); err != nil {
@@ -138,7 +134,7 @@ func TestNetwork(t *testing.T) {
 	}
 	lost := p.LoseReply("PUB $KV", testserver.KeepOpen)
 	b, r := lease.New(s, backends.Options{}), backends.Request{Key: "other", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
-	if _, err := b.Acquire(within(t, 300*time.Millisecond), r); err == nil || backends.Positive(err) || !lost() {
+	if _, err := b.Acquire(backendtest.Within(t, 300*time.Millisecond), r); err == nil || backends.Positive(err) || !lost() {
 		t.Errorf("without an answer: %v", err)
 	}
 	if _, err := b.Acquire(t.Context(), r); err != nil {
@@ -151,17 +147,14 @@ func TestCluster(t *testing.T) {
 	t.Parallel()
 	servers := testserver.StartNATSCluster(t, 3)
 	s := initialised(t, "nats://"+servers[0].Addr()+","+servers[1].Addr()+","+servers[2].Addr()+"/b")
-	l := acquired(t, s)
-	renew := func() error {
-		return backends.UntilAnswered(within(t, 30*time.Second), func() error { return l.Renew(within(t, 2*time.Second), time.Minute) })
-	}
+	l := backendtest.Acquire(t, s, "k")
 	leader := func() *testserver.NATS {
 		for {
-			c, err := s.connect(within(t, time.Second))
+			c, err := s.connect(backendtest.Within(t, time.Second))
 			if err != nil {
 				continue
 			}
-			info, err := c.RequestWithContext(within(t, time.Second), "$JS.API.STREAM.INFO.KV_b", nil)
+			info, err := c.RequestWithContext(backendtest.Within(t, time.Second), "$JS.API.STREAM.INFO.KV_b", nil)
 			for _, n := range servers {
 				if err == nil && bytes.Contains(info.Data, []byte(`"leader":"`+n.Name()+`"`)) {
 					return n
@@ -171,50 +164,23 @@ func TestCluster(t *testing.T) {
 	}
 	frozen := leader()
 	frozen.Freeze()
-	if err := renew(); err != nil {
+	if err := backendtest.Beat(t, l); err != nil {
 		t.Errorf("with a frozen leader: %v", err)
 	}
 	frozen.Thaw()
 	leader().Kill()
-	if err := renew(); err != nil {
+	if err := backendtest.Beat(t, l); err != nil {
 		t.Errorf("without one server: %v", err)
 	}
-	for _, check := range s.Doctor(t.Context()) {
-		if !check.OK || (check.Check == "servers") != (check.Remedy != "") {
-			t.Errorf("without one server: %+v", check)
-		}
-	}
+	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	leader().Kill()
 	began := time.Now()
-	err := l.Renew(within(t, time.Second), time.Minute)
+	err := l.Renew(backendtest.Within(t, time.Second), time.Minute)
 	if err == nil || backends.Positive(err) || time.Since(began) > 1500*time.Millisecond {
 		t.Errorf("one of three says %v", err)
 	}
 }
 
-// The servers' numbers come again, and the first holder must not overwrite the second one's lease.
-func TestLostData(t *testing.T) {
-	t.Parallel()
-	server := testserver.StartNATS(t)
-	for bucket, lose := range map[string]func(s *Store){
-		"forgotten": func(*Store) { server.RestartEmpty() },
-		"deleted": func(s *Store) {
-			if l, err := s.connect(t.Context()); err != nil {
-				t.Fatal(err)
-			} else if _, err := l.send("$JS.API.STREAM.DELETE.KV_deleted", nil, -1); err != nil {
-				t.Fatal(err)
-			}
-		},
-	} {
-		url := "nats://" + server.Addr() + "/" + bucket
-		first := acquired(t, initialised(t, url))
-		lose(open(t, url))
-		second := acquired(t, initialised(t, url))
-		if err := first.Renew(within(t, 30*time.Second), time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("%s: the first holder is told %v", bucket, err)
-		}
-		if err := second.Renew(within(t, 30*time.Second), time.Minute); err != nil || second.Grant().Token <= first.Grant().Token {
-			t.Errorf("%s: the second holder is told %v, and has token %d after %d", bucket, err, second.Grant().Token, first.Grant().Token)
-		}
-	}
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, Open, map[string]string{"nats://h": "a host and a bucket", "nats://u@h/b": "has no password", "nats://h/b?credentials=/none": "credentials cannot be used"})
 }

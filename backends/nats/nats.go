@@ -345,8 +345,9 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	})
 	servers := strings.Split(s.servers, ",")
 	return []backends.Check{backends.Checked(s, "write", "leases can be taken", err), backends.CheckServers(s, len(servers), func(i int) error {
-		c, err := nats.Connect(servers[i], s.options...)
-		c.Close()
-		return s.explain(ctx, err)
+		one := &Store{servers: servers[i], options: s.options}
+		defer one.Close()
+		_, err := one.connect(ctx)
+		return err
 	})}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -26,10 +27,7 @@ func testBucket(t *testing.T, s backends.Store) {
 		if method == "Load" && strings.HasPrefix(s.Name(), "gs:") { // the stand-in calls it a missing object
 			continue
 		}
-		var e *backends.Error
-		if err := f(); !errors.As(err, &e) || !e.Permanent || !strings.Contains(e.Remedy, "lockrun init") {
-			t.Errorf("%s without a bucket = %v", method, err)
-		}
+		backendtest.Fails(t, f(), backendtest.Permanent, "lockrun init")
 	}
 	for range 2 {
 		if err := s.(backends.Initer).Init(t.Context()); err != nil {
@@ -38,6 +36,46 @@ func testBucket(t *testing.T, s backends.Store) {
 	}
 	if c := s.(backends.Doctor).Doctor(t.Context()); len(c) != 1 || !c[0].OK {
 		t.Errorf("Doctor = %+v", c)
+	}
+}
+
+// testFaults gets the URL of a store on the server. It ends by wiping the server.
+func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
+	reopen := func() backends.Store { return open(t, raw) }
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return open(t, strings.Replace(raw, server.Addr(), addr, 1)) })
+	if err := objects.Put(t.Context(), reopen(), "k/foreign", "42"); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Foreign(t, reopen())
+	backendtest.Frozen(t, reopen, server)
+	if strings.HasPrefix(raw, "azblob:") { // the only stand-in that checks signatures
+		backendtest.Refuses(t, open(t, strings.Replace(raw, "http:", "https:", 1)), backendtest.Permanent, "does not speak TLS")
+		t.Setenv("AZURE_STORAGE_KEY", "d3Jvbmc=")
+		backendtest.Refuses(t, reopen(), backendtest.Permanent, "check the credentials.*Storage Blob Data Contributor")
+		return // it takes seconds to restart
+	}
+	backendtest.LosesData(t, reopen, func() {
+		server.RestartEmpty()
+		testBucket(t, reopen())
+	})
+}
+
+// These are answers of the real services, which no stand-in gives.
+func TestRefusals(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	for _, c := range []struct {
+		scheme     string
+		status     int
+		body, want string
+	}{
+		{"s3", 301, "<Code>PermanentRedirect</Code>", "set region"},
+		{"s3", 403, "<Code>AccessDenied</Code>", "may get, put, delete and list"},
+		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser"},
+		{"gs", 404, "The specified bucket does not exist.", "lockrun init"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, c.body, c.status) }))
+		defer server.Close()
+		backendtest.Refuses(t, open(t, c.scheme+"://jobs?endpoint="+server.URL), backendtest.Permanent, c.want)
 	}
 }
 

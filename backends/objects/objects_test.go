@@ -53,6 +53,7 @@ func TestStore(t *testing.T) {
 				url := at(p.Addr(), "n="+rand.Text())
 				return func() backends.Store { return open(t, url) }
 			})
+			testFaults(t, server, at(server.Addr(), "faults"))
 		})
 	}
 }

@@ -11,8 +11,9 @@ import (
 )
 
 var (
-	errNotRedis = backends.Permanent("what answers there is no Redis server", "check host and port")
-	errNoMaster = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
+	errNotRedis       = backends.Permanent("it is not a Redis server", "check host and port")
+	errSplit    error = &backends.Error{Err: errors.New("the Sentinels name different masters"), Remedy: "wait until the failover is over"}
+	errNoMaster       = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
 )
 
 const rights = "give the user the rights that docs/backends/redis.md lists"
@@ -24,7 +25,6 @@ var advice = []struct {
 }{
 	{"WRONGPASS", "check user and password", true},
 	{"NOAUTH", "give the password in the URL or by password_file, and that of the Sentinels by sentinel_password_file", true},
-	{"invalid password", "check the password", true},
 	{"protected mode", "set a password, or bind the server to addresses that may reach it", true},
 	{"NOPERM", rights, true},
 	{"The user executing the script can't", rights, true}, // Redis before 7.2
@@ -63,7 +63,7 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	}
 	text, _, _ := strings.Cut(no.Error(), " script: ")      // and where in the script
 	text, _, _ = strings.Cut(text, ", with args beginning") // which may be a password
-	e := &backends.Error{Err: backends.InWords(addr+" answers: "+text, err)}
+	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}
 	for _, a := range advice {
 		if strings.Contains(text, a.says) {
 			e.Remedy, e.Permanent = a.remedy, a.permanent

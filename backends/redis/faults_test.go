@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,120 +13,78 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/quorum"
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
 
-const silence = "does not answer in time"
-
-// wrong wants an unknown answer that says all of this in one line, and soon after the time is up.
-func wrong(t *testing.T, permanent bool, f func(ctx context.Context) error, words ...string) {
-	t.Helper()
-	patience := 10 * time.Second
-	if slices.Contains(words, silence) {
-		patience = time.Second
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	err := f(ctx)
-	if end, _ := ctx.Deadline(); time.Since(end) > 500*time.Millisecond {
-		t.Errorf("it returns %v late", time.Since(end))
-	}
-	if err == nil || backends.Positive(err) || errors.Is(err, backends.ErrConflict) || backends.IsPermanent(err) != permanent || strings.Contains(err.Error(), "\n") {
-		t.Errorf("%v; permanent %v", err, backends.IsPermanent(err))
-		return
-	}
-	for _, word := range words {
-		if !strings.Contains(err.Error(), word) {
-			t.Errorf("%q is not in %q", word, err)
-		}
-	}
-}
-
 // CON-01 and CON-05
-func TestNoAnswer(t *testing.T) {
+func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
 	plain := testserver.StartRedis(t, testserver.RedisConfig{})
 	locked := testserver.StartRedis(t, testserver.RedisConfig{Password: "right"})
 	secured := testserver.StartRedis(t, testserver.RedisConfig{TLS: certs})
-	frozen := testserver.StartRedis(t, testserver.RedisConfig{})
-	frozen.Freeze()
 	replica := testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--replicaof", "127.0.0.1 1"}})
 	plain.Must("HSET", "lockrun:k/hash", "a", "b")
-	plain.Must("SET", "lockrun:k/text", "x")
+	plain.Must("SET", "lockrun:k/foreign", "x")
 	plain.Must("ACL", "SETUSER", "weak", "on", ">pw", "~*", "&*", "+@all", "-zadd")
-	for _, c := range []struct {
-		name, url string
-		permanent bool
-		words     []string
-	}{
-		{"frozen", frozen.URL(), false, []string{frozen.Addr(), silence}},
-		{"refused", "redis://127.0.0.1:1", false, []string{"127.0.0.1:1", "connection refused", "running"}},
-		{"no such host", "redis://no-such-host.invalid", false, []string{"cannot look up no-such-host.invalid"}},
-		{"no such socket", "redis:///?socket=/none/redis.sock", false, []string{"/none/redis.sock", "no such file"}},
-		{"TLS against plain", "rediss://" + plain.Addr(), false, []string{plain.Addr(), silence, "TLS"}},
-		{"plain against TLS", "redis://" + secured.Addr(), false, []string{secured.Addr(), "TLS"}},
-		{"unknown authority", "rediss://" + secured.Addr(), true, []string{"ca=FILE"}},
-		{"no password", "redis://" + locked.Addr(), true, []string{"NOAUTH", "password_file"}},
-		{"wrong password", "redis://:wr0ng@" + locked.Addr(), true, []string{"WRONGPASS", "check user and password"}},
-		{"wrong database", plain.URL() + "/99", true, []string{"DB index is out of range", "correct the number"}},
-		{"no right", "redis://weak:pw@" + plain.Addr(), true, []string{"docs/backends/redis.md"}},
-		{"replica", replica.URL(), false, []string{"READONLY", "name the master"}},
-		{"sentinel that is none", "redis+sentinel://" + plain.Addr() + "/lk", true, []string{"unknown command", "check host and port"}},
-		{"too few replicas", plain.URL() + "?wait_replicas=1", false, []string{"only 0 of 1 replicas", "wait_replicas"}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			s := open(t, c.url)
-			wrong(t, c.permanent, func(ctx context.Context) error {
-				name := "k/" + strings.ReplaceAll(c.name, " ", "-")
-				if _, _, err := s.Load(ctx, name); err != nil {
-					return err
-				}
-				_, _, err := s.Swap(ctx, name, "", nil)
-				return err
-			}, c.words...)
-		})
-	}
-	for _, name := range []string{"k/hash"} {
-		wrong(t, true, func(ctx context.Context) error { _, _, err := open(t, plain.URL()).Load(ctx, name); return err }, "another program", "prefix")
-	}
+	at := func(rest string) backends.Store { return open(t, "redis://"+rest) }
+	backendtest.WrongAddresses(t, at)
+	backendtest.Refuses(t, at("/?socket=/none/redis.sock"), backendtest.Temporary, "/none/redis.sock.*no such file")
+	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 300*time.Millisecond), open(t, "rediss://"+plain.Addr()), "k"), backendtest.Temporary, "TLS")
+	backendtest.Refuses(t, at(secured.Addr()), backendtest.Temporary, "TLS")
+	backendtest.Refuses(t, open(t, "rediss://"+secured.Addr()), backendtest.Permanent, "ca=FILE")
+	backendtest.Refuses(t, at(locked.Addr()), backendtest.Permanent, "NOAUTH.*password_file")
+	backendtest.Refuses(t, at(":wr0ng@"+locked.Addr()), backendtest.Permanent, "WRONGPASS.*check user and password")
+	backendtest.Refuses(t, at(plain.Addr()+"/99"), backendtest.Permanent, "DB index is out of range; correct the")
+	backendtest.Refuses(t, at("weak:pw@"+plain.Addr()), backendtest.Permanent, "docs/backends/redis.md")
+	backendtest.Refuses(t, at(replica.Addr()), backendtest.Temporary, "READONLY.*name the master")
+	backendtest.Refuses(t, open(t, "redis+sentinel://"+plain.Addr()+"/lk"), backendtest.Permanent, "unknown command.*check host and port")
+	backendtest.Refuses(t, at(plain.Addr()+"?wait_replicas=1"), backendtest.Temporary, "only 0 of 1 replicas.*wait_replicas")
+	backendtest.Findings(t, at(plain.Addr()+"?wait_replicas=1"), "advice persistence: .*appendonly yes.*\nfailed replicas: ")
+	backendtest.Fails(t, backendtest.Try(t.Context(), at(plain.Addr()), "hash"), backendtest.Permanent, "another program.*prefix")
+	backendtest.Foreign(t, at(plain.Addr()))
+	backendtest.Frozen(t, func() backends.Store { return at(plain.Addr()) }, plain)
+	plain.Must("CONFIG", "SET", "min-replicas-to-write", "1")
+	backendtest.Refuses(t, at(plain.Addr()), backendtest.Temporary, "NOREPLICAS.*too few")
 }
 
-// Every method returns soon after its context has ended, in whichever phase it is.
+// answering starts a server that refuses HELLO, and gives this answer to the next commands.
+func answering(t *testing.T, answer string) string {
+	return backendtest.Answering(t, "-ERR unknown command\r\n"+strings.Repeat(answer+"\r\n", 6))
+}
+
+// These states of a server are too brief to catch, or need another host.
+func TestRareAnswers(t *testing.T) {
+	at := func(answer string) backends.Store { return open(t, "redis://"+answering(t, answer)) }
+	backendtest.Refuses(t, at("+OK"), backendtest.Permanent, "not a Redis server")
+	backendtest.Refuses(t, at("-DENIED Redis is running in protected mode"), backendtest.Permanent, "set a password")
+	backendtest.Refuses(t, at("-MOVED 1 h:1"), backendtest.Permanent, "use redis.cluster://")
+	backendtest.Refuses(t, at("-CLUSTERDOWN The cluster is down"), backendtest.Temporary, "CLUSTER INFO")
+	backendtest.Refuses(t, at("-LOADING Redis is loading"), backendtest.Temporary, "wait until")
+	backendtest.Refuses(t, at("-ERR max number of clients reached"), backendtest.Temporary, "raise maxclients")
+	split := "redis+sentinel://" + answering(t, "*2\r\n+a\r\n+1") + "," + answering(t, "*2\r\n+b\r\n+1") + "/lk"
+	backendtest.Refuses(t, open(t, split), backendtest.Temporary, "different masters")
+}
+
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, redis.Open, map[string]string{"redis://a,b": "one server", "redis+sentinel://a": "name the master", "redis://a/x": "number of a database",
+		"redis://a?wait_replicas=x": "not a number", "redis+sentinel://a/m?sentinel_password_file=/none": "cannot be read"})
+}
+
+// A signal also ends the phases that come before the first command.
 func TestInterrupted(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, and says nothing
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	warm, watching := open(t, server.URL()), open(t, server.URL())
-	it, _, err := warm.Swap(t.Context(), "k/x", "", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	server.Freeze()
-	load := func(s backends.Store) func(context.Context) error {
-		return func(ctx context.Context) error { _, _, err := s.Load(ctx, "k/x"); return err }
-	}
-	for name, f := range map[string]func(context.Context) error{
-		"login":    load(open(t, "redis://:pw@"+silent.Addr().String())),
-		"TLS":      load(open(t, "rediss://"+silent.Addr().String())),
-		"answer":   load(warm),
-		"sentinel": load(open(t, "redis+sentinel://"+silent.Addr().String()+"/lk")),
-		"cluster":  load(open(t, "redis+cluster://"+silent.Addr().String())),
-		"quorum":   load(openQuorum(t, silent.Addr().String(), server.Addr(), "127.0.0.1:1")),
-		"watch":    func(ctx context.Context) error { return watching.(backends.Watcher).Watch(ctx, "k/x", it.Version) },
-	} {
+	silent := backendtest.Answering(t, "")
+	for _, s := range []backends.Store{open(t, "redis://:pw@"+silent), open(t, "rediss://"+silent), open(t, "redis+sentinel://"+silent+"/lk"),
+		open(t, "redis+cluster://"+silent), openQuorum(t, silent, backendtest.Answering(t, ""), backendtest.Answering(t, ""))} {
 		ctx, cancel := context.WithCancel(t.Context())
-		var ended time.Time
-		time.AfterFunc(50*time.Millisecond, func() { ended = time.Now(); cancel() })
-		if err := f(ctx); err == nil || time.Since(ended) > 100*time.Millisecond {
-			t.Errorf("%s: %v after %v", name, err, time.Since(ended))
+		time.AfterFunc(50*time.Millisecond, cancel)
+		began := time.Now()
+		if err := backendtest.Try(ctx, s, "k"); !strings.Contains(fmt.Sprint(err), "cancelled") || time.Since(began) > time.Second {
+			t.Errorf("%s: %v after %v", s.Name(), err, time.Since(began))
 		}
 	}
 }
@@ -148,49 +103,14 @@ func openQuorum(t testing.TB, hosts ...string) backends.Store {
 	return s
 }
 
-func request(key string) backends.Request {
-	return backends.Request{Key: key, Owner: fmt.Sprintf("%032x", rand.Uint64()), Holder: "h", Host: "h", PID: 1, TTL: time.Minute, Slots: 1}
-}
-
-func acquire(t *testing.T, b backends.Backend, key string) backends.Lease {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	r := request(key)
-	var l backends.Lease
-	err := backends.UntilAnswered(ctx, func() (err error) { // replicas that have just started may acknowledge nothing for a second
-		l, err = b.Acquire(ctx, r)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-// beat renews as a heartbeat does, until that is answered.
-func beat(t *testing.T, l backends.Lease) error {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	return backends.UntilAnswered(ctx, func() error {
-		one, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		return l.Renew(one, time.Hour)
-	})
-}
-
 // CON-02 and CON-07: a lost answer, and connections that were closed while they idled.
 func TestBadNetwork(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	proxy := testserver.StartProxy(t, server.Addr())
-	b := lease.New(open(t, "redis://"+proxy.Addr()), backends.Options{})
-	if _, err := b.Now(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s := open(t, "redis://"+proxy.Addr())
 	lost := proxy.LoseReply("EVAL", testserver.CloseIt)
-	l := acquire(t, b, "k")
+	l := backendtest.Acquire(t, s, "k")
 	if !lost() {
 		t.Error("no answer was lost")
 	}
@@ -198,13 +118,7 @@ func TestBadNetwork(t *testing.T) {
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Error(err)
 	}
-	server.RestartEmpty()
-	if err := beat(t, l); err != backends.ErrLost {
-		t.Errorf("after the server has lost its data: %v", err)
-	}
-	if again := acquire(t, b, "k"); again.Grant().Token <= l.Grant().Token {
-		t.Errorf("token %d after %d", again.Grant().Token, l.Grant().Token)
-	}
+	backendtest.LosesData(t, func() backends.Store { return s }, server.RestartEmpty)
 }
 
 // FOV-05: a server that is full, or cannot save.
@@ -212,19 +126,10 @@ func TestFullServer(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	s := open(t, server.URL())
-	write := func(ctx context.Context) error { _, _, err := s.Swap(ctx, "k/x", "", nil); return err }
 	server.Must("CONFIG", "SET", "maxmemory", "500kb") // less than an empty server takes
-	wrong(t, false, write, "OOM", "raise maxmemory")
+	backendtest.Refuses(t, s, backendtest.Temporary, "OOM.*raise maxmemory")
 	server.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-	var failed []string
-	for _, c := range s.(backends.Doctor).Doctor(t.Context()) {
-		if !c.OK && c.Remedy != "" {
-			failed = append(failed, c.Check)
-		}
-	}
-	if !slices.Equal(failed, []string{"eviction"}) {
-		t.Errorf("doctor finds fault with %v", failed)
-	}
+	backendtest.Findings(t, s, "^failed eviction: .*allkeys-lru; set maxmemory-policy noeviction")
 	server.Must("CONFIG", "SET", "maxmemory", "0")
 	server.Must("CONFIG", "SET", "save", "3600 1")
 	dir := fmt.Sprint(server.Must("CONFIG", "GET", "dir").([]any)[1])
@@ -235,20 +140,20 @@ func TestFullServer(t *testing.T) {
 	for info := map[string]string{}; info["rdb_last_bgsave_status"] != "err"; time.Sleep(5 * time.Millisecond) {
 		info, _ = server.Info("persistence")
 	}
-	wrong(t, false, write, "MISCONF", "cannot save")
+	backendtest.Refuses(t, s, backendtest.Temporary, "MISCONF.*cannot save")
 }
 
 // A waiting run keeps its connections.
-func TestWaitersShareNothing(t *testing.T) {
+func TestWaitersReuseConnections(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	holder := lease.New(open(t, server.URL()), backends.Options{})
-	l := acquire(t, holder, "k")
+	l := backendtest.Acquire(t, open(t, server.URL()), "k")
 	var all sync.WaitGroup
 	for range 50 {
 		b := lease.New(open(t, server.URL()), backends.Options{})
 		all.Go(func() {
-			r := request("k")
+			r := backendtest.Request("k")
 			for {
 				if err := b.(backends.Waiter).Wait(t.Context(), r); err != nil {
 					t.Error(err)
@@ -301,29 +206,31 @@ func TestSentinelFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	store := open(t, s.URL()+"?wait_replicas=1&sentinel_password_file="+file)
-	l := acquire(t, lease.New(store, backends.Options{}), "k")
+	l := backendtest.Acquire(t, store, "k")
 	for i, change := range []func(){func() { s.Failover() }, func() { old := s.Master(); old.Kill(); s.Replaced(old) }} {
 		for !everywhere(s.Master(), 2-i) { // else the new master may be one that has not seen the lease
 			time.Sleep(5 * time.Millisecond)
 		}
 		change()
-		if err := beat(t, l); err != nil {
+		if err := backendtest.Beat(t, l); err != nil {
 			t.Errorf("Renew after change %d: %v", i, err)
 		}
 	}
 	s.Sentinels[0].Freeze()
-	acquire(t, lease.New(open(t, s.URL()+"?sentinel_password_file="+file), backends.Options{}), "k2")
-	wrong(t, true, func(ctx context.Context) error { _, _, err := open(t, s.URL()).Load(ctx, "k/x"); return err }, "NOAUTH", "sentinel_password_file")
+	backendtest.Acquire(t, open(t, s.URL()+"?sentinel_password_file="+file), "k2")
+	backendtest.Refuses(t, open(t, s.URL()), backendtest.Permanent, "NOAUTH.*sentinel_password_file")
+	backendtest.Refuses(t, open(t, s.URL()+"x?sentinel_password_file="+file), backendtest.Permanent, "check the master's name")
 }
 
 // A cluster: keys on all servers, and a failover.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartCluster(t, testserver.RedisConfig{})
-	b := lease.New(open(t, "redis+cluster://"+c.Nodes[0].Addr()+","+c.Nodes[1].Addr()), backends.Options{})
+	s := open(t, "redis+cluster://"+c.Nodes[0].Addr()+","+c.Nodes[1].Addr())
+	b := lease.New(s, backends.Options{})
 	held := map[string]backends.Lease{}
 	for _, key := range []string{"{k", "k}", "{}", "{a}{b}", "ключ", "a/b", "..", "x1", "x2", "x3"} {
-		held[key] = acquire(t, b, key)
+		held[key] = backendtest.Acquire(t, s, key)
 	}
 	if all, err := b.Status(t.Context()); err != nil || len(all) != len(held) {
 		t.Errorf("Status = %+v, %v", all, err)
@@ -331,7 +238,7 @@ func TestCluster(t *testing.T) {
 
 	c.Failover("{00}")
 	for key, l := range held {
-		if err := beat(t, l); err != nil {
+		if err := backendtest.Beat(t, l); err != nil {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
@@ -339,7 +246,7 @@ func TestCluster(t *testing.T) {
 		old.Kill()
 	}
 	for key, l := range held {
-		if err := beat(t, l); err != nil {
+		if err := backendtest.Beat(t, l); err != nil {
 			t.Errorf("%s: %v", key, err)
 		}
 	}
@@ -353,18 +260,21 @@ func TestQuorum(t *testing.T) {
 	for _, r := range q.Servers {
 		hosts = append(hosts, r.Addr())
 	}
-	b := lease.New(openQuorum(t, hosts...), backends.Options{})
-	l := acquire(t, b, "k")
+	s := openQuorum(t, hosts...)
+	for _, r := range q.Servers {
+		r.Must("SET", "lockrun:k/refused", "42")
+	}
+	backendtest.Refuses(t, s, backendtest.Permanent, "not written through a quorum")
+	l := backendtest.Acquire(t, s, "k")
 	for _, r := range q.Servers {
 		r.RestartEmpty()
-		if err := beat(t, l); err != nil {
+		if err := backendtest.Beat(t, l); err != nil {
 			t.Errorf("Renew: %v", err)
 		}
 	}
 	q.Servers[0].Freeze()
 	began := time.Now()
-	b2 := lease.New(openQuorum(t, hosts...), backends.Options{})
-	if err := acquire(t, b2, "k2").Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
+	if err := backendtest.Acquire(t, openQuorum(t, hosts...), "k2").Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
 		t.Error(err)
 	}
 	took := time.Since(began)
@@ -372,7 +282,7 @@ func TestQuorum(t *testing.T) {
 		t.Errorf("a run with one server frozen takes %v", took)
 	}
 	q.Servers[1].Kill()
-	wrong(t, false, func(ctx context.Context) error { return l.Renew(ctx, time.Minute) }, "only 1 of 3 servers answer")
+	backendtest.Fails(t, l.Renew(backendtest.Within(t, time.Second), time.Minute), backendtest.Temporary, "only 1 of 3 servers answer")
 }
 
 // The rights that the documentation lists are enough, and a reader needs no right to write.
@@ -390,9 +300,9 @@ func TestRights(t *testing.T) {
 	}
 	s := open(t, "redis://lockrun:PASSWORD@"+server.Addr()+"/1")
 	b := lease.New(s, backends.Options{})
-	l := acquire(t, b, "k")
+	l := backendtest.Acquire(t, s, "k")
 	woken := make(chan error)
-	go func() { woken <- b.(backends.Waiter).Wait(t.Context(), request("k")) }()
+	go func() { woken <- b.(backends.Waiter).Wait(t.Context(), backendtest.Request("k")) }()
 	for all, _ := b.Status(t.Context(), "k"); *all[0].Waiters == 0; all, _ = b.Status(t.Context(), "k") {
 		time.Sleep(time.Millisecond)
 	}

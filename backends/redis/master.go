@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -100,7 +99,7 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 			}
 		}
 	}
-	return "", cmp.Or(err, errors.New("the Sentinels name different masters"))
+	return "", cmp.Or(err, errSplit)
 }
 
 // ask asks one Sentinel, or one node, who is the master.

@@ -1,7 +1,6 @@
 package sqldb_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -20,7 +19,7 @@ import (
 type database struct {
 	url, addr, socket string
 	exec              func(statement string)
-	freeze, thaw      func()
+	server            backendtest.Freezer
 
 	cut             string // ends lockrun's connections
 	level, readOnly string // what new connections begin with
@@ -30,25 +29,41 @@ type database struct {
 func TestMariaDBFaults(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
-	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: func(s string) { m.Exec(s) }, freeze: m.Freeze, thaw: m.Thaw,
+	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: func(s string) { m.Exec(s) }, server: m,
 		cut: "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE USER " + user + " IDENTIFIED BY 'secret'")
 		d.exec("GRANT " + rights + " ON lockrun.* TO " + user)
 	}
 	d.faults(t)
+
+	table := made(t, d.url)
+	backendtest.Findings(t, open(t, table), "^advice durability: innodb_flush_log_at_trx_commit=2; change")
+	d.exec("ALTER USER reader ACCOUNT LOCK")
+	backendtest.Refuses(t, open(t, d.as(table, "reader")), backendtest.Permanent, "unlock the account")
+	d.exec("CREATE TRIGGER disk BEFORE INSERT ON " + tableOf(table) + " FOR EACH ROW SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1114")
+	backendtest.Refuses(t, open(t, table), backendtest.Temporary, "server's disk")
 }
 
 func TestPostgresFaults(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{})
-	d := &database{url: p.URL(), addr: p.Addr(), socket: p.Socket(), exec: p.Exec, freeze: p.Freeze, thaw: p.Thaw,
+	d := &database{url: p.URL(), addr: p.Addr(), socket: p.Socket(), exec: p.Exec, server: p,
 		cut:   "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockrun'",
 		level: "ALTER DATABASE lockrun SET default_transaction_isolation = '%s'", readOnly: "ALTER ROLE clerk SET default_transaction_read_only = %s"}
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE ROLE " + user + " LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT " + rights + " ON TABLES TO " + user)
 	}
 	d.faults(t)
+
+	d.exec("ALTER ROLE reader CONNECTION LIMIT 0")
+	backendtest.Refuses(t, open(t, d.as(d.url, "reader")), backendtest.Temporary, "allow more connections")
+	d.exec("CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE USING ERRCODE = TG_ARGV[0]; END'")
+	for condition, want := range map[string]string{"disk_full": "server's disk", "lock_not_available": "end the transaction", "cannot_connect_now": "has started"} {
+		table := made(t, d.url)
+		d.exec("CREATE TRIGGER fail BEFORE INSERT ON " + tableOf(table) + " EXECUTE FUNCTION fail(" + condition + ")")
+		backendtest.Refuses(t, open(t, table), backendtest.Temporary, want)
+	}
 }
 
 func (d *database) faults(t *testing.T) {
@@ -67,14 +82,10 @@ func (d *database) as(raw, user string) string {
 	return u.String()
 }
 
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
+func tableOf(raw string) string { return raw[strings.LastIndex(raw, "=")+1:] }
 
 func swap(t *testing.T, s backends.Store, name, version string) error {
-	_, _, err := s.Swap(within(t, 10*time.Second), name, version, []byte("{}"))
+	_, _, err := s.Swap(backendtest.Within(t, 10*time.Second), name, version, []byte("{}"))
 	return err
 }
 
@@ -83,40 +94,26 @@ func (d *database) testErrors(t *testing.T) {
 	table := made(t, d.url)
 	at := func(addr string) string { return strings.Replace(table, d.addr, addr, 1) }
 	foreign := newTable(d.url)
-	name := foreign[strings.LastIndex(foreign, "=")+1:]
+	name := tableOf(foreign)
 	d.exec("CREATE TABLE " + name + " (name VARCHAR(99) PRIMARY KEY, version VARCHAR(99), data VARCHAR(99))")
 	other := newTable(d.url)
-	d.exec("CREATE TABLE " + other[strings.LastIndex(other, "=")+1:] + " (job VARCHAR(99))")
-	hole := testserver.StartProxy(t, d.addr)
-	hole.BlackHole()
-	for what, c := range map[string]struct {
-		url       string
-		permanent bool
-		words     []string
-	}{
-		"nobody listens":       {at("127.0.0.1:1"), false, []string{"refused", "port"}},
-		"a black hole":         {at(hole.Addr()), false, []string{"does not answer in time"}},
-		"no such host":         {at("nowhere.invalid:9"), false, []string{"nowhere.invalid", "host"}},
-		"no such database":     {strings.Replace(table, "/lockrun?", "/absent?", 1), true, []string{"absent", "create the database"}},
-		"no such user":         {d.as(table, "nobody"), true, []string{"password"}},
-		"no right to write":    {d.as(table, "reader"), true, []string{"grant"}},
-		"no table":             {newTable(d.url), true, []string{"run lockrun init"}},
-		"somebody's table":     {foreign, true, []string{"the table " + name + " is not lockrun's", "left as it is"}},
-		"somebody's old table": {other, true, []string{"is not lockrun's"}},
-		"TLS on our side only": {table + "&tls=true", true, []string{"does not offer TLS"}},
+	d.exec("CREATE TABLE " + tableOf(other) + " (job VARCHAR(99))")
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return open(t, at(addr)) })
+	for raw, want := range map[string]string{
+		strings.Replace(table, "/lockrun?", "/absent?", 1):          "absent.*create the database",
+		strings.Replace(d.as(table, "clerk"), "secret", "wrong", 1): "check user and password",
+		d.as(table, "nobody"): "check user and password",
+		d.as(table, "reader"): "grant the user",
+		newTable(d.url):       "run lockrun init",
+		foreign:               "the table " + name + " is not lockrun's.*left as it is",
+		other:                 "is not lockrun's",
+		table + "&tls=true":   "does not offer TLS",
 	} {
-		_, _, err := open(t, c.url).Swap(within(t, time.Second), "k/x", "", nil)
-		var e *backends.Error
-		if !errors.As(err, &e) || e.Permanent != c.permanent || e.Remedy == "" || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%s: %#v: %v", what, e, err)
-			continue
-		}
-		for _, w := range c.words {
-			if !strings.Contains(err.Error(), w) {
-				t.Errorf("%s: %v; want it to say %q", what, err, w)
-			}
-		}
+		backendtest.Refuses(t, open(t, raw), backendtest.Permanent, want)
 	}
+	backendtest.Findings(t, open(t, d.as(table, "reader")), "^failed writing: .*grant the user")
+	d.exec("INSERT INTO " + tableOf(table) + " VALUES ('k/foreign', '1', '42')")
+	backendtest.Foreign(t, open(t, table))
 	if err := open(t, foreign).(backends.Initer).Init(t.Context()); err == nil {
 		t.Error("init accepts somebody else's table")
 	}
@@ -127,40 +124,8 @@ func (d *database) testErrors(t *testing.T) {
 	}
 }
 
-// CON-01: whatever the server does, each method ends with its context, on a new connection and on one that was there.
-func (d *database) testFrozen(t *testing.T) {
-	table := made(t, d.url)
-	s := open(t, table)
-	if err := swap(t, s, "k/x", ""); err != nil {
-		t.Fatal(err)
-	}
-	d.freeze()
-	defer d.thaw()
-	for what, f := range map[string]func(s backends.Store, ctx context.Context) error{
-		"Load": func(s backends.Store, ctx context.Context) error { _, _, err := s.Load(ctx, "k/x"); return err },
-		"Swap": func(s backends.Store, ctx context.Context) error {
-			_, _, err := s.Swap(ctx, "k/x", "1", nil)
-			return err
-		},
-		"List":   func(s backends.Store, ctx context.Context) error { _, err := s.List(ctx, "k/"); return err },
-		"Delete": func(s backends.Store, ctx context.Context) error { return s.Delete(ctx, "k/x") },
-		"Watch": func(s backends.Store, ctx context.Context) error {
-			if w, ok := s.(backends.Watcher); ok {
-				return w.Watch(ctx, "k/x", "1")
-			}
-			<-ctx.Done()
-			return ctx.Err()
-		},
-	} {
-		for _, s := range []backends.Store{s, open(t, table)} {
-			began := time.Now()
-			err := f(s, within(t, 100*time.Millisecond))
-			if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took > time.Second {
-				t.Errorf("%s took %v: %v", what, took, err)
-			}
-		}
-	}
-}
+// CON-01
+func (d *database) testFrozen(t *testing.T) { backendtest.Frozen(t, fresh(t, d.url), d.server) }
 
 // CON-02, CON-07: a lost answer is asked for again, and an idle connection that was cut is nobody's concern.
 func (d *database) testLostAnswers(t *testing.T) {
@@ -182,7 +147,7 @@ func (d *database) testLostAnswers(t *testing.T) {
 		}
 	}
 	lost := p.LoseReply("UPDATE", testserver.KeepOpen)
-	next, _, err := s.Swap(within(t, time.Second), "k/x", is.Version, nil)
+	next, _, err := s.Swap(backendtest.Within(t, time.Second), "k/x", is.Version, nil)
 	if items, _, _ := s.Load(t.Context(), "k/x"); err == nil || errors.Is(err, backends.ErrConflict) || !lost() || items[0].Version != next.Version {
 		t.Errorf("after a lost answer: %v, %+v, want version %s", err, items, next.Version)
 	}
@@ -237,24 +202,9 @@ func (d *database) testCrowd(t *testing.T) {
 	}
 }
 
-// A server that lost its data does not begin again with token 1, and the earlier holder is told.
 func (d *database) testLostData(t *testing.T) {
 	table := made(t, d.url)
-	b := lease.New(open(t, table), backends.Options{})
-	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: time.Minute, Slots: 1}
-	before, err := b.Acquire(t.Context(), r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.exec("DELETE FROM " + table[strings.LastIndex(table, "=")+1:])
-	r.Owner = backends.NewOwner()
-	after, err := lease.New(open(t, table), backends.Options{}).Acquire(t.Context(), r)
-	if err != nil || after.Grant().Token <= before.Grant().Token {
-		t.Errorf("token %v after %d: %v", after, before.Grant().Token, err)
-	}
-	if err := before.Renew(t.Context(), time.Minute); !errors.Is(err, backends.ErrLost) {
-		t.Errorf("the earlier holder hears %v", err)
-	}
+	backendtest.LosesData(t, func() backends.Store { return open(t, table) }, func() { d.exec("DELETE FROM " + tableOf(table)) })
 }
 
 // FOV-04: a server that is read-only is no loss, and is looked for again.
@@ -302,7 +252,7 @@ func TestPostgresPromotion(t *testing.T) {
 }
 
 // Behind a pooler nobody is told of a change, so a waiter looks as well.
-func TestPostgresChangeThatIsNotTold(t *testing.T) {
+func TestPostgresWatchWithoutNotification(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	table := made(t, p.URL())
@@ -312,8 +262,8 @@ func TestPostgresChangeThatIsNotTold(t *testing.T) {
 		t.Fatal(err)
 	}
 	woken := make(chan error)
-	go func() { woken <- s.(backends.Watcher).Watch(within(t, 10*time.Second), "k/x", is.Version) }()
-	p.Exec("DELETE FROM " + table[strings.LastIndex(table, "=")+1:])
+	go func() { woken <- s.(backends.Watcher).Watch(backendtest.Within(t, 10*time.Second), "k/x", is.Version) }()
+	p.Exec("DELETE FROM " + tableOf(table))
 	if err := <-woken; err != nil {
 		t.Error(err)
 	}
@@ -331,7 +281,7 @@ func TestTLS(t *testing.T) {
 			table: "", table + "&server_name=localhost": "",
 			plain: "add tls=true", plain + "?tls=true": "ca", table + "&server_name=other.example": "other.example",
 		} {
-			_, _, err := open(t, raw).Load(within(t, 10*time.Second), "k/x")
+			_, _, err := open(t, raw).Load(backendtest.Within(t, 10*time.Second), "k/x")
 			if word == "" && err != nil || word != "" && (!backends.IsPermanent(err) || !strings.Contains(err.Error(), word)) {
 				t.Errorf("%s: %v, want %q", raw, err, word)
 			}
@@ -376,6 +326,14 @@ func TestGalera(t *testing.T) {
 	}
 	var mu sync.Mutex
 	backendtest.Contend(t, func() backends.Store { mu.Lock(); defer mu.Unlock(); return open() }, backendtest.Fight{})
+
+	held := backendtest.Acquire(t, all[2], "held") // on the first node
+	g.Nodes[1].Kill()
+	if err := backendtest.Beat(t, held); err != nil {
+		t.Errorf("with two of three nodes: %v", err)
+	}
+	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
+	backendtest.Refuses(t, all[2], backendtest.Temporary, "nodes of the cluster")
 }
 
 func TestURLs(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -440,5 +441,32 @@ func TestDoctor(t *testing.T) {
 	}
 	if f := failed(); !strings.Contains(f, "integrity: ") {
 		t.Errorf("a damaged file: %q", f)
+	}
+}
+
+func TestForeignValue(t *testing.T) {
+	path := file(t)
+	sql(t, path, schema, "INSERT INTO "+table+" VALUES ('k/foreign', '1', x'')")
+	backendtest.Foreign(t, opened(t, path, backends.Options{}))
+}
+
+// The first run locks the folder, and that system call ignores contexts just as a hanging disk does.
+func TestHangingSystemCall(t *testing.T) {
+	path := file(t)
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil || unix.Flock(int(dir.Fd()), unix.LOCK_EX) != nil {
+		t.Fatal("cannot lock the folder:", err)
+	}
+	s := opened(t, path, backends.Options{})
+	_, _, err = s.Load(backendtest.Within(t, 500*time.Millisecond), "k/x")
+	backendtest.Fails(t, err, backendtest.Temporary, "did not answer in time")
+	dir.Close()
+	backendtest.Acquire(t, s, "k")
+}
+
+func TestWrongPaths(t *testing.T) {
+	backendtest.WrongURLs(t, Open, map[string]string{"sqlite://x.db": "with three slashes", "sqlite:///tmp/": "does not name a file"})
+	if _, err := DefaultPath(func(string) string { return "relative" }, 1000); err == nil || !strings.Contains(err.Error(), "neither XDG_STATE_HOME nor HOME") {
+		t.Errorf("DefaultPath = %v", err)
 	}
 }

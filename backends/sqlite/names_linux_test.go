@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -62,4 +65,10 @@ func TestFileMountedAlone(t *testing.T) {
 	if out := in(`mount --bind "${1%/*}" "${2%/*}" && "$3" "${2%/*}/` + filepath.Base(path) + `" k ""`); !strings.HasSuffix(out, "ran\n") {
 		t.Errorf("with the whole folder it says %q", out)
 	}
+}
+
+func TestNetworkFileSystem(t *testing.T) {
+	networks[unix.PROC_SUPER_MAGIC] = "NFS"
+	defer delete(networks, unix.PROC_SUPER_MAGIC)
+	backendtest.Refuses(t, opened(t, "/proc/lockrun.db", backends.Options{}), backendtest.Permanent, `network file system \(NFS\).*local disk`)
 }

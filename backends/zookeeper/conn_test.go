@@ -23,10 +23,9 @@ func TestConnectionsShareNoBytes(t *testing.T) {
 	for range 2 {
 		c := connect(p, "h", hello, func() {})
 		go io.Copy(io.Discard, <-p.other)
-		go c.ask(t.Context(), 50*time.Millisecond, []request{{op: opClose}})
-		defer func() { <-c.gone }()
+		_, _ = c.ask(t.Context(), 50*time.Millisecond, []request{{op: opClose}})
+		<-c.gone
 	}
-	time.Sleep(100 * time.Millisecond)
 	if hello[:8][7] != 0 || hello[:12][11] != 0 {
 		t.Errorf("somebody wrote behind the greeting: %v", hello[:20])
 	}

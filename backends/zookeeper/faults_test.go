@@ -1,9 +1,7 @@
 package zookeeper
 
 import (
-	"context"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -11,19 +9,10 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
-
-func wanted(key string) backends.Request {
-	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
-}
-
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
 
 // initialised opens a store after lockrun init.
 func initialised(t *testing.T, url string) *Store {
@@ -37,30 +26,11 @@ func initialised(t *testing.T, url string) *Store {
 
 func acquire(t *testing.T, b backends.Backend) backends.Lease {
 	t.Helper()
-	l, err := b.Acquire(within(t, 30*time.Second), wanted("k"))
+	l, err := b.Acquire(backendtest.Within(t, 30*time.Second), backendtest.Request("k"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return l
-}
-
-// listener takes connections, and says hello.
-func listener(t *testing.T, hello string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = c.Write([]byte(hello))
-		}
-	}()
-	return l.Addr().String()
 }
 
 // Whatever is wrong is told in one line with a remedy, soon, and is never taken for a lease that somebody else has.
@@ -70,69 +40,47 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	with := func(url, login string) string { return strings.Replace(url, "://", "://"+login+"@", 1) }
 	initialised(t, with(plain.URL("/closed"), "me:right"))
 	acquire(t, lease.New(initialised(t, secure.URL("/x")), backends.Options{}))
-	for name, c := range map[string]struct {
-		url       string
-		permanent bool
-		words     string
-	}{
-		"nobody listens":     {"zookeeper://127.0.0.1:1,127.0.0.1:2/x", false, "refused; check the port"},
-		"nobody answers":     {"zookeeper://" + listener(t, "") + "/x", false, "does not answer in time"},
-		"another protocol":   {"zookeeper://" + listener(t, "220 mail.example ESMTP") + "/x", false, "no ZooKeeper server"},
-		"no such host":       {"zookeeper://nowhere.invalid/x", false, "cannot look up nowhere.invalid"},
-		"plain to TLS":       {"zookeeper://" + secure.Addr() + "/x", false, "tls=true"},
-		"TLS to plain":       {strings.Replace(secure.URL("/x"), secure.Addr(), plain.Addr(), 1), false, "no TLS on this port"},
-		"another authority":  {"zookeeper://" + secure.Addr() + "/x?ca=" + testserver.NewCerts(t).File, true, "ca=FILE"},
-		"no certificate":     {"zookeeper://" + secure.Addr() + "/x?ca=" + certs.File, true, "check cert"},
-		"no chroot":          {plain.URL("/nobody/made/this"), true, "run lockrun init"},
-		"no login":           {plain.URL("/closed"), true, "closed without a login"},
-		"the wrong password": {with(plain.URL("/closed"), "me:wrong"), true, "check user and password"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := lease.New(open(t, c.url, backends.Options{}), backends.Options{})
-			began := time.Now()
-			_, err := b.Acquire(within(t, 2*time.Second), wanted("k"))
-			var e *backends.Error
-			if !errors.As(err, &e) || !strings.Contains(err.Error(), c.words) || e.Permanent != c.permanent || e.Remedy == "" || strings.ContainsAny(err.Error(), "\n") {
-				t.Errorf("%v", err)
-			}
-			if d := time.Since(began); d > 3*time.Second {
-				t.Errorf("it took %v", d)
-			}
-		})
+	at := func(url string) backends.Store { return open(t, url, backends.Options{}) }
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at("zookeeper://" + addr) })
+	backendtest.Refuses(t, at("zookeeper://"+backendtest.Answering(t, "220 mail.example ESMTP")), backendtest.Temporary, "no ZooKeeper server")
+	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()), backendtest.Temporary, "tls=true")
+	backendtest.Refuses(t, at(strings.Replace(secure.URL("/x"), secure.Addr(), plain.Addr(), 1)), backendtest.Temporary, "no TLS on this port")
+	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+testserver.NewCerts(t).File), backendtest.Permanent, "ca=FILE")
+	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+certs.File), backendtest.Permanent, "check cert")
+	backendtest.Refuses(t, at(plain.URL("/nobody/made/this")), backendtest.Permanent, "run lockrun init")
+	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without a login")
+	backendtest.Refuses(t, at(with(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check user and password")
+
+	s := initialised(t, plain.URL("/shared"))
+	if _, err := s.ask(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Foreign(t, s)
+
+	ephemeral := create("/ephemeral", false) // cannot have children
+	ephemeral.body[len(ephemeral.body)-1] = 1
+	if _, err := s.ask(t.Context(), ephemeral); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Fails(t, open(t, plain.URL("/ephemeral"), backends.Options{}).Init(t.Context()), backendtest.Permanent, "error -108; check the path")
+}
+
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, Open, map[string]string{"zookeeper:///x": "names no host", "zookeeper://h/a/../b": "its path", "zookeeper://me@h": "password_file"})
+}
+
+func TestInitPlanWithLogin(t *testing.T) {
+	const want = "addauth digest USER:PASSWORD\ncreate /x \"\" auth::cdrwa\ncreate /x/clock \"\" auth::cdrwa\n"
+	if got := open(t, "zookeeper://me:secret@h/x", backends.Options{}).InitPlan(); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// All methods return soon after their context has ended, whatever the server does.
 func testFrozenServer(t *testing.T, server *testserver.ZooKeeper) {
-	s := initialised(t, server.URL("/frozen"))
-	it, _, err := s.Swap(t.Context(), "k/x", "", nil)
-	if err != nil {
-		t.Fatal(err)
+	if initialised(t, server.URL("/frozen")).Blur() != 0 {
+		t.Error("the clock of a single server is blurred")
 	}
-	if s.Blur() != 0 {
-		t.Error("a single server has several clocks")
-	}
-	server.Freeze()
-	for name, f := range map[string]func(ctx context.Context) error{
-		"Load":   func(ctx context.Context) error { _, _, err := s.Load(ctx, "k/x"); return err },
-		"Swap":   func(ctx context.Context) error { _, _, err := s.Swap(ctx, "k/x", it.Version, nil); return err },
-		"Delete": func(ctx context.Context) error { return s.Delete(ctx, "k/none") },
-		"List":   func(ctx context.Context) error { _, err := s.List(ctx, "k/"); return err },
-		"Watch":  func(ctx context.Context) error { return s.Watch(ctx, "k/x", it.Version) },
-		"Init":   s.Init,
-		"Doctor": func(ctx context.Context) error { s.Doctor(ctx); return errClosed },
-	} {
-		began := time.Now()
-		err := f(within(t, 100*time.Millisecond))
-		if d := time.Since(began); err == nil || errors.Is(err, backends.ErrConflict) || d > time.Second {
-			t.Errorf("%s = %v after %v", name, err, d)
-		}
-	}
-	server.Thaw()
-	if items, _, err := s.Load(within(t, 30*time.Second), "k/x"); err != nil || items[0].Version == "" {
-		t.Errorf("%+v, %v", items, err)
-	}
+	backendtest.Frozen(t, func() backends.Store { return open(t, server.URL("/frozen"), backends.Options{}) }, server)
 }
 
 // A holder learns at its next beat that the server has forgotten the lease, whoever has it by now.
@@ -143,37 +91,19 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 	}
 	_, folder, _ := strings.Cut(conf, "dataDir=")
 	folder, _, _ = strings.Cut(folder, "\n")
-	for name, forget := range map[string]func(backup string){
-		"all": func(string) { server.RestartEmpty() },
-		"what came after a backup": func(backup string) {
-			server.Kill()
-			if err := errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(backup))); err != nil {
-				t.Fatal(err)
-			}
-			server.Restart()
-		},
-	} {
-		b := lease.New(initialised(t, server.URL("/x")), backends.Options{})
-		if err := acquire(t, b).Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-			t.Fatal(err)
-		}
-		backup := t.TempDir()
-		if err := os.CopyFS(backup, os.DirFS(folder)); err != nil {
-			t.Fatal(err)
-		}
-		first := acquire(t, b)
-		forget(backup)
-		second := acquire(t, lease.New(initialised(t, server.URL("/x")), backends.Options{}))
-		if second.Grant().Token <= first.Grant().Token {
-			t.Errorf("%s: token %d after %d", name, second.Grant().Token, first.Grant().Token)
-		}
-		if err := first.Renew(within(t, 30*time.Second), time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("%s: the first holder is told %v", name, err)
-		}
-		if err := second.Release(within(t, 30*time.Second), backends.End{Outcome: backends.Succeeded}); err != nil {
-			t.Errorf("%s: the second holder is told %v", name, err)
-		}
+	reopen := func() backends.Store { return initialised(t, server.URL("/x")) }
+	backendtest.LosesData(t, reopen, server.RestartEmpty)
+	backup := t.TempDir()
+	if err := os.CopyFS(backup, os.DirFS(folder)); err != nil {
+		t.Fatal(err)
 	}
+	backendtest.LosesData(t, reopen, func() {
+		server.Kill()
+		if err := errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(backup))); err != nil {
+			t.Fatal(err)
+		}
+		server.Restart()
+	})
 }
 
 // CNC-05 and CON-02: an answer is lost, with the connection or without. The next try finds what the first one did.
@@ -185,8 +115,10 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 		var l backends.Lease
 		for i, f := range []func() error{
 			func() error { l = acquire(t, b); return nil },
-			func() error { return l.Renew(within(t, 30*time.Second), time.Minute) },
-			func() error { return l.Release(within(t, 30*time.Second), backends.End{Outcome: backends.Succeeded}) },
+			func() error { return l.Renew(backendtest.Within(t, 30*time.Second), time.Minute) },
+			func() error {
+				return l.Release(backendtest.Within(t, 30*time.Second), backends.End{Outcome: backends.Succeeded})
+			},
 		} {
 			lost, began := proxy.LoseReply(`"lockrun":1`, after), time.Now()
 			if err := f(); err != nil || !lost() || time.Since(began) > 5*time.Second {
@@ -195,7 +127,7 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 		}
 		acquire(t, b)
 		lost := proxy.LoseReply(`"lockrun":1`, after)
-		if broken, err := b.Break(within(t, 30*time.Second), "k", 0, "ann"); err != nil || len(broken) != 1 || !lost() {
+		if broken, err := b.Break(backendtest.Within(t, 30*time.Second), "k", 0, "ann"); err != nil || len(broken) != 1 || !lost() {
 			t.Errorf("unlock: %+v, %v", broken, err)
 		}
 		proxy.HangUp() // CON-07: while nothing is asked
@@ -229,7 +161,7 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 		}
 	})
 	var e *backends.Error
-	if _, err := reader.Acquire(t.Context(), wanted("k2")); !errors.As(err, &e) || !e.Permanent {
+	if _, err := reader.Acquire(t.Context(), backendtest.Request("k2")); !errors.As(err, &e) || !e.Permanent {
 		t.Errorf("a reader acquires: %v", err)
 	}
 }
@@ -245,19 +177,15 @@ func TestEnsemble(t *testing.T) {
 		t.Error("three servers have one clock")
 	}
 	e.Leader().Kill()
-	if err := backends.UntilAnswered(within(t, 30*time.Second), func() error { return l.Renew(within(t, time.Second), time.Minute) }); err != nil {
+	if err := backendtest.Beat(t, l); err != nil {
 		t.Error(err)
 	}
-	for _, check := range s.Doctor(t.Context()) {
-		if !check.OK || (check.Check == "servers") != (check.Remedy != "") {
-			t.Errorf("with two of three: %+v", check)
-		}
-	}
+	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	e.Followers()[0].Freeze()
-	if err := l.Renew(within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
+	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)
 	}
-	for _, check := range s.Doctor(within(t, time.Second)) {
+	for _, check := range s.Doctor(backendtest.Within(t, time.Second)) {
 		if check.OK {
 			t.Errorf("with one of three: %+v", check)
 		}

@@ -11,7 +11,7 @@ import (
 
 // refused is the error for an answer that stays the same until somebody acts on it.
 func (s *Store) refused(c code) error {
-	e := &backends.Error{Err: fmt.Errorf("the servers refuse it with code %d", c), Permanent: true}
+	e := &backends.Error{Err: fmt.Errorf("the server answers with error %d", c), Remedy: "check the path in the URL, and the server's log", Permanent: true}
 	switch {
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"

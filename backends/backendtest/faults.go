@@ -1,0 +1,229 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// Helpers for the faults that each store has to provoke in its own way.
+
+// Within returns a context that ends after d.
+func Within(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Request returns the request of a new run.
+func Request(key string) backends.Request { return leaseRequest(key) }
+
+// Try asks once for a lease.
+func Try(ctx context.Context, s backends.Store, key string) error {
+	_, err := lease.New(s, backends.Options{}).Acquire(ctx, Request(key))
+	return err
+}
+
+// Acquire takes a lease. It asks again while the answer is unknown, as a run does.
+func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
+	t.Helper()
+	ctx, b, r := Within(t, patience), lease.New(s, backends.Options{}), Request(key)
+	if err := backends.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// Beat renews a lease until the store answers, as a heartbeat does.
+func Beat(t *testing.T, l backends.Lease) error {
+	return backends.UntilAnswered(Within(t, 2*patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
+}
+
+// Whether an error lasts until somebody acts.
+const (
+	Permanent = true
+	Temporary = false
+)
+
+// Fails checks that err is an unknown answer with a remedy, in one line that matches the pattern.
+func Fails(t *testing.T, err error, permanent bool, pattern string) {
+	t.Helper()
+	var e *backends.Error
+	if !errors.As(err, &e) || backends.Positive(err) || e.Permanent != permanent || e.Remedy == "" ||
+		strings.Contains(err.Error(), "\n") || !regexp.MustCompile(pattern).MatchString(err.Error()) {
+		t.Errorf("got %v (permanent: %v), want %q (permanent: %v)", err, backends.IsPermanent(err), pattern, permanent)
+	}
+	t.Log(err) // go test -v lists the messages
+}
+
+// Refuses checks that asking for a lease Fails.
+func Refuses(t *testing.T, s backends.Store, permanent bool, pattern string) {
+	t.Helper()
+	Fails(t, Try(Within(t, patience), s, "refused"), permanent, pattern)
+}
+
+// Answering starts a server that sends this text on each connection, and returns its address.
+func Answering(t *testing.T, text string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				_, _ = io.WriteString(c, text)
+				_, _ = io.Copy(io.Discard, c)
+			}()
+		}
+	}()
+	return l.Addr().String()
+}
+
+// WrongAddresses checks the errors for a wrong host and a wrong port. at opens the store at an address.
+func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
+	t.Helper()
+	Refuses(t, at("nowhere.invalid:9"), Temporary, "cannot look up nowhere.invalid.*; check the host")
+	Refuses(t, at("127.0.0.1:1"), Temporary, "127.0.0.1:1.*connection refused; check the port")
+	Fails(t, Try(Within(t, 200*time.Millisecond), at(Answering(t, "")), "k"), Temporary, "in time")
+	err := Try(Within(t, time.Second), at(Answering(t, "SSH-2.0-OpenSSH_9.2\r\n")), "k")
+	Fails(t, err, backends.IsPermanent(err), "; .*(port|address)")
+}
+
+// WrongURLs checks that open refuses each URL with these words.
+func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backends.Store, error), words map[string]string) {
+	t.Helper()
+	for raw, want := range words {
+		u, err := backends.ParseURL(raw)
+		if err == nil {
+			_, err = open(u, backends.Options{})
+		}
+		if !errors.As(err, new(*backends.UsageError)) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", raw, err, want)
+		}
+	}
+}
+
+// Foreign checks that another program's value under the name k/foreign is refused and left alone.
+func Foreign(t *testing.T, s backends.Store) {
+	t.Helper()
+	before := load(t, s, "k/foreign")
+	Fails(t, Try(Within(t, patience), s, "foreign"), Permanent, "not written .*; use another")
+	if after := load(t, s, "k/foreign"); !same(before, after) {
+		t.Errorf("the foreign value %+v became %+v", before, after)
+	}
+}
+
+// LosesData checks that a holder learns at its next heartbeat that the server has lost its lease, and that tokens still rise.
+func LosesData(t *testing.T, open Opener, lose func()) {
+	t.Helper()
+	first := Acquire(t, open(), "lost")
+	lose()
+	second := Acquire(t, open(), "lost")
+	if second.Grant().Token <= first.Grant().Token {
+		t.Errorf("token %d came after %d", second.Grant().Token, first.Grant().Token)
+	}
+	if err := Beat(t, first); !errors.Is(err, backends.ErrLost) {
+		t.Errorf("the first holder got %v", err)
+	}
+	if err := second.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
+		t.Errorf("the second holder got %v", err)
+	}
+}
+
+// Freezer is a server that can stop answering without closing its connections.
+type Freezer interface {
+	Freeze()
+	Thaw()
+}
+
+// Frozen checks that a signal ends each call to a frozen server, whether it is connected yet or not, and that a lease outlives
+// the freeze.
+func Frozen(t *testing.T, open Opener, server Freezer) {
+	t.Helper()
+	held, released := Acquire(t, open(), "frozen"), Acquire(t, open(), "released")
+	hanging := map[string]func(context.Context) error{
+		"Renew":   func(ctx context.Context) error { return held.Renew(ctx, time.Minute) },
+		"Release": func(ctx context.Context) error { return released.Release(ctx, backends.End{Outcome: backends.Failed}) },
+	}
+	for method := range methods(open()) {
+		connected := open()
+		load(t, connected, "k/none")
+		for state, s := range map[string]backends.Store{" when connected": connected, " while connecting": open()} {
+			hanging[method+state] = func(ctx context.Context) error { defer s.Close(); return methods(s)[method](ctx) }
+		}
+	}
+	server.Freeze()
+	for probe := open(); ; { // the server's threads stop a moment after the signal
+		if _, _, err := probe.Load(Within(t, 100*time.Millisecond), "k/none"); err != nil {
+			break
+		}
+	}
+	ctx, cancel := context.WithCancel(t.Context()) // without a deadline, which is all that some libraries look at
+	time.AfterFunc(200*time.Millisecond, cancel)
+	var all sync.WaitGroup
+	for name, call := range hanging {
+		all.Go(func() {
+			began := time.Now()
+			if err := call(ctx); err == nil || backends.Positive(err) || errors.Is(err, backends.ErrConflict) || time.Since(began) > 2*time.Second {
+				t.Errorf("%s returned %v after %v", name, err, time.Since(began))
+			}
+		})
+	}
+	all.Wait()
+	server.Thaw()
+	if err := Beat(t, held); err != nil {
+		t.Errorf("after the freeze: %v", err)
+	}
+}
+
+// methods returns a call of each method of s that uses the server.
+func methods(s backends.Store) map[string]func(context.Context) error {
+	all := map[string]func(context.Context) error{
+		"Load":   func(ctx context.Context) error { _, _, err := s.Load(ctx, "k/none"); return err },
+		"Swap":   func(ctx context.Context) error { _, _, err := s.Swap(ctx, "x/late", "", nil); return err },
+		"List":   func(ctx context.Context) error { _, err := s.List(ctx, "k/"); return err },
+		"Delete": func(ctx context.Context) error { return s.Delete(ctx, "k/none") },
+	}
+	if s, ok := s.(backends.Watcher); ok {
+		all["Watch"] = func(ctx context.Context) error { return s.Watch(ctx, "k/none", "") }
+	}
+	if s, ok := s.(backends.Initer); ok {
+		all["Init"] = s.Init
+	}
+	if s, ok := s.(backends.Doctor); ok {
+		all["Doctor"] = func(ctx context.Context) error {
+			if c := s.Doctor(ctx)[0]; !c.OK {
+				return errors.New(c.Cause)
+			}
+			return nil
+		}
+	}
+	return all
+}
+
+// Findings checks what doctor has a remedy for. The pattern is matched against lines like "advice servers: cause; remedy".
+func Findings(t *testing.T, s backends.Store, pattern string) {
+	t.Helper()
+	var lines []string
+	for _, c := range s.(backends.Doctor).Doctor(Within(t, patience)) {
+		if line := c.Check + ": " + c.Cause + "; " + c.Remedy; !c.OK {
+			lines = append(lines, "failed "+line)
+		} else if c.Remedy != "" {
+			lines = append(lines, "advice "+line)
+		}
+	}
+	if got := strings.Join(lines, "\n"); !regexp.MustCompile(pattern).MatchString(got) {
+		t.Errorf("doctor found %q, want %q", got, pattern)
+	}
+}

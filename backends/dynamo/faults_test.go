@@ -1,0 +1,81 @@
+package dynamo_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/backends/dynamo"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+func testFaults(t *testing.T, server *testserver.Cloud) {
+	at := func(addr string) backends.Store { return open(t, "dynamodb://faults?endpoint=http://"+addr) }
+	reopen := func() backends.Store { return at(server.Addr()) }
+	s := reopen().(*dynamo.Store)
+	create := func() {
+		backendtest.Refuses(t, s, backendtest.Permanent, "lockrun init")
+		backendtest.Findings(t, s, "^failed write: .*lockrun init")
+		if err := s.Init(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		backendtest.Findings(t, s, "^$")
+	}
+	post := func(action, body string) {
+		header := map[string]string{"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + action}
+		if _, err := s.Do(t.Context(), "POST", "http://"+server.Addr(), header, []byte(body)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	create()
+	post("CreateTable", `{"TableName": "users", "BillingMode": "PAY_PER_REQUEST",
+		"AttributeDefinitions": [{"AttributeName": "id", "AttributeType": "S"}], "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}]}`)
+	backendtest.WrongAddresses(t, at)
+	backendtest.Refuses(t, open(t, "dynamodb://faults?endpoint=https://"+server.Addr()), backendtest.Permanent, "does not speak TLS")
+	users := open(t, "dynamodb://users?endpoint=http://"+server.Addr()).(*dynamo.Store)
+	backendtest.Fails(t, users.Init(t.Context()), backendtest.Permanent, "not lockrun's")
+	backendtest.Refuses(t, users, backendtest.Permanent, "not lockrun's")
+	for _, attribute := range []string{"owner", "version"} {
+		post("PutItem", `{"TableName": "faults", "Item": {"kind": {"S": "k"}, "name": {"S": "foreign"}, "`+attribute+`": {"S": "42"}}}`)
+		backendtest.Foreign(t, s)
+	}
+	backendtest.Frozen(t, reopen, server)
+	backendtest.LosesData(t, reopen, func() { server.RestartEmpty(); create() })
+}
+
+// These are answers of the real service, which no stand-in gives.
+func TestRefusals(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	for code, want := range map[string]string{"AccessDenied": "allow dynamodb:", "UnrecognizedClient": "check the credentials", "InvalidSignature": "check the secret key"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"__type":"com.amazon.coral.service#`+code+`Exception"}`, http.StatusBadRequest)
+		}))
+		defer server.Close()
+		backendtest.Refuses(t, open(t, "dynamodb://locks?endpoint="+server.URL), backendtest.Permanent, want)
+	}
+}
+
+func TestWrongURLs(t *testing.T) {
+	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_DYNAMODB"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("AWS_CONFIG_FILE", "/none")
+	for url, want := range map[string]string{
+		"dynamodb://table":                         "AWS_REGION",
+		"dynamodb://table/x?region=eu-west-1":      "one table",
+		"dynamodb://table?endpoint=localhost:8000": "endpoint=http://host:port",
+		"dynamodb://table?region=eu-west-1&x=y":    "it takes region, endpoint",
+		"dynamodb://table?region=eu-west-1":        "",
+	} {
+		u, err := backends.ParseURL(url)
+		if err == nil {
+			_, err = dynamo.Open(u, backends.Options{})
+		}
+		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: %v", url, err)
+		}
+	}
+}

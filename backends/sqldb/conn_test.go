@@ -1,0 +1,19 @@
+package sqldb
+
+import (
+	"context"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends/backendtest"
+)
+
+// firstOnly is a proxy that answers only the first statement of a request, which returns no rows.
+type firstOnly struct{}
+
+func (firstOnly) ask(context.Context, string) ([][][]byte, error) { return nil, nil }
+func (firstOnly) close()                                          {}
+
+func TestProxyThatDropsStatements(t *testing.T) {
+	s := &Store{dialect: mysqlDialect, pool: pool{dial: func(context.Context) (conn, error) { return firstOnly{}, nil }}}
+	backendtest.Refuses(t, s, backendtest.Permanent, "several statements")
+}

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Checked is what a Doctor found: that all is well, or an error.
-func Checked(s Store, what, well string, err error) Check {
-	c := Check{Backend: s.Name(), Check: what, OK: err == nil, Cause: well}
+// Checked returns the finding for a check that ended with err. fine is the text if err is nil.
+func Checked(s Store, what, fine string, err error) Check {
+	c := Check{Backend: s.Name(), Check: what, OK: err == nil, Cause: fine}
 	if err != nil {
 		c.Cause = err.Error()
 	}
@@ -19,8 +19,8 @@ func Checked(s Store, what, well string, err error) Check {
 	return c
 }
 
-// CheckWrites examines for a Doctor whether documents can be written. It asks for a write whose condition cannot hold, since no
-// document has the version never. So nothing is written, but servers look at rights first.
+// CheckWrites checks that documents can be written. It tries a write at the version never, which no document has. So nothing is
+// written, but servers check rights first.
 func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	_, _, err := s.Swap(ctx, "k/~", never, nil)
 	if errors.Is(err, ErrConflict) {
@@ -29,8 +29,7 @@ func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	return []Check{Checked(s, "write", "leases can be taken", err)}
 }
 
-// CheckServers examines for a Doctor whether each of n servers answers, since together they hide that one is down until the next
-// one goes. ask asks one of them.
+// CheckServers asks each of n servers on its own, since a cluster hides a dead server until the next one fails.
 func CheckServers(s Store, n int, ask func(i int) error) Check {
 	errs := make([]error, n)
 	_ = Each(n, func(i int) error { errs[i] = ask(i); return nil })

@@ -13,8 +13,7 @@ import (
 
 // Helpers for implementing Store.
 
-// Each calls f for 0 to n-1, up to 32 at once, and returns one of the errors. Stores use it that have no request for many
-// documents.
+// Each calls f for 0 to n-1, up to 32 at once, and returns one of the errors. It is for servers that have no batch requests.
 func Each(n int, f func(i int) error) error {
 	errs, slots := make([]error, n), make(chan struct{}, 32)
 	var all sync.WaitGroup
@@ -41,7 +40,7 @@ func LoadEach(ctx context.Context, names []string, read func(ctx context.Context
 	return items, now, err
 }
 
-// InOrder returns what Load has to return, from the documents that were found.
+// InOrder arranges the documents that were found as Load has to return them.
 func InOrder(names []string, found []Item) []Item {
 	have := map[string]Item{}
 	for _, it := range found {

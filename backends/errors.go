@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// ErrLost means that the lease is positively no longer ours: expired, broken, removed, or somebody else's by now.
+// ErrLost means that the lease is definitely no longer ours: expired, broken, removed, or somebody else's by now.
 var ErrLost = errors.New("the lease is no longer ours")
 
-// ErrNotHeld means that there was positively nothing to break or to resume.
+// ErrNotHeld means that there was definitely nothing to break or to resume.
 var ErrNotHeld = errors.New("not held")
 
-// HeldError means that somebody else positively has the lease, or that the key is paused, and says who.
+// HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
 type HeldError struct {
 	Key    string
 	Holder string // who holds the slot that will be free first, or runs the same run id, or who paused the key
@@ -63,12 +63,12 @@ func (e *DoneError) Error() string {
 	return fmt.Sprintf("run %q of %q already succeeded at %s", e.RunID, e.Key, e.At.UTC().Format(time.RFC3339))
 }
 
-// Error is an answer that is not known, with what a person needs to act on it. Its text is one line and holds no secret.
+// Error is an unknown answer, with what a person needs to act on it. Its text is one line and holds no secret.
 type Error struct {
 	Op        string // what was tried: "take the lease"
 	Backend   string // Backend.Name
 	Err       error  // why it failed
-	Remedy    string // what to do about it; "" where nobody knows
+	Remedy    string // what to do about it; "" if unknown
 	Permanent bool   // asking again would give the same answer
 }
 
@@ -88,7 +88,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// withoutStop takes the full stop from the end of what a server or the system said as a sentence, since more may follow.
+// withoutStop removes the full stop from a server's message, since a remedy may follow.
 func withoutStop(s string) string {
 	if t, found := strings.CutSuffix(s, "."); found && !strings.HasSuffix(t, ".") {
 		return t
@@ -104,7 +104,7 @@ func Permanent(cause, remedy string) error {
 	return &Error{Err: errors.New(cause), Remedy: remedy, Permanent: true}
 }
 
-// IsPermanent tells whether asking again is useless.
+// IsPermanent reports whether asking again is useless.
 func IsPermanent(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Permanent
@@ -126,8 +126,8 @@ func (e *UsageError) Error() string {
 	return s
 }
 
-// Positive tells whether err is something that a store, or a check before it was asked, positively said. All other errors
-// but nil mean that the answer is not known.
+// Positive reports whether err is a definite refusal, by a store or by a check before it. Any other error means that the answer
+// is unknown.
 func Positive(err error) bool {
 	var held *HeldError
 	var done *DoneError
@@ -135,7 +135,7 @@ func Positive(err error) bool {
 	return errors.As(err, &held) || errors.As(err, &done) || errors.As(err, &usage) || errors.Is(err, ErrLost) || errors.Is(err, ErrNotHeld)
 }
 
-// InWords is err in one line of other words, for people; errors.Is and errors.As still find what is behind them.
+// InWords returns err with another message, on one line. errors.Is and errors.As still find err.
 func InWords(text string, err error) error {
 	return &reworded{strings.Join(strings.Fields(text), " "), err}
 }
@@ -148,7 +148,7 @@ type reworded struct {
 func (r *reworded) Error() string { return r.text }
 func (r *reworded) Unwrap() error { return r.err }
 
-// IsHangUp tells whether the other side ended the connection.
+// IsHangUp reports whether the other side ended the connection.
 func IsHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
@@ -184,11 +184,11 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	case errors.As(err, &dns):
 		return "cannot look up " + dns.Name + ": " + dns.Err, "check the host in the URL, and this host's name servers", false
 	case errors.As(err, &certificate) && errors.As(err, &authority):
-		return certificate.Err.Error(), "name the authority's certificate by ca=FILE, or in SSL_CERT_FILE", true
+		return certificate.Err.Error(), "give the authority's certificate with ca=FILE or SSL_CERT_FILE", true
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return invalid.Error(), "check this host's clock, or renew the server's certificate", true
 	case errors.As(err, &certificate):
-		return certificate.Err.Error(), "use the name that the certificate has", true
+		return certificate.Err.Error(), "use a host name that is in the certificate", true
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "it does not speak TLS", "leave TLS out, or correct the port", true
 	case strings.Contains(err.Error(), "remote error: tls:"):
@@ -198,12 +198,12 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused", "check the port, and that the server is running", false
 	case IsHangUp(err):
-		return "it closed the connection", "check whether the port wants TLS, and that the server is well", false
+		return "it closed the connection", "check whether the port needs TLS, and the server's log", false
 	}
 	return withoutOperation(err), "check the address, and this host's network", false
 }
 
-// withoutOperation leaves out what net and net/http say before the cause.
+// withoutOperation strips the prefix that net and net/http put before the cause.
 func withoutOperation(err error) string {
 	var op *net.OpError
 	var u *url.Error

@@ -89,7 +89,7 @@ func (s State) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// some is nil for a zero value.
+// some returns nil for a zero value.
 func some[T comparable](v T) *T {
 	var zero T
 	if v == zero {

@@ -24,7 +24,7 @@ const (
 	Crashed     Outcome = "crashed"     // the lease ran out, or its holder died, without a release
 )
 
-// Refusal tells whether the outcome belongs to a run that never had a lease. Refusals are kept apart from runs.
+// Refusal reports whether the outcome belongs to a run that never had a lease. Refusals are kept apart from runs.
 func (o Outcome) Refusal() bool {
 	return o == Skipped || o == Done || o == Unavailable
 }
@@ -62,15 +62,15 @@ type Keep struct {
 // DefaultKeep is what the contract promises.
 var DefaultKeep = Keep{Runs: 1000, Age: 90 * 24 * time.Hour, DoneAge: 400 * 24 * time.Hour}
 
-// Key states, as Status tells them.
+// Key states, as Status reports them.
 const (
-	Held   = "held"   // also while a minimum hold runs
-	Free   = "free"   //
+	Held   = "held" // also while a minimum hold runs
+	Free   = "free"
 	Paused = "paused" // and not held
 )
 
-// State is what Status tells about one key, or one slot of it. Pointers are nil where nothing applies or the store cannot
-// tell.
+// State is the status of one key, or of one slot of it. A pointer is nil if the field does not apply or the store does not know
+// it.
 type State struct {
 	Key        string
 	State      string
@@ -99,11 +99,11 @@ type PastPause struct {
 // MinimumHold is the reason given for a slot that is taken only because its minimum hold still runs.
 const MinimumHold = "minimum hold"
 
-// SameRun is the reason given where the holder's run has the run id that was asked for: no other slot helps.
+// SameRun is the reason given if the holder has the run id that was asked for, so that no other slot helps.
 const SameRun = "the same run id"
 
-// NotLoose is the reason why Attach does not hand out a live lease. Freed by somebody else, the key would pass on while
-// COMMAND goes on, and its run would count as done whatever becomes of it.
+// NotLoose is the reason why Attach refuses a live lease. If somebody else released it, the key would pass on while COMMAND still
+// runs, and the run would count as done however it ends.
 const NotLoose = "it belongs to a running lockrun, which renews and releases it itself"
 
 // Refused is the record of a request that was refused with err, a *HeldError or *DoneError, at the store's time at.
@@ -139,8 +139,7 @@ func (e *HeldError) why() string {
 	return s
 }
 
-// AlsoPaused adds to the state of a lease that its key is paused, with p's words in front of other reasons. The state stays
-// held, and the next run will not start: somebody who looks only at the lease would expect it to.
+// AlsoPaused adds a pause to the reason of a held key. Otherwise a reader would expect the next run to start.
 func (s *State) AlsoPaused(p *HeldError) {
 	why := p.why()
 	if s.Reason != "" {
@@ -149,11 +148,10 @@ func (s *State) AlsoPaused(p *HeldError) {
 	s.Reason = why
 }
 
-// Complete is the record that a store keeps of a token after it had old and was told new.
+// Complete merges a new record into the one that is stored for the same token.
 //
-// Only what was written without asking the run itself is open to correction: crashed, which a taker had to assume,
-// becomes what the run says of itself, and unlocked keeps outcome and reason, since that is why the run ended, and takes
-// over how. Whatever a release wrote stands, so that a record that arrives twice, or late, changes nothing.
+// Only what others wrote about a run can be corrected. crashed was a guess, so the run's own outcome replaces it. unlocked keeps
+// its outcome and reason, and gains the details. What a release wrote stands, so a late or repeated record changes nothing.
 func Complete(old, new Record) Record {
 	switch old.Outcome {
 	case Crashed, Lost:
@@ -172,19 +170,17 @@ func Complete(old, new Record) Record {
 	return old
 }
 
-// Released tells whether the outcome is one that only the holder's own release writes, so that a store which finds it
-// beside a token knows a repeated release by it.
+// Released reports whether only the holder's own release writes this outcome. That is how a repeated release is recognised.
 func (o Outcome) Released() bool {
 	return o == Succeeded || o == Failed || o == TimedOut || o == NotStarted
 }
 
-// Matches tells whether r is one of the records that q asks for, its limit apart.
+// Matches reports whether q asks for r, ignoring the limit.
 func (q Query) Matches(r Record) bool {
 	return (q.Key == "" || q.Key == r.Key) && !r.EndedAt.Before(q.Since) && (q.Outcomes == nil || slices.Contains(q.Outcomes, r.Outcome))
 }
 
-// Select returns those of all that q asks for, at most as many as its limit says, in the order in which they came. It
-// reuses all. Stores whose query language does not filter, or that add records to what it found, end with it.
+// Select returns the records that q asks for, in order and up to its limit. It reuses the slice.
 func (q Query) Select(all []Record) []Record {
 	all = slices.DeleteFunc(all, func(r Record) bool { return !q.Matches(r) })
 	if q.Limit > 0 && len(all) > q.Limit {

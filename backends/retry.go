@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// UntilAnswered repeats f until its answer is known, or useless to ask for again, or ctx ends. What f does has to be
-// repeatable.
+// UntilAnswered calls f until its answer is definite, its error is permanent, or ctx ends. f must be safe to repeat.
 func UntilAnswered(ctx context.Context, f func() error) error {
 	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
 		err := f()
@@ -23,7 +22,7 @@ func Within[T any](ctx context.Context, d time.Duration, f func(context.Context)
 	return f(ctx)
 }
 
-// Sleep waits for d and tells whether it has passed before ctx ended; where both are over already, ctx counts.
+// Sleep waits for d, and reports false if ctx ends first or has already ended.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if ctx.Err() != nil {
 		return false
@@ -38,7 +37,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Ended is ctx.Err, also in the moment between a dialler's time-out at ctx's deadline and ctx's own.
+// Ended is like ctx.Err, but also covers the moment when a dialler has timed out at ctx's deadline and ctx has not noticed yet.
 func Ended(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); ok && ctx.Err() == nil && !time.Now().Before(d) {
 		return context.DeadlineExceeded

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Store keeps small documents by name. It is all that a new backend has to implement; package lease makes leases of it.
+// Store keeps small documents by name. It is all that a new backend has to implement; package lease builds leases on it.
 //
 // A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. Its entry in stores.go
 // is lease.Over(x.Open). Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
@@ -33,7 +33,7 @@ type Store interface {
 	Load(ctx context.Context, names ...string) (items []Item, now time.Time, err error)
 
 	// Swap writes data under name if the document there still has this version. Version "" means that there must be none.
-	// found is the document that is there now. If its version was another, nothing was written, and the error is ErrConflict.
+	// found is the document that is there now. If its version differed, nothing was written, and the error is ErrConflict.
 	// It may be the caller's own all the same, if an earlier answer was lost. now is the store's clock.
 	Swap(ctx context.Context, name, version string, data []byte) (found Item, now time.Time, err error)
 
@@ -41,7 +41,7 @@ type Store interface {
 	// missing whose Swap had returned.
 	List(ctx context.Context, prefix string) (names []string, err error)
 
-	// Delete removes documents, whatever their versions. Names that do not exist are no error. It is only used for
+	// Delete removes documents, whatever their versions. Names that do not exist are not an error. It is only used for
 	// documents that nobody needs any more, so it may arrive late.
 	Delete(ctx context.Context, names ...string) error
 
@@ -56,16 +56,16 @@ type Item struct {
 	Data    []byte
 }
 
-// ErrConflict means that the document positively has another version.
+// ErrConflict means that the document definitely has another version.
 var ErrConflict = errors.New("it was changed by somebody else")
 
-// Watcher is implemented by stores that can tell when a document changes. On other stores, waiting runs look again and again.
+// Watcher is implemented by stores that can report changes. On other stores, waiting runs poll.
 type Watcher interface {
 	// Watch returns nil when the document may have another version than this one, and ctx's error when ctx ends first.
 	Watch(ctx context.Context, name, version string) error
 }
 
-// Blurred is implemented by stores whose clock is not exact, because several servers take turns in telling it.
+// Blurred is implemented by stores whose clock is not exact, for example because several servers take turns.
 type Blurred interface {
 	// Blur is how far the clock of an answer may be off, either way. A lease is taken over later by up to twice as much.
 	Blur() time.Duration
@@ -77,8 +77,8 @@ type Syncer interface {
 	Sync(ctx context.Context) error
 }
 
-// Witness is implemented by stores whose holders are all on this host. There the kernel knows which of them live, so nobody
-// has to wait until the lease of a dead one runs out.
+// Witness is implemented by stores whose holders are all on this host. The kernel knows which of them are alive, so nobody has to
+// wait for a dead holder's lease to expire.
 type Witness interface {
 	// Attend returns a proof that the run of this owner lives. It lasts until Leave, or until the last process that has its
 	// file open has ended. Without a proof ("") the lease just runs out. Asking again returns the same proof.
@@ -87,30 +87,30 @@ type Witness interface {
 	// File is the open file of a proof that this process made, nil for any other. A guard that outlives lockrun keeps it.
 	File(proof string) *os.File
 
-	// Ended tells whether a proof has positively ended.
+	// Ended reports whether a proof has definitely ended.
 	Ended(proof string) bool
 
 	// Leave ends the proof of an owner.
 	Leave(owner string)
 }
 
-// Options are what every driver is opened with, beside its URL.
+// Options are what a store is opened with, besides its URL.
 type Options struct {
 	// Keep bounds the history; zero fields mean those of DefaultKeep.
 	Keep Keep
 
-	// ReadOnly says that nothing will be written, so that an asking command neither creates a store nor needs the right
+	// ReadOnly says that nothing will be written, so that a command like status neither creates a store nor needs the right
 	// to write. The embedded store's absence then reads as no keys and no history.
 	ReadOnly bool
 
-	// Password is used where the URL has none. It comes from a file or from the configuration and is never printed.
+	// Password is used if the URL has none. It comes from a file or from the configuration and is never printed.
 	Password string
 
-	// Timeout bounds whatever the driver does without a context of its own, like dialling again. 0: 5 s.
+	// Timeout bounds whatever the store does without a context of its own, like dialling again. 0: 5 s.
 	Timeout time.Duration
 }
 
-// DefaultTimeout is the bound on an exchange with the store where nobody asked for another.
+// DefaultTimeout is the default limit for one exchange with the store.
 const DefaultTimeout = 5 * time.Second
 
 // WithDefaults returns o with every zero field that has a default set to it.
@@ -122,6 +122,5 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// OpenFunc is what each driver offers to the table of schemes. It returns *UsageError for a URL that has to be
-// corrected, and *Error for a store that cannot be opened.
+// OpenFunc opens the backend of a URL. It returns *UsageError if the URL is wrong, and *Error if the store cannot be opened.
 type OpenFunc func(ctx context.Context, u *URL, o Options) (Backend, error)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// TLS is what the parameters ca, cert, key and server_name ask for. Without ca the system's roots count, and with them
-// SSL_CERT_FILE; without server_name the host's own name is checked. A file that cannot be used gives *UsageError.
+// TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's
+// roots, including SSL_CERT_FILE. A file that cannot be used gives a *UsageError.
 func (u *URL) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Param("server_name")}
 	return c, cmp.Or(u.setRoots(c), u.setCertificate(c))
@@ -39,7 +39,7 @@ func (u *URL) setRoots(c *tls.Config) error {
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return u.wrong("ca cannot be read: "+fileCause(err), "check the file and its rights")
+		return u.wrong("ca cannot be read: "+fileCause(err), "check the path and its permissions")
 	}
 	c.RootCAs = x509.NewCertPool()
 	if !c.RootCAs.AppendCertsFromPEM(text) {
@@ -66,5 +66,5 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	return nil
 }
 
-// fileCause is an error about a file as one line that names it.
+// fileCause returns a file error on one line.
 func fileCause(err error) string { return strings.ReplaceAll(err.Error(), "\n", " ") }

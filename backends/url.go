@@ -13,15 +13,14 @@ import (
 	"unicode/utf8"
 )
 
-// URL is a backend URL taken apart. net/url cannot read the lists of hosts that several backends need, and quietly
-// accepts passwords that only look as if they had been understood; see ParseURL.
+// URL is a parsed backend URL. net/url cannot parse lists of hosts, and silently misreads some passwords; see ParseURL.
 type URL struct {
 	Scheme      string              // lower case: "redis+sentinel"
 	User        string              // decoded
 	Password    string              // decoded; never printed
-	HasPassword bool                // an empty password was given, as against none
-	Hosts       []string            // as written: "h1:6379", "[::1]:6379"; nil where there is none
-	Path        string              // decoded, with its leading slash; "" where there is none
+	HasPassword bool                // an empty password was given, rather than none
+	Hosts       []string            // as written: "h1:6379", "[::1]:6379"; nil if there is none
+	Path        string              // decoded, with its leading slash; "" if there is none
 	Query       map[string][]string // decoded
 }
 
@@ -60,10 +59,10 @@ func validScheme(s string) bool {
 	return s != "" && strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789+-.") == ""
 }
 
-// neverRaw tells what no part of a URL may have unencoded.
+// neverRaw reports whether r has to be encoded in every part of a URL.
 func neverRaw(r rune) bool { return r == '#' || r == ' ' || r == utf8.RuneError || isControl(r) }
 
-// decode reads what may be encoded. There may be no NUL byte in it, since below every store there is C.
+// decode unescapes the parts of a URL. It rejects NUL bytes, since most servers are written in C.
 func (u *URL) decode(login, path, query string) bool {
 	if strings.ContainsFunc(login, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`"<>[]\^{|}`+"`", r) }) {
 		return false
@@ -101,7 +100,7 @@ func (u *URL) checkHosts(login bool) error {
 	return nil
 }
 
-// isProject tells a project of a Google organisation, like example.com:project, from a host.
+// isProject reports whether h is a Google project with a domain, like example.com:project.
 func (u *URL) isProject(h string) bool { return u.Scheme == "firestore" && strings.Contains(h, ".") }
 
 func (u *URL) wrongHost(why string, login bool) error {
@@ -125,7 +124,7 @@ func (u *URL) Only(known ...string) error {
 	return nil
 }
 
-// Param returns the value of a query parameter, "" where it is not given.
+// Param returns the value of a query parameter, "" if it is not given.
 func (u *URL) Param(name string) string { return url.Values(u.Query).Get(name) }
 
 // String is the URL without password and without the values of its parameters, for messages.
@@ -137,8 +136,7 @@ func (u *URL) String() string {
 	return s + strings.Join(u.Hosts, ",") + (&url.URL{Path: u.Path}).EscapedPath()
 }
 
-// Redact returns raw fit for a message: without user, password and the values of parameters, also where raw is no URL
-// that ParseURL would accept. Of one that is ambiguous only the scheme is left.
+// Redact returns raw without its password and parameters, for messages. If raw cannot be parsed, only the scheme is left.
 func Redact(raw string) string {
 	u, err := ParseURL(raw)
 	if err == nil {

@@ -75,8 +75,8 @@ func TestPortsRefused(t *testing.T) {
 	}
 }
 
-// What is wrong with a host is told of the hosts; of passwords only where there may be one.
-func TestBadHostsAreToldAsSuch(t *testing.T) {
+// An error about a host mentions passwords only if the URL may have one.
+func TestBadHosts(t *testing.T) {
 	for raw, want := range map[string]string{
 		"zookeeper://h1,,h2/x":         "a host is not like name",
 		"zookeeper://h1,/x":            "a host is not like name",

@@ -76,7 +76,7 @@ func key(name string) object {
 	return object{"kind": text{kind}, "name": text{rest}}
 }
 
-// ask expects status 400, if at all, which DynamoDB has for most refusals.
+// ask sends one request. DynamoDB answers most refusals with status 400.
 func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*backends.Answer, error) {
 	return s.Ask(ctx, "POST", s.url, map[string]string{"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + what}, body, into, expected...)
 }
@@ -91,7 +91,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.InOrder(names, found), now, err
 }
 
-// get asks for at most 100 items at once, and may be answered only some of them.
+// get asks for at most 100 items at once, and asks again for those that the server left out.
 func (s *Store) get(ctx context.Context, names []string) (found []backends.Item, now time.Time, err error) {
 	var left []any
 	for _, name := range names {
@@ -185,7 +185,7 @@ type keyElement struct{ AttributeName, KeyType string }
 
 var keySchema = []keyElement{{"kind", "HASH"}, {"name", "RANGE"}}
 
-// plan is a table that is paid for by request.
+// plan describes the table, with on-demand billing.
 func (s *Store) plan() object {
 	attribute := func(name string) object { return object{"AttributeName": name, "AttributeType": "S"} }
 	return object{"TableName": s.table, "BillingMode": "PAY_PER_REQUEST", "AttributeDefinitions": []object{attribute("kind"), attribute("name")},

@@ -1,8 +1,8 @@
-// Package etcd keeps documents as keys of etcd. It asks by JSON, which etcd takes beside gRPC, since the gRPC client would cost
+// Package etcd keeps documents as keys of etcd. It uses etcd's JSON gateway, since the gRPC client would cost
 // every start of lockrun 4 ms.
 //
 // The value of a key begins with the document's version, a random word in a line of its own. A write is a transaction on the
-// condition that this word is still there. etcd's revisions would not do: they begin anew if the servers lose their data.
+// condition that this word is still there. etcd's revisions would not do: they restart if the servers lose their data.
 package etcd
 
 import (
@@ -26,7 +26,7 @@ type Store struct {
 	user, password string
 	timeout        time.Duration
 	urls           []string
-	at             atomic.Int32 // of the urls, the one that is asked
+	at             atomic.Int32 // index of the URL in use
 	token          atomic.Value // a string, once logged in
 }
 
@@ -71,7 +71,7 @@ func (s *Store) help(status int, _ string) string {
 	case http.StatusTooManyRequests:
 		return "if its database is full, compact and defragment it, and disarm the alarm"
 	}
-	return "check that most of the servers run and see each other"
+	return "check that most of the servers are running and can reach each other"
 }
 
 // sign adds the token of the login. The servers forget tokens that were not used for some minutes.
@@ -108,17 +108,17 @@ type reply struct {
 
 func (s *Store) url() string { return s.urls[int(s.at.Load())%len(s.urls)] }
 
-// ask goes on to the next server if one does not answer in its part of the time.
+// ask tries the next server if one does not answer within its share of the time.
 func (s *Store) ask(ctx context.Context, what string, body any) (r *reply, now time.Time, err error) {
 	for try := 0; try <= len(s.urls) && ctx.Err() == nil && !backends.IsPermanent(err); try++ {
 		at := s.at.Load()
 		bounded, cancel := context.WithTimeout(ctx, s.timeout/time.Duration(len(s.urls)))
 		r = &reply{}
-		a, no := s.Ask(bounded, "POST", s.url()+"/v3/kv/"+what, nil, body, r, http.StatusUnauthorized)
+		a, failed := s.Ask(bounded, "POST", s.url()+"/v3/kv/"+what, nil, body, r, http.StatusUnauthorized)
 		cancel()
 		switch {
-		case no != nil:
-			err = no
+		case failed != nil:
+			err = failed
 			s.at.CompareAndSwap(at, at+1)
 		case a.Status == http.StatusUnauthorized:
 			err = &backends.Error{Err: errors.New("it does not accept the login"), Remedy: "check user and password"}
@@ -130,7 +130,7 @@ func (s *Store) ask(ctx context.Context, what string, body any) (r *reply, now t
 	return nil, now, cmp.Or(err, ctx.Err())
 }
 
-// all asks for something about many names. A transaction has at most 128 requests.
+// all sends one kind of request for many names. A transaction holds at most 128 requests.
 func (s *Store) all(ctx context.Context, kind string, names []string) (found []backends.Item, first time.Time, err error) {
 	for some := range slices.Chunk(names, 128) {
 		requests := make([]object, len(some))
@@ -169,8 +169,8 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// Swap compares the beginning of the value. What begins with a word and a line's end lies between the word and the word with the
-// next character.
+// Swap compares a prefix of the value. etcd has no such test, but a value that starts with "version\n" sorts between "version"
+// and "version\v".
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	key := []byte(s.prefix + name)
 	same := []object{{"key": key, "target": "CREATE", "create_revision": 0}}

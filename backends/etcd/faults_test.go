@@ -31,7 +31,7 @@ func enableLogins(t *testing.T, server *testserver.Etcd) {
 	}
 }
 
-// Whatever is wrong is told in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)

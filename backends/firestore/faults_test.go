@@ -45,7 +45,7 @@ func TestIncompleteAnswers(t *testing.T) {
 	}
 }
 
-// What Google refuses is told with its remedy. The answers are the service's, which no emulator gives.
+// What Google refuses is reported with its remedy. The answers are the service's, which no emulator gives.
 func TestRefusals(t *testing.T) {
 	for body, remedy := range map[string]string{
 		`{"error":{"code":403,"status":"PERMISSION_DENIED","message":"Missing or insufficient permissions."}}`:                                           "roles/datastore.user",

@@ -48,7 +48,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	return s, s.connect(u)
 }
 
-// connect chooses between Google, another way to it, and an emulator, which needs no credentials.
+// connect chooses between Google, a custom endpoint, and an emulator, which needs no credentials.
 func (s *Store) connect(u *backends.URL) error {
 	endpoint := u.Param("endpoint")
 	if host := os.Getenv("FIRESTORE_EMULATOR_HOST"); endpoint == "" && host != "" {
@@ -73,7 +73,7 @@ func (s *Store) connect(u *backends.URL) error {
 func (s *Store) help(emulator bool, status int, code string) string {
 	switch {
 	case emulator:
-		return "check that Firestore's emulator is at " + strings.TrimSuffix(s.url, "/v1/") + ", and unset FIRESTORE_EMULATOR_HOST if Google is meant"
+		return "check that Firestore's emulator is at " + strings.TrimSuffix(s.url, "/v1/") + ", and unset FIRESTORE_EMULATOR_HOST to use Google's service"
 	case code == "SERVICE_DISABLED":
 		return "run gcloud services enable firestore.googleapis.com --project " + s.project
 	case code == "FAILED_PRECONDITION":
@@ -85,7 +85,7 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	case status == 404:
 		return "check project and database in the URL, or create it: gcloud firestore databases create --project " + s.project
 	case status == 429:
-		return "look at the quotas and the billing of project " + s.project
+		return "check the quotas and the billing of project " + s.project
 	}
 	return ""
 }
@@ -94,7 +94,7 @@ func (s *Store) Name() string { return s.name }
 
 type object = map[string]any
 
-// document is one as Firestore has it. A write that changes nothing would keep its Updated, so each write has another Nonce.
+// document is a Firestore document. A write that changes nothing would keep Updated, so each write has a new Nonce.
 type document struct {
 	Name   string `json:"name"`
 	Fields struct {

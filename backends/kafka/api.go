@@ -6,8 +6,8 @@ import (
 	"github.com/segmentio/kafka-go/protocol"
 )
 
-// These are the requests and answers that lockrun uses, in one version each, which Kafka 2.1 to 4 know. To ask a broker for its
-// own versions would be one exchange more. kafka-go has them all, but prepares them at every start of lockrun, for any store.
+// These are the requests and answers that lockrun uses, in one version each, which Kafka 2.1 to 4 know. Asking a broker for its
+// own versions would cost another exchange. kafka-go has them all, but prepares them at every start of lockrun, for any store.
 
 var register = sync.OnceFunc(func() {
 	protocol.Register(&produceRequest{}, &produceAnswer{})

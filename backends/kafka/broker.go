@@ -31,7 +31,7 @@ type link struct {
 	target
 	wait   time.Duration  // for new records
 	conn   *protocol.Conn // nil: none
-	broker string         // whom it leads to
+	broker string         // the address of conn
 	first  int            // which broker of the URL is asked first
 
 	// What the last answers said.
@@ -105,7 +105,7 @@ func (l *link) ask(ctx context.Context, all ...protocol.Message) error {
 	}
 }
 
-// dial connects to the leader. It asks a broker of the URL who that is, and the next time another one if this one does not answer.
+// dial connects to the leader, after asking one of the URL's brokers for it. If that broker fails, the next call tries another.
 func (l *link) dial(ctx context.Context) error {
 	if l.conn != nil {
 		return nil
@@ -132,7 +132,7 @@ func (l *link) meet(ctx context.Context, broker string) error {
 	}
 	if err == nil {
 		l.several.Store(len(l.partition.Replicas) > 1)
-		err = l.unfit(settings(0)[:vital])
+		err = l.checkSettings(settings(0)[:vital])
 	}
 	if err != nil {
 		l.hangUp()
@@ -140,14 +140,14 @@ func (l *link) meet(ctx context.Context, broker string) error {
 	return err
 }
 
-// connect also logs in.
+// connect dials a broker and logs in.
 func (l *link) connect(ctx context.Context, broker string) error {
 	l.broker = broker
-	one, cancel := l.part(ctx)
+	one, cancel := l.oneTry(ctx)
 	defer cancel()
 	c, err := l.dialer.DialContext(one, "tcp", broker)
 	if backends.IsHangUp(err) {
-		err = tls.RecordHeaderError{} // so do brokers without TLS
+		err = tls.RecordHeaderError{} // brokers without TLS hang up
 	}
 	if err != nil {
 		return l.explain(one, err)
@@ -164,28 +164,29 @@ func (l *link) connect(ctx context.Context, broker string) error {
 	return l.explain(ctx, err)
 }
 
-// part leaves time to ask another broker if one hangs.
-func (t *target) part(ctx context.Context) (context.Context, context.CancelFunc) {
+// oneTry limits one try, to leave time for another broker if this one hangs.
+func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, max(3*time.Second, 10*time.Second/time.Duration(len(t.brokers))))
 }
 
-// number is in all requests and their answers. kafka-go would reserve as much memory as any other answer seems to ask for.
-const number = 0x10c4
+// correlationID is the correlation id of all requests. Checking it first keeps kafka-go from allocating whatever size a foreign answer
+// seems to have.
+const correlationID = 0x10c4
 
 // send writes all requests at once, and then reads the answers.
 func (l *link) send(ctx context.Context, all ...protocol.Message) (err error) {
-	ctx, cancel := l.part(ctx)
+	ctx, cancel := l.oneTry(ctx)
 	defer cancel()
-	conn := l.conn // the end of ctx may come when there is another one, or none
+	conn := l.conn // l.conn may have changed by the time ctx ends
 	conn.SetDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = protocol.WriteRequest(l.conn, all[i].ApiKey().MaxVersion(), number, "lockrun", all[i])
+		err = protocol.WriteRequest(l.conn, all[i].ApiKey().MaxVersion(), correlationID, "lockrun", all[i])
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
 		var head []byte
 		var a protocol.Message
-		if head, err = l.conn.Peek(8); err == nil && binary.BigEndian.Uint32(head[4:]) != number {
+		if head, err = l.conn.Peek(8); err == nil && binary.BigEndian.Uint32(head[4:]) != correlationID {
 			err = errNotKafka
 		}
 		if err == nil {

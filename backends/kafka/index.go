@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// late is how many records may come between what the writer of a change had read and the change. One that comes later does
-// not count, and its writer tries again. So nobody has to look at more than these to judge a change.
+// late is how many records may lie between the last one that a writer read and its change. A later change does not count, and its
+// writer retries. This bounds what a reader needs to judge a change.
 const late = 512
 
 // record is a record of the topic.
@@ -22,16 +22,16 @@ type record struct {
 	doc     int64 // this is the last change of this name that counts
 }
 
-// mark is what a record of lockrun has beside its name and document. All but ID is only there if it changes a document.
+// mark is the header of a record that lockrun wrote. A record that changes no document has only an ID.
 type mark struct {
-	ID    string          // random. A record that was sent twice has the same twice
+	ID    string          // random, but the same if the record is sent again
 	Read  int64           `json:",omitempty"` // its writer knew all records before this offset,
 	Seen  string          `json:",omitempty"` // and this was the ID of the last one
 	Was   int64           `json:",omitempty"` // the last change of this name that its writer knew; -1: none
 	Index map[fork]branch `json:",omitempty"` // as of Read
 }
 
-// fork is where another name leaves that of a record: 256 times the number of letters before, plus the next one.
+// fork is where another name diverges from a record's name: 256 times the length of their common prefix, plus the next byte.
 type fork int
 
 func (f fork) level() int { return int(f >> 8) }
@@ -42,8 +42,8 @@ type branch struct {
 	Dead bool `json:",omitempty"` // it deleted the last of these documents
 }
 
-// parting returns where name b leaves name a. A name ends with a zero.
-func parting(a, b string) fork {
+// forkOf returns where name b diverges from name a. A name ends with a zero byte.
+func forkOf(a, b string) fork {
 	i := 0
 	for i < len(a) && i < len(b) && a[i] == b[i] {
 		i++
@@ -51,15 +51,15 @@ func parting(a, b string) fork {
 	return fork(i<<8 | int((b + "\x00")[i]))
 }
 
-// view is the part of the log that this process has read. Its methods do not read more. They note what is missing, and are called
-// again when it is there; until then what they return means nothing.
+// view is the part of the log that this process has read. Its methods do no I/O: they add the offsets that they lack to missing.
+// Their results only count if nothing was missing.
 type view struct {
 	start, end int64 // of the log
 	have       map[int64]*record
 	missing    []int64
 }
 
-// keep takes in an answer.
+// keep adds the records of an answer.
 func (v *view) keep(a answer) {
 	v.start = a.start
 	for _, r := range a.found {
@@ -77,9 +77,9 @@ func (v *view) get(at int64) *record {
 	return r
 }
 
-// valid tells whether the writer of a change knew this log, and enough of it. After a failover that lost records, or with a topic
-// made anew, a process may go on from what is no longer true. A deletion must not miss any record, so that its branch is
-// known to be dead. What was written before the log begins cannot be compared, and is believed.
+// valid reports whether the writer of a change had read this very log, and enough of it. After a lossy failover, or if the topic
+// was recreated, a writer may have stale records. A deletion must have seen every earlier record, so that its branch is known to
+// be dead. What lies before the start of the log cannot be checked, and is trusted.
 func (v *view) valid(r *record) bool {
 	if r.name == "" || r.Read > r.at || r.at-r.Read > late || r.data == nil && r.Read != r.at {
 		return false
@@ -91,8 +91,8 @@ func (v *view) valid(r *record) bool {
 	return last != nil && last.ID == r.Seen
 }
 
-// settle returns a valid record after it has taken in the changes that its writer had not read. A change counts if no other one of the
-// same name came after what its writer had read.
+// settle returns a valid record, with its index updated by the changes that its writer had not read. A change counts if none of
+// those has the same name.
 func (v *view) settle(at int64) *record {
 	r, before := v.get(at), len(v.missing)
 	if r == nil || r.settled {
@@ -109,7 +109,7 @@ func (v *view) settle(at int64) *record {
 			continue
 		}
 		if w.name != r.name {
-			index[parting(r.name, w.name)] = branch{i, w.data == nil && v.dead(w.Index, parting(w.name, r.name).level())}
+			index[forkOf(r.name, w.name)] = branch{i, w.data == nil && v.dead(w.Index, forkOf(w.name, r.name).level())}
 		} else if w.Read > doc {
 			doc = i
 		}
@@ -124,7 +124,7 @@ func (v *view) settle(at int64) *record {
 	return r
 }
 
-// dead tells whether there is no document behind the forks after this level.
+// dead reports whether there is no document behind the forks after this level.
 func (v *view) dead(index map[fork]branch, level int) bool {
 	for f, b := range index {
 		if f.level() > level && b.At >= v.start && !b.Dead {
@@ -154,7 +154,7 @@ func (v *view) root() *record {
 func (v *view) walk(name string) (steps []*record) {
 	for r := v.root(); r != nil; {
 		steps = append(steps, r)
-		next, ok := r.Index[parting(r.name, name)]
+		next, ok := r.Index[forkOf(r.name, name)]
 		if !ok || next.At < v.start {
 			break
 		}
@@ -179,7 +179,7 @@ func (v *view) change(name string, data []byte) *record {
 	}
 	level := 0
 	for _, step := range v.walk(r.name) {
-		to := parting(step.name, r.name)
+		to := forkOf(step.name, r.name)
 		for f, b := range step.Index {
 			if f.level() >= level && f.level() <= to.level() && f != to && b.At >= v.start && !(b.Dead && b.At < v.end-late) {
 				r.Index[f] = b
@@ -188,7 +188,7 @@ func (v *view) change(name string, data []byte) *record {
 		if step.name == r.name {
 			r.Was = step.doc
 		} else {
-			r.Index[parting(r.name, step.name)] = branch{step.at, step.data == nil && v.dead(step.Index, to.level())}
+			r.Index[forkOf(r.name, step.name)] = branch{step.at, step.data == nil && v.dead(step.Index, to.level())}
 		}
 		level = to.level() + 1
 	}

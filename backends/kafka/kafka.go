@@ -57,8 +57,8 @@ type answer struct {
 	found      []*record
 }
 
-// alone waits until nobody else uses the store, or ctx ends. If records were lost it starts anew.
-func (s *Store) alone(ctx context.Context, do func() error) error {
+// exclusive calls do with exclusive use of the store. If the log has lost records, it drops the view and calls do again.
+func (s *Store) exclusive(ctx context.Context, do func() error) error {
 	select {
 	case s.busy <- struct{}{}:
 		defer func() { <-s.busy }()
@@ -103,7 +103,7 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 	return a.now, nil
 }
 
-// find calls f until it has missed no record.
+// find calls f, and fetches the records that f missed, until it misses none.
 func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	for v := &s.view; ; {
 		v.missing = nil
@@ -157,7 +157,7 @@ func (r *record) item(name string) backends.Item {
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
-	err = s.alone(ctx, func() error {
+	err = s.exclusive(ctx, func() error {
 		if now, err = s.look(ctx); err != nil {
 			return err
 		}
@@ -187,7 +187,7 @@ func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Ite
 
 // List implements backends.Store. A Load after it finds the documents in memory.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	err = s.alone(ctx, func() error {
+	err = s.exclusive(ctx, func() error {
 		if _, err := s.sync(ctx, nil); err != nil {
 			return err
 		}
@@ -198,13 +198,13 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	data = append([]byte{}, data...)
-	err = s.alone(ctx, func() error { is, now, err = s.swap(ctx, name, version, data); return err })
+	err = s.exclusive(ctx, func() error { is, now, err = s.swap(ctx, name, version, data); return err })
 	return is, now, err
 }
 
 // Delete implements backends.Store. A deletion only counts if no other record came in between, so it may take several tries.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	return s.alone(ctx, func() error {
+	return s.exclusive(ctx, func() error {
 		for _, name := range names {
 			if _, _, err := s.swap(ctx, name, "", nil); err != nil && !errors.Is(err, backends.ErrConflict) {
 				return err
@@ -242,14 +242,14 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte) (is
 	return is, now, err
 }
 
-// Watch implements backends.Watcher. It waits on a connection of its own, so that nobody else has to.
+// Watch implements backends.Watcher. It waits on its own connection, so that it blocks no other call.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	l := &link{target: s.target, wait: 2 * time.Second}
 	defer l.hangUp()
 	for {
 		var is backends.Item
 		var end int64
-		err := s.alone(ctx, func() error {
+		err := s.exclusive(ctx, func() error {
 			if _, err := s.sync(ctx, nil); err != nil {
 				return err
 			}
@@ -265,5 +265,5 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 }
 
 func (s *Store) Close() error {
-	return s.alone(context.Background(), func() error { s.hangUp(); return nil })
+	return s.exclusive(context.Background(), func() error { s.hangUp(); return nil })
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// login is a user and how he proves himself. The library of kafka-go for this would cost every start of lockrun 0.15 ms.
+// login is a SASL login. kafka-go's SCRAM library would add 0.15 ms to every start of lockrun.
 type login struct {
 	mechanism, user, password string
 }
@@ -33,12 +33,12 @@ func loginOf(u *backends.URL) (*login, error) {
 	case l.mechanism == "":
 		l.mechanism = "SCRAM-SHA-512"
 	case l.mechanism != "PLAIN" && hashes[l.mechanism] == nil:
-		return nil, u.Wrong("sasl is none of plain, scram-sha-256 and scram-sha-512", usage)
+		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512", usage)
 	}
 	return l, nil
 }
 
-// prove logs in. Say sends a text to the broker, and returns the answer.
+// prove logs in. say sends a message to the broker and returns the answer.
 func (l *login) prove(say func(string) (string, error)) error {
 	if l.mechanism == "PLAIN" {
 		_, err := say("\x00" + l.user + "\x00" + l.password)
@@ -47,7 +47,7 @@ func (l *login) prove(say func(string) (string, error)) error {
 	return l.scram(rand.Text(), say)
 }
 
-// scram is RFC 5802, without its rules for characters that look alike.
+// scram implements RFC 5802, without SASLprep.
 func (l *login) scram(nonce string, say func(string) (string, error)) error {
 	h := hashes[l.mechanism]
 	sign := func(key []byte, text string) []byte {

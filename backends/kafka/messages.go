@@ -64,7 +64,7 @@ func (l *link) read(a protocol.Message) (err error) {
 	return fmt.Errorf("%w%s", code(c), text)
 }
 
-// about asks for all that read keeps about the topic.
+// about returns the requests for the topic's brokers, offsets and settings.
 func (l *link) about() []protocol.Message {
 	edgeAt := func(which int64) protocol.Message {
 		return &offsetsRequest{Replica: -1, Topics: inTopic(l.topic, edge{Time: which})}

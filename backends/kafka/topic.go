@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// settings are those of the topic, as names and values. Leases cannot rely on a topic without the first ones, which are vital.
+// settings returns the topic's settings as names and values. Leases are unsafe without the first ones; see vital.
 func settings(replicas int) [][2]string {
 	return [][2]string{
 		{"message.timestamp.type", "LogAppendTime"}, // the brokers' clocks decide
@@ -23,10 +23,10 @@ func settings(replicas int) [][2]string {
 	}
 }
 
-const vital = 2
+const vital = 2 // how many of the settings a run insists on
 
-// unfit returns the error for a topic without these settings. A higher number is always good, and -1 is without limit.
-func (l *link) unfit(settings [][2]string) error {
+// checkSettings returns the error for a topic without these settings. A higher number is always good, and -1 is without limit.
+func (l *link) checkSettings(settings [][2]string) error {
 	var wrong, right []string
 	for _, s := range settings {
 		is := l.settings[s[0]]
@@ -54,7 +54,7 @@ func (t *target) InitPlan() string {
 
 // Init implements backends.Initer. It returns when all brokers know the topic.
 func (s *Store) Init(ctx context.Context) error {
-	return s.alone(ctx, func() error {
+	return s.exclusive(ctx, func() error {
 		s.hangUp() // only a new connection asks about the topic
 		err := s.ask(ctx)
 		if !errors.Is(err, noTopic) {
@@ -98,7 +98,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := l.ask(ctx)
 	in, replicas, brokers := len(l.partition.InSync), len(l.partition.Replicas), len(l.nodes)
 	if err == nil {
-		err = l.unfit(settings(replicas))
+		err = l.checkSettings(settings(replicas))
 	}
 	if err == nil && (in < replicas || replicas < min(3, brokers)) {
 		err = &backends.Error{Err: fmt.Errorf("%d of %d replicas are in sync, on %d brokers", in, replicas, brokers),

@@ -62,7 +62,7 @@ func testLargest(t *testing.T) {
 	}
 }
 
-// Whatever is wrong is told in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
 func TestFaults(t *testing.T) {
 	server := testserver.StartKubernetes(t, "nobody", "reader")
 	t.Run("role", func(t *testing.T) { testRole(t, server); testLargest(t) })

@@ -58,7 +58,7 @@ var verbs = []string{"get", "list", "watch", "create", "update", "delete"}
 func (s *Store) help(status int, _ string) string {
 	switch status {
 	case 401:
-		return "get a new token or certificate: that of " + s.cluster.From + " has expired, or is for another cluster"
+		return "get a new token or certificate: the one from " + s.cluster.From + " has expired, or is for another cluster"
 	case 403:
 		return "give the account this Role: kubectl create role lockrun -n " + s.namespace + " --verb=" + strings.Join(verbs, ",") + " --resource=leases"
 	case 404:
@@ -66,7 +66,7 @@ func (s *Store) help(status int, _ string) string {
 	case 429:
 		return "the API server is too busy; with a longer --ttl, lockrun asks it less often"
 	}
-	return "check that the API server is well"
+	return "check that the API server is healthy"
 }
 
 type object = map[string]any
@@ -102,7 +102,7 @@ var (
 	unusual = regexp.MustCompile(`(~..|[^a-z0-9])+`)
 )
 
-// id is a name as Kubernetes allows it for objects and labels. One with other characters keeps what can be read, and gets a hash.
+// id turns a name into a valid object name or label. If that loses characters, it appends a hash.
 func id(name string) string {
 	if len(name) < 64 && plain.MatchString(name) {
 		return strings.ReplaceAll(name, "/", ".")
@@ -123,7 +123,7 @@ func labels(name string) map[string]string {
 	return all
 }
 
-// holders names those who have a lease in a key's document. Other documents have none.
+// holders lists the holders in a key's document. Other documents have none.
 func holders(data []byte) string {
 	var d struct{ Slots []struct{ Holder string } }
 	_ = json.NewDecoder(bytes.NewReader(data)).Decode(&d)
@@ -149,7 +149,7 @@ func pack(name, version string, data []byte) *resource {
 	return l
 }
 
-// item is the document of an object. Its version has the object's UID, since Kubernetes' own versions may come again if the cluster
+// item is the document of an object. Its version has the object's UID, since Kubernetes' own versions may repeat if the cluster
 // has lost its data.
 func (l *resource) item(name string) backends.Item {
 	is := backends.Item{Name: name, Version: l.Metadata.UID + "/" + l.Metadata.Version, Data: []byte{}}

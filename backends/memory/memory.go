@@ -60,7 +60,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, s.now(), nil
 }
 
-// change wakes those who watch.
+// change wakes the watchers.
 func (s *Store) change() {
 	s.changes++
 	close(s.changed)

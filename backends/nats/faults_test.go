@@ -35,7 +35,7 @@ const users = `authorization { users: [
 	{user: reader, password: right, permissions: {subscribe: "_INBOX.>", publish: ["$JS.API.STREAM.INFO.KV_b", "$JS.API.STREAM.MSG.GET.KV_b"]}}
 ] }`
 
-// Whatever is wrong is told in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
@@ -120,7 +120,7 @@ func testOldServer(t *testing.T, server *testserver.NATS) {
 	backendtest.Refuses(t, s, backendtest.Permanent, "use NATS 2.10 or later")
 }
 
-// A connection that was cut while it was idle is no news, and a lease whose grant was lost on the way is our own.
+// A connection that was cut while it was idle goes unnoticed, and a lease whose grant was lost on the way is our own.
 func TestNetwork(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartProxy(t, testserver.StartNATS(t).Addr())

@@ -1,6 +1,6 @@
 // Package nats keeps documents in a key-value bucket of NATS JetStream.
 //
-// A bucket is a stream of numbered messages. A write names the number of the message that it replaces. Numbers come again if a server
+// A bucket is a stream of numbered messages. A write names the number of the message that it replaces. Numbers repeat if a server
 // loses its last messages. So a message begins with a random word, the document's version, and a number only counts on one connection.
 package nats
 
@@ -53,12 +53,12 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		s.options = append(s.options, nats.Secure(secure))
 	}
 	s.options = append(s.options, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(o.WithDefaults().Timeout/time.Duration(len(u.Hosts))),
-		// What a user may not ask would never be answered.
+		// A forbidden request is never answered, so hang up instead of waiting.
 		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
 	return s, cmp.Or(err, s.login(u))
 }
 
-// login adds what proves who we are. A password without a user is a token.
+// login adds the credentials. A password without a user is a token.
 func (s *Store) login(u *backends.URL) error {
 	if file := u.Param("credentials"); file != "" {
 		text, err := os.ReadFile(file)
@@ -88,14 +88,14 @@ func (s *Store) Close() error { s.conn.Load().Close(); return nil }
 // Blur implements backends.Blurred. In a cluster, the next leader of the stream has another clock.
 func (s *Store) Blur() time.Duration { return 500 * time.Millisecond }
 
-// link is a connection for as long as somebody wants an answer.
+// link is a connection together with the context of one call.
 type link struct {
 	*nats.Conn
 	ctx    context.Context
 	stream string
 }
 
-// connect takes the present connection, or a new one if that has ended.
+// connect returns the current connection, or a new one if that has ended.
 func (s *Store) connect(ctx context.Context) (link, error) {
 	old := s.conn.Load()
 	if old != nil && !old.IsClosed() {
@@ -118,7 +118,7 @@ func (s *Store) connect(ctx context.Context) (link, error) {
 
 type object = map[string]any
 
-// reply has what we want to know of all kinds of answers.
+// reply has the fields that we need from any kind of answer.
 type reply struct {
 	Error   nats.APIError
 	Seq     int64 // of the message that was written
@@ -133,7 +133,7 @@ type reply struct {
 }
 
 func (l link) ask(what string, about object) (reply, error) {
-	text, _ := json.Marshal(about) // it has only texts and numbers
+	text, _ := json.Marshal(about) // it has only strings and numbers
 	return l.send("$JS.API."+what+"."+l.stream, text, -1)
 }
 
@@ -157,7 +157,7 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 	return r, err
 }
 
-// with lets f ask, and asks for the clock at the same time. After an error the next one asks another server.
+// with calls f, and reads the clock at the same time. After an error it hangs up, so that the next call may reach another server.
 func (s *Store) with(ctx context.Context, f func(l link) error) (now time.Time, err error) {
 	before := s.conn.Load()
 	l, err := s.connect(ctx)
@@ -186,9 +186,9 @@ func (l link) clock() (time.Time, error) {
 	r, err := l.ask("STREAM.INFO", nil)
 	switch {
 	case err == nil && r.TS.IsZero():
-		err = backends.Permanent("the server does not tell the time", "use NATS 2.10 or later")
+		err = backends.Permanent("the server does not report its time", "use NATS 2.10 or later")
 	case r.Config.MaxAge > 0:
-		err = &backends.Error{Err: fmt.Errorf("the bucket forgets what is older than %v", r.Config.MaxAge), Remedy: "name one without a TTL", Permanent: true}
+		err = &backends.Error{Err: fmt.Errorf("the bucket drops entries older than %v", r.Config.MaxAge), Remedy: "use a bucket without a TTL", Permanent: true}
 	}
 	return r.TS, err
 }
@@ -201,7 +201,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		err = tls.RecordHeaderError{}
 	case errors.Is(err, nats.ErrNoResponders):
-		err = &backends.Error{Err: errors.New("JetStream does not answer"), Remedy: "enable it, and check that most of the servers run"}
+		err = &backends.Error{Err: errors.New("JetStream does not answer"), Remedy: "enable it, and check that most of the servers are running"}
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired):
 		err = backends.Permanent("it does not accept the login", "check user, password and credentials")
 	case errors.Is(err, nats.ErrPermissionViolation):
@@ -281,7 +281,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, err
 }
 
-// Delete first writes an empty message, since that wakes who watches.
+// Delete first writes an empty message, to wake the watchers.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, err := s.with(ctx, func(l link) error {
 		return backends.Each(len(names), func(i int) error {
@@ -332,7 +332,7 @@ func (s *Store) Init(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		_, err = l.clock() // whoever made the bucket, it has to do
+		_, err = l.clock() // checks a bucket that already existed
 	}
 	return s.explain(ctx, err)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// testBucket wants that a run never creates a bucket, and that init does.
+// testBucket checks that a run never creates a bucket, and that init does.
 func testBucket(t *testing.T, s backends.Store) {
 	t.Helper()
 	defer s.Close()

@@ -1,5 +1,5 @@
 // Package objects keeps documents as objects of S3, Google Cloud Storage or Azure Blob Storage, or of a server that speaks one of
-// their languages. It needs conditional writes. dialects.go has what differs.
+// their protocols. It needs conditional writes. dialects.go has what differs.
 //
 // An object is a random line and then the document. The line gives each write an ETag of its own.
 package objects
@@ -110,7 +110,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return backends.Conflict(ctx, s, name)
 }
 
-// write returns a status from 300 on if the object has another version.
+// write returns a status of 300 or more if the object has another version.
 func (s *Store) write(ctx context.Context, name, version string, data []byte) (*backends.Answer, error) {
 	method, url, header := s.put(s, s.prefix+name, version)
 	_, stamped := backends.Stamp(data)
@@ -127,11 +127,11 @@ const (
 	proven = "The server refuses a write whose condition does not hold.\n"
 )
 
-// prove makes sure that the server honours conditions. One that ignores them would grant a lease to everybody. The first process
-// to write tries it out and leaves a mark, unless anew asks for another proof.
-func (s *Store) prove(ctx context.Context, anew bool) error {
+// prove makes sure that the server honours conditions, since one that ignores them would grant a lease to everybody. The first
+// writer tests it and leaves a mark. With again, it is tested even if the mark is there.
+func (s *Store) prove(ctx context.Context, again bool) error {
 	is, _, err := s.read(ctx, mark)
-	if err != nil || !anew && string(is.Data) == proven {
+	if err != nil || !again && string(is.Data) == proven {
 		s.proven.Store(err == nil)
 		return err
 	}
@@ -142,7 +142,7 @@ func (s *Store) prove(ctx context.Context, anew bool) error {
 		}
 		if i > 0 && a.Status < 300 {
 			return backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
-				"use a server that knows If-Match and If-None-Match")
+				"use a server that supports If-Match and If-None-Match")
 		}
 	}
 	if is, _, err = s.read(ctx, mark); err == nil {
@@ -152,7 +152,7 @@ func (s *Store) prove(ctx context.Context, anew bool) error {
 	return err
 }
 
-// Doctor always asks for a proof.
+// Doctor implements backends.Doctor. It always repeats the test of conditional writes.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	return []backends.Check{backends.Checked(s, "conditional writes", "the server refuses a write whose condition does not hold", s.prove(ctx, true))}
 }

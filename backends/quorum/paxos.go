@@ -70,7 +70,7 @@ func (q *Store) write(ctx context.Context, cells map[int]cell, change func(c *ce
 	})
 }
 
-// newest returns the document that was accepted last, and whether most stores have it. Then nobody has agreed on a newer one.
+// newest returns the document that was accepted last, and whether a majority has it. If so, no newer one has been agreed on.
 func (q *Store) newest(cells map[int]cell) (is backends.Item, settled bool) {
 	last, n := "", 0
 	for _, c := range cells {
@@ -81,10 +81,10 @@ func (q *Store) newest(cells map[int]cell) (is backends.Item, settled bool) {
 			n++
 		}
 	}
-	return is, n >= q.most()
+	return is, n >= q.majority()
 }
 
-// ballot returns one that is above all of these. It follows the clock, so that it rises even if stores have lost their data.
+// ballot returns a ballot higher than those in cells. It follows the clock, so that it rises even if stores have lost their data.
 func (q *Store) ballot(cells map[int]cell, now time.Time) string {
 	count := now.UnixMicro()
 	for _, c := range cells {
@@ -95,7 +95,7 @@ func (q *Store) ballot(cells map[int]cell, now time.Time) string {
 	return fmt.Sprintf("%016x-%s", count, q.id)
 }
 
-// change lets f make the next document of the present one, and returns what most stores have then. f returns false to keep the
+// change lets f modify the current document, and returns what most stores have then. f returns false to keep the
 // document, and may be called again with a newer one.
 //
 // First most stores promise to accept nothing older than this change. Then they accept it. It has to follow the newest document
@@ -128,7 +128,7 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 	}
 }
 
-// Load asks each store for all documents at once. Where the stores do not agree it settles the document first, and then reads
+// Load asks each store for all documents at once. If the stores do not agree it settles the document first, and then reads
 // those after it again, since they have to be read later.
 func (q *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	cells, now, err := q.read(ctx, names...)
@@ -161,7 +161,7 @@ func (q *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, now, err
 }
 
-// Watch implements backends.Watcher. It looks again whenever a store tells of a change, which may only be a promise.
+// Watch implements backends.Watcher. It looks again whenever a store reports a change, which may only be a promise.
 func (q *Store) Watch(ctx context.Context, name, version string) error {
 	for {
 		cells, _, err := q.read(ctx, name)

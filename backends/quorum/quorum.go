@@ -75,13 +75,14 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 	return slices.Concat(found...)
 }
 
-// most is how many stores are more than half.
-func (q *Store) most() int { return len(q.of)/2 + 1 }
+// majority is how many stores are more than half.
+func (q *Store) majority() int { return len(q.of)/2 + 1 }
 
-// patience is how much later than most stores the others may answer. A dead or frozen one costs this once in each change.
+// patience is how long to wait for the other stores once a majority has answered. A dead or frozen one costs this once per
+// change.
 const patience = 20 * time.Millisecond
 
-// each calls f for some of the stores at once, and returns the answers by store. It needs those of most stores.
+// each calls f for some of the stores at once, and returns the answers by store. It fails without a majority.
 func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.Context, i int) (T, error)) (map[int]T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -104,7 +105,7 @@ func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.C
 			} else if errs = append(errs, a.err); errors.Is(a.err, backends.ErrConflict) {
 				conflicts++
 			}
-			if late == nil && len(good)+conflicts >= q.most() {
+			if late == nil && len(good)+conflicts >= q.majority() {
 				late = time.After(max(patience, 2*time.Since(began)))
 			}
 		case <-late:
@@ -112,7 +113,7 @@ func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.C
 		}
 	}
 	switch {
-	case len(good) >= q.most():
+	case len(good) >= q.majority():
 		return good, nil
 	case conflicts > 0:
 		return nil, backends.ErrConflict
@@ -146,14 +147,14 @@ func (q *Store) Blur() time.Duration {
 	return q.blur
 }
 
-// clock makes one time of those that most stores told, whose clocks may differ. It lies between low and high.
+// clock combines the times of a majority, whose clocks may differ. The result lies between low and high.
 //
 // More than half of all stores are at or above low, and more than half at or below high. So the low of one answer is never above
-// the high of another, whichever stores gave them, but for the time that has passed. That is what leases need: they run from
+// the high of another, whichever stores gave them, except for the time that has passed. That is what leases need: they run from
 // high, and others judge them by low. One clock of three may be wrong by years.
 func (q *Store) clock(times []time.Time) time.Time {
 	slices.SortFunc(times, time.Time.Compare)
-	low, high := times[len(times)-q.most()], times[q.most()-1]
+	low, high := times[len(times)-q.majority()], times[q.majority()-1]
 	half := max(0, high.Sub(low)/2)
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// client has a client of the library for each server that wants the same login. The library's own clients for Sentinels and
-// clusters find out about a failover late, so master.go does that.
+// client keeps one go-redis client for each address, all with the same login. go-redis's own Sentinel and cluster clients notice
+// a failover late, so master.go finds the master.
 type client struct {
 	goredis.Options
 	mu  sync.Mutex
@@ -54,7 +54,7 @@ func (c *client) close() {
 	}
 }
 
-// ask sends commands in one piece, and returns their answers. The error may be the first refusal among them.
+// ask sends commands as a pipeline and returns their answers. The error may be the first refusal among them.
 func (c *client) ask(ctx context.Context, addr string, commands ...[]any) (answers []any, err error) {
 	p, got := c.at(addr).Pipeline(), make([]*goredis.Cmd, len(commands))
 	for i, words := range commands {
@@ -65,9 +65,9 @@ func (c *client) ask(ctx context.Context, addr string, commands ...[]any) (answe
 		return nil, all
 	}
 	for _, one := range got {
-		a, no := one.Result()
-		if no != nil && no != goredis.Nil && err == nil {
-			err = no
+		a, refusal := one.Result()
+		if refusal != nil && refusal != goredis.Nil && err == nil {
+			err = refusal
 		}
 		answers = append(answers, a)
 	}
@@ -89,7 +89,7 @@ func within(ctx context.Context, f func() error) error {
 	}
 }
 
-// changed waits for a message about a document. look is called once none can be missed, and tells whether to wait at all.
+// changed waits for a message about a document. It calls look once it has subscribed, to ask whether to wait at all.
 func (c *client) changed(ctx context.Context, addr, channel string, look func() (wait bool, err error)) error {
 	sub := c.at(addr).Subscribe(ctx)
 	defer func() { go sub.Close() }() // it waits for a server that does not answer

@@ -24,31 +24,31 @@ var advice = []struct {
 	permanent    bool
 }{
 	{"WRONGPASS", "check user and password", true},
-	{"NOAUTH", "give the password in the URL or by password_file, and that of the Sentinels by sentinel_password_file", true},
+	{"NOAUTH", "give the password in the URL or with password_file; for Sentinels, use sentinel_password_file", true},
 	{"protected mode", "set a password, or bind the server to addresses that may reach it", true},
 	{"NOPERM", rights, true},
 	{"The user executing the script can't", rights, true}, // Redis before 7.2
 	{"ACL failure in script", rights, true},               // Valkey
-	{"DB index", "correct the number of the database in the URL", true},
+	{"DB index", "correct the database number in the URL", true},
 	{"WRONGTYPE", "another program uses this name: choose another key, or another prefix in the URL", true},
 	{"MOVED", "use redis+cluster://, since it is a node of a cluster", true},
 	{"unknown command", "check host and port, and that it is Redis 6.2 or later", true},
 	{"READONLY", "name the master, since this server is a replica, or use redis+sentinel://", false},
-	{"CLUSTERDOWN", "look at CLUSTER INFO: the cluster has no majority, or no server for this key", false},
+	{"CLUSTERDOWN", "check CLUSTER INFO: the cluster has no majority, or no server for this key", false},
 	{"LOADING", "wait until the server has loaded its data", false},
-	{"MISCONF", "look at the server's log and disk: it cannot save, and refuses writes", false},
+	{"MISCONF", "check the server's log and disk: it cannot save, and refuses writes", false},
 	{"OOM", "raise maxmemory, since the server is full", false},
-	{"NOREPLICAS", "look at the replicas: the master has too few", false},
+	{"NOREPLICAS", "check the replicas: the master has too few", false},
 	{"max number of clients", "raise maxclients", false},
 }
 
-// refused tells whether the server refused something with this word.
+// refused reports whether the server refused something with this word.
 func refused(err error, word string) bool {
 	var no goredis.Error
 	return errors.As(err, &no) && no != goredis.Nil && strings.Contains(no.Error(), word)
 }
 
-// explain makes a line for people of whatever went wrong.
+// explain turns any error into one line with a remedy.
 func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	var no goredis.Error
 	if errors.As(err, new(*backends.Error)) {

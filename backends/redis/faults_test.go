@@ -186,7 +186,7 @@ func TestWaitersReuseConnections(t *testing.T) {
 	}
 }
 
-// everywhere tells whether so many replicas have all that the master has.
+// everywhere reports whether so many replicas have all that the master has.
 func everywhere(master *testserver.Redis, replicas int) bool {
 	info, err := master.Info("replication")
 	for i := range replicas {

@@ -13,14 +13,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// master is a server that had the documents of a tag when it was looked for.
+// master is the server that had a tag's documents at the last lookup.
 type master struct {
 	addr  string
 	found time.Time
 }
 
-// on calls f with the address of the master of a tag. A master that fails, or says that it is one no more, is looked for
-// again. So f has to be repeatable.
+// on calls f with the address of a tag's master. If that server fails or is no longer the master, on looks for the new one and
+// calls f again.
 func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) error {
 	for try := 1; ; try++ {
 		addr, err := s.master(ctx, tag)
@@ -42,7 +42,7 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 	}
 }
 
-// moved are refusals after which another server may do.
+// moved lists refusals that another server may not give.
 var moved = []string{"READONLY", "MOVED", "ASK ", "TRYAGAIN", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
 
 // master returns the address of the server that has the documents of a tag. The Sentinels are asked again for each heartbeat,
@@ -64,7 +64,7 @@ func (s *Store) master(ctx context.Context, tag string) (string, error) {
 	return known.addr, nil
 }
 
-// find asks all Sentinels, or nodes of the cluster, at once. So one that is dead or frozen holds nobody up.
+// find asks all Sentinels or cluster nodes at once, so that a dead or frozen one causes no delay.
 func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,7 +102,7 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 	return "", cmp.Or(err, errSplit)
 }
 
-// ask asks one Sentinel, or one node, who is the master.
+// ask asks one Sentinel or cluster node for the master.
 func (s *Store) ask(ctx context.Context, guide, tag string) (string, error) {
 	if s.kind == "sentinel" {
 		got, err := s.guide.ask(ctx, guide, []any{"SENTINEL", "get-master-addr-by-name", s.service})

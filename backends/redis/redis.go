@@ -1,9 +1,9 @@
 // Package redis keeps documents in Redis or Valkey: on one server, on the master that Sentinels name, or in a cluster.
 //
-// A document is a string: its version, a newline, and its data. Beside the documents lies a sorted set of their names. One
+// A document is a string: its version, a newline, and its data. A sorted set lists the names of all documents. One
 // script replaces a document if nobody else has changed it. Whatever is read comes with the server's clock in one exchange.
 //
-// In a cluster, all documents of a key and the set of their names have a common tag, like {3f}, and so lie on one server. There
+// In a cluster, all documents of a key and the set of their names have a common tag, like {3f}, and so are on one server. There
 // are 64 tags. On other servers the only tag is "".
 package redis
 
@@ -25,11 +25,11 @@ type Store struct {
 	name, prefix string
 	kind         string // "", "sentinel" or "cluster"
 	service      string // what the Sentinels call the master
-	replicas     int    // how many have to have a lease before it counts
+	replicas     int    // how many must confirm a lease
 	readOnly     bool
 	tags         []string
 	servers      *client
-	guide        *client  // for those who know the master
+	guide        *client  // for the servers that know the master
 	guides       []string // their addresses: Sentinels, or nodes of the cluster
 
 	mu      sync.Mutex
@@ -39,7 +39,7 @@ type Store struct {
 func (s *Store) Name() string { return s.name }
 func (s *Store) Close() error { s.servers.close(); s.guide.close(); return nil }
 
-// Blur implements backends.Blurred. After a failover another server tells the time.
+// Blur implements backends.Blurred. After a failover another server's clock applies.
 func (s *Store) Blur() time.Duration {
 	if s.kind == "" {
 		return 0
@@ -47,7 +47,7 @@ func (s *Store) Blur() time.Duration {
 	return 500 * time.Millisecond
 }
 
-// tag is that of a name, or of a prefix that has a key.
+// tag returns the hash tag of a name, or of a prefix that includes a key.
 func (s *Store) tag(name string) string {
 	return s.tags[crc32.ChecksumIEEE([]byte(strings.SplitN(name, "/", 3)[1]))%uint32(len(s.tags))]
 }
@@ -61,7 +61,7 @@ func (s *Store) do(ctx context.Context, tag string, commands ...[]any) (got []an
 	return got, err
 }
 
-// byTag calls f for the names of each tag, and for the first name's before the others.
+// byTag calls f once for each tag's names, starting with the tag of the first name.
 func (s *Store) byTag(names []string, f func(tag string, names []string) error) error {
 	var tags []string
 	groups := map[string][]string{}
@@ -125,8 +125,8 @@ func clock(answer any) (time.Time, error) {
 	return time.Unix(sec, micro*1000), nil
 }
 
-// swap answers with the time, and with the document if that has another version. A server may refuse any of its commands, so the
-// change is the last one. It is sent as a whole, since EVALSHA saves the server only 2 % and needs another way after a restart.
+// swap returns the time, and also the document if its version differs. The server may refuse any command, so SET comes last. The
+// script is sent in full: EVALSHA would save the server only 2 %, and need a fallback after a restart.
 const swap = `local time, is = redis.call('TIME'), redis.call('GET', KEYS[1])
 if (is and string.match(is, '^[^\n]*') or '') ~= ARGV[1] or is == '' then
   redis.call('PERSIST', KEYS[1])
@@ -159,7 +159,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 		}
 	}
 	if n, _ := got[len(got)-1].(int64); len(got) > 1 && int(n) < s.replicas {
-		err = &backends.Error{Err: fmt.Errorf("only %d of %d replicas have it", n, s.replicas), Remedy: "look at the replicas, or ask for fewer by wait_replicas"}
+		err = &backends.Error{Err: fmt.Errorf("only %d of %d replicas confirmed the write", n, s.replicas), Remedy: "check the replicas, or lower wait_replicas"}
 	}
 	return next, now, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// server is a URL as understood.
+// server is a parsed URL.
 type server struct {
 	*backends.URL
 	network, addr, database string
@@ -56,7 +56,7 @@ type pool struct {
 	idle chan conn
 }
 
-// with lets f use a connection. The server may have cut one that was idle, so f is called again with the next, or a new one.
+// with calls f with a connection. The server may have closed an idle one, and then f is called again with another.
 func (p *pool) with(ctx context.Context, f func(conn) error) (err error) {
 	for fresh := false; ; {
 		var c conn
@@ -98,7 +98,7 @@ func (p *pool) Close() error {
 	}
 }
 
-// ask sends a text until no other transaction is in its way.
+// ask sends statements, and retries while another transaction is in their way.
 func (s *Store) ask(ctx context.Context, text string) (rows [][][]byte, err error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		err = s.with(ctx, func(c conn) (err error) {

@@ -48,13 +48,13 @@ func codeOf(err error) code {
 // in reports whether c is in a list of codes.
 func (c code) in(list string) bool { return slices.Contains(strings.Fields(list), string(c)) }
 
-// undone tells whether another transaction was in the way, and the server has changed nothing. Servers of a cluster may
-// find a name or a table taken that was free a moment ago.
+// undone reports whether the server rolled the request back because of another transaction. In a cluster, that includes a name or
+// a table that was free a moment ago.
 func (c code) undone() bool {
 	return c.in("1020 1062 1205 1213 3101 23505 40001 40P01 42710 42P07 XX000")
 }
 
-// cut tells whether the connection was closed. Some servers say so before they do it.
+// cut reports whether the connection was closed. Some servers say so before they do it.
 func (c code) cut() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
 
 // remedies says what to do about an error, and whether it lasts until somebody does.
@@ -64,20 +64,20 @@ var remedies = []struct {
 }{
 	{"1146 42P01", "run lockrun init", true},
 	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; lockrun init needs CREATE, or run what lockrun init --print shows", true},
-	{"1045 1698 28P01", "check user and password; if the user may only come with TLS, add tls=true", true},
-	{"1130 28000 3159", "let the user in from this host; if the server asks for TLS, add tls=true", true},
-	{string(noTLS), "leave tls and ca out of the URL, or switch TLS on at the server", true},
+	{"1045 1698 28P01", "check user and password; if the user requires TLS, add tls=true", true},
+	{"1130 28000 3159", "allow the user to connect from this host; if the server asks for TLS, add tls=true", true},
+	{string(noTLS), "leave tls and ca out of the URL, or enable TLS on the server", true},
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
 	{"1820 1862 3118 4151", "unlock the account, or change its password", true},
-	{"1290 1792 1836 25006", "make the URL lead to the primary server, or end its read-only mode", false},
+	{"1290 1792 1836 25006", "point the URL at the primary server, or end its read-only mode", false},
 	{"1047 08S01", "bring back the nodes of the cluster that are missing", false},
 	{"1040 1203 1226 53300", "allow more connections at the server", false},
-	{"1021 1030 1114 53100", "make room on the server's disk", false},
+	{"1021 1030 1114 53100", "free some space on the server's disk", false},
 	{"1205 1213 55P03", "end the transaction that locks the table", false},
 	{"57P03", "wait until the server has started", false},
 }
 
-// fail says why, and what to do.
+// fail adds the remedy to an error.
 func (s *Store) fail(ctx context.Context, err error) error {
 	var r *refusal
 	if !errors.As(err, &r) {

@@ -23,7 +23,7 @@ var mysqlDialect = dialect{
 	durable:  "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
 }
 
-// What a session depends on goes before its first text, which saves an exchange. A Galera node has to catch up with the others
+// Session settings are sent with the first request, which saves an exchange. A Galera node has to catch up with the others
 // before it answers; MySQL takes that for a comment.
 const (
 	settings = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET autocommit = 1"
@@ -32,7 +32,7 @@ const (
 
 type mysqlConn struct {
 	driver.Conn
-	first string // what is still to be said
+	first string // settings that have not been sent yet
 }
 
 func connectMySQL(ctx context.Context, s *server) (conn, error) {
@@ -40,7 +40,7 @@ func connectMySQL(ctx context.Context, s *server) (conn, error) {
 	c.User, c.Passwd, c.DBName, c.Addr, c.TLS = s.User, s.Password, s.database, s.addr, s.tls
 	c.DialFunc, c.MultiStatements, c.Logger = s.dial, true, &mysql.NopLogger{}
 	c.ConnectionAttributes = "program_name:lockrun"
-	c.AllowCleartextPasswords = s.tls != nil || s.network == "unix" // where nobody can listen
+	c.AllowCleartextPasswords = s.tls != nil || s.network == "unix" // nobody can eavesdrop there
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
 		return nil, err
@@ -80,8 +80,7 @@ func (c *mysqlConn) send(ctx context.Context, text string) (all [][][]byte, err 
 	return all, mysqlError(err)
 }
 
-// readRows adds the rows of one answer. A text column would take "Job" for "job", so it is refused; its type is in the
-// answer's head.
+// readRows appends the rows of one result. It refuses a name column of a text type, which would treat "Job" and "job" as equal.
 func readRows(rows driver.Rows, all [][][]byte) ([][][]byte, error) {
 	columns := rows.Columns()
 	if kind := rows.(driver.RowsColumnTypeDatabaseTypeName).ColumnTypeDatabaseTypeName(0); columns[0] == "name" && kind != "VARBINARY" {

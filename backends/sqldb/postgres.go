@@ -29,8 +29,8 @@ var postgresDialect = dialect{
 	durable:  "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
 }
 
-// lockID is a number for each name. Who watches a document has a shared lock on its number, so that a writer notices. Telling
-// everybody each time would do as well, but the server lets only one transaction tell at a time, its way to the disk included.
+// lockID is the advisory lock for a name. Watchers hold it shared, so a writer knows whether to notify. Always notifying would be
+// slow: the server lets only one notifying transaction commit at a time.
 const lockID = "('x' || encode(substr(sha256(name), 1, 8), 'hex'))::bit(64)::bigint"
 
 type postgresConn struct{ *pgconn.PgConn }
@@ -90,11 +90,10 @@ func postgresError(err error) error {
 	return err
 }
 
-// listener is a Store on a server that can tell when a document changes.
+// listener is a Store whose server can report changes.
 type listener struct{ *Store }
 
-// Watch implements backends.Watcher. A pooler that shares connections between transactions swallows what the server tells, so
-// it also looks once a second.
+// Watch implements backends.Watcher. A transaction pooler swallows notifications, so it also polls once a second.
 func (s *listener) Watch(ctx context.Context, name, version string) error {
 	sum := sha256.Sum256([]byte(name))
 	n := int64(binary.BigEndian.Uint64(sum[:]))

@@ -1,7 +1,7 @@
 // Package sqldb keeps documents in one table of MySQL, MariaDB or PostgreSQL.
 //
 // Each method is one request: a text of a few statements. A write is followed by a look at what is there then, in the same
-// text. So the version that is found tells whether the write took place, and a text may be sent again whatever became of the
+// text. So the version that is found shows whether the write took place, and a text may be sent again whatever became of the
 // first one.
 //
 // Values are written in hexadecimal, so no character set, SQL mode or quote can change what a statement means.
@@ -32,8 +32,8 @@ type dialect struct {
 	columns  string // name and version
 	data     string
 	ifAbsent string // after an INSERT that does nothing if the name exists
-	notify   string // after a write, wakes those who watch
-	schema   string // how a new table is made
+	notify   string // after a write, wakes the watchers
+	schema   string // of a new table
 	durable  string // asks whether a crash or a failover may forget what was written; see Doctor
 }
 
@@ -67,7 +67,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	s.pool = pool{func(ctx context.Context) (conn, error) { return d.connect(ctx, to) }, make(chan conn, 4)}
 	if t := u.Param("table"); t != "" {
 		if strings.Trim(t, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" || t[0] <= '9' || len(t) > 60 {
-			return nil, u.Wrong("table is not a plain name", "up to 60 small letters, digits and underscores")
+			return nil, u.Wrong("table is not a plain name", "up to 60 lowercase letters, digits and underscores")
 		}
 		s.name, s.table = s.name+"?table="+t, t
 	}
@@ -89,7 +89,7 @@ func (s *Store) among(names []string) string {
 	return " WHERE name IN (" + strings.Join(all, ", ") + ")"
 }
 
-// look sends a text that begins with write and then reads documents, and the clock before them.
+// look sends one request: write, then a read of the clock, then a read of documents.
 func (s *Store) look(ctx context.Context, write, where string) (found []backends.Item, now time.Time, err error) {
 	rows, err := s.ask(ctx, s.begin+write+"SELECT "+s.clock+"; SELECT "+s.columns+", "+s.data+" FROM "+s.table+where)
 	for _, r := range rows {
@@ -101,7 +101,7 @@ func (s *Store) look(ctx context.Context, write, where string) (found []backends
 	}
 	if err == nil && now.IsZero() {
 		err = &backends.Error{Err: errors.New("the answer is not complete"), Permanent: true,
-			Remedy: "if there is a proxy before the server, let it pass on several statements at once"}
+			Remedy: "if there is a proxy in front of the server, let it pass on several statements at once"}
 	}
 	return found, now, err
 }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A holder proves that it lives by a lock on one byte of the database, far behind its end. Such a lock belongs to the open file
-// and not to a process: it ends with the last process that has it open, however that died. A process number would prove nothing,
+// A holder proves that it is alive by a lock on one byte of the database, far past its end. Such a lock belongs to the open file
+// and not to a process: it ends with the last process that has it open, however that died. A PID would prove nothing,
 // since containers have their own.
 //
 // The lock only ever shortens a lease. A holder that is frozen keeps its lock, and loses the lease when its time is up.
@@ -50,9 +50,9 @@ func pinFile(path string, ino uint64) {
 	pins[path] = pinned{os.NewFile(uintptr(fd), path), st.Ino}
 }
 
-// stay takes the lock of a reader until this process ends. So SQLite does not take this run for the last one, which would copy the
+// holdReadLock holds a reader's lock until this process ends. Otherwise SQLite would treat this run as the last user: it would copy the
 // whole write-ahead log, wait for the disk twice and delete the log.
-func stay(path string) {
+func holdReadLock(path string) {
 	mu.Lock()
 	defer mu.Unlock()
 	if p := pins[path]; p.file != nil {
@@ -60,8 +60,8 @@ func stay(path string) {
 	}
 }
 
-// anybody tells whether any holder lives.
-func (s *Store) anybody() bool {
+// anyHolder reports whether any holder is alive.
+func (s *Store) anyHolder() bool {
 	mu.Lock()
 	defer mu.Unlock()
 	p := pins[s.path]

@@ -17,8 +17,8 @@ import (
 // needs that, and a host that learns the time only after its start.
 const clockName = "clock"
 
-// read returns the clock, and whether it is this start's and agrees with the wall clock. Systems that do not name their starts use
-// the wall clock.
+// read returns the store's time, and whether the clock is from this boot and agrees with the wall clock. Systems without a boot
+// id use the wall clock.
 func read(clock []byte) (now time.Time, right bool) {
 	wall := time.Now().Round(0)
 	boot, plus, _ := strings.Cut(string(clock), " ")
@@ -30,7 +30,7 @@ func read(clock []byte) (now time.Time, right bool) {
 	return now, now.Sub(wall).Abs() < time.Second
 }
 
-// now also sets the clock if it has to be set.
+// now returns the store's time, after setting the clock if necessary.
 func (s *Store) now(c *conn, clock []byte) (time.Time, error) {
 	now, right := read(clock)
 	if right || s.readOnly {
@@ -40,7 +40,7 @@ func (s *Store) now(c *conn, clock []byte) (time.Time, error) {
 		return now, err
 	}
 	defer c.query("ROLLBACK") // which does nothing after a COMMIT
-	if !s.anybody() {         // a process that locks its byte after this look will see the new clock when it writes its lease
+	if !s.anyHolder() {       // a process that locks its byte after this look will see the new clock when it writes its lease
 		is := fmt.Appendf(nil, "%s %d", boottime.BootID(), time.Now().UnixNano()-int64(boottime.Now()))
 		if _, err := c.query(`INSERT INTO `+table+` VALUES (?,'',?) ON CONFLICT (name) DO UPDATE SET data=excluded.data WHERE data=?`, clockName, is, clock); err != nil {
 			return now, err

@@ -15,7 +15,7 @@ import (
 
 var memory = sync.OnceFunc(func() { C.lockrun_sqlite_memory() }) // SQLite takes it only before its first use
 
-// dial returns a connection for which a taken lock is an error at once.
+// dial returns a connection that fails at once if the database is locked.
 func dial(uri string) (driver.Conn, error) {
 	memory()
 	return new(sqlite3.SQLiteDriver).Open(uri + "&_busy_timeout=0")

@@ -9,7 +9,7 @@ import (
 	"modernc.org/sqlite"
 )
 
-// dial returns a connection for which a taken lock is an error at once.
+// dial returns a connection that fails at once if the database is locked.
 func dial(uri string) (driver.Conn, error) {
 	return new(sqlite.Driver).Open(uri + "&_busy_timeout=0&_synchronous=NORMAL")
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// SQLite's codes that are told apart.
+// The result codes of SQLite that we handle.
 const (
 	codeError, codePerm, codeBusy, codeLocked, codeReadOnly, codeIOErr = 1, 3, 5, 6, 8, 10
 	codeCorrupt, codeFull, codeCantOpen, codeProtocol, codeNotADB      = 11, 13, 14, 15, 26
@@ -21,9 +21,9 @@ const (
 
 const restore = "restore it, or move it and its -wal and -shm away while nothing runs"
 
-// passes tells whether the same may succeed a moment later: another process has the lock, or has just made a file beside the
-// database that has not got its mode yet.
-func passes(err error, tries int) bool {
+// temporary reports whether a retry may succeed: another process holds the lock, or has just created a -wal or -shm file and not yet
+// set its mode.
+func temporary(err error, tries int) bool {
 	switch code(err) {
 	case codeBusy, codeLocked, codeProtocol:
 		return true
@@ -43,12 +43,12 @@ func (s *Store) explain(err error) error {
 	switch c := code(err); {
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
 		e.Err, e.Permanent = backends.InWords("another process keeps the database locked", err), false
-		e.Remedy = "fuser -v " + s.path + " tells which have it open"
+		e.Remedy = "fuser -v " + s.path + " lists the processes that have it open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if there is enough, see the kernel's log for the disk", false
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
-			e.Err = whose(s.c)
+			e.Err = whyNoTable(s.c)
 		}
 		e.Remedy = "name another file; if this one was lockrun's, " + restore
 	case errors.Is(err, fs.ErrNotExist):
@@ -63,12 +63,12 @@ func (s *Store) explain(err error) error {
 	return e
 }
 
-// whose says why the table is not there.
-func whose(c *conn) error {
+// whyNoTable says why the table is not there.
+func whyNoTable(c *conn) error {
 	tables, err := c.query(`SELECT name, '', '' FROM sqlite_master WHERE type='table'`)
 	switch {
 	case err != nil || len(tables) == 0:
-		return errors.New("the table of lockrun is gone from the database")
+		return errors.New("lockrun's table is gone from the database")
 	case strings.HasPrefix(tables[0].Name, "lockrun"):
 		return errors.New("the database was made by another version of lockrun")
 	}

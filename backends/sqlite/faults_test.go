@@ -369,7 +369,7 @@ func TestUsersOfAGroup(t *testing.T) {
 			t.Errorf("a stranger is told %s", line)
 		}
 		os.Chmod(path, 0o600)
-		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "mode") {
+		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "group 61000, mode 2770; this is user 61003") {
 			t.Errorf("a stranger is told %s", line)
 		}
 	}

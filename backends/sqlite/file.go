@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// DefaultPath is the database that is used if nobody names one: one for the whole host for root, else one of the user's own.
+// DefaultPath returns the database to use if none is named: a host-wide one for root, and the user's own otherwise.
 func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	dir, home := getenv("XDG_STATE_HOME"), getenv("HOME")
 	switch {
@@ -41,8 +41,8 @@ type answer struct {
 
 type operation func(c *conn, a *answer) error
 
-// do runs f when it is its turn. f has its own goroutine, because a disk that hangs heeds no context. Then do returns, and f keeps
-// the turn until it is through.
+// do runs f in its turn. f gets its own goroutine, because a hanging disk ignores contexts. In that case do returns, and f keeps
+// the turn until it finishes.
 func (s *Store) do(ctx context.Context, f operation) (answer, error) {
 	var a answer
 	done := make(chan error, 1)
@@ -60,16 +60,16 @@ func (s *Store) do(ctx context.Context, f operation) (answer, error) {
 		return a, err
 	case <-ctx.Done():
 	}
-	select { // whoever waits for a lock has noticed that too, and says so
+	select { // if f was waiting for a lock, it is about to return a better error
 	case err := <-done:
 		return a, err
 	case <-time.After(200 * time.Millisecond):
 		return answer{}, &backends.Error{Err: backends.InWords("the file did not answer in time", ctx.Err()),
-			Remedy: "see the kernel's log for the disk, and what fuser -v " + s.path + " tells"}
+			Remedy: "check the kernel's log for disk errors, and run fuser -v " + s.path}
 	}
 }
 
-// attempt repeats f while the cause of its failure may pass. A write takes a tenth of a millisecond, so the first pauses are short.
+// attempt retries f while its error is temporary. A write takes a tenth of a millisecond, so the first pauses are short.
 func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 	err := ctx.Err()
 	for n := 0; err == nil; n++ {
@@ -77,7 +77,7 @@ func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 			err = f(s.c, a)
 		}
 		pause := min(250*time.Microsecond<<min(n/2, 8), 20*time.Millisecond)
-		if err == nil || !passes(err, n) || !backends.Sleep(ctx, pause/4+rand.N(pause)) {
+		if err == nil || !temporary(err, n) || !backends.Sleep(ctx, pause/4+rand.N(pause)) {
 			err = s.explain(err)
 			break
 		}
@@ -98,7 +98,7 @@ func (s *Store) connect() error {
 		return nil
 	}
 	s.disconnect()
-	if err := unfit(s.file()); err != nil {
+	if err := checkLocation(s.file()); err != nil {
 		return err
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && st.Size == 0 {
@@ -126,8 +126,7 @@ func (s *Store) connect() error {
 	return err
 }
 
-// file is the database that the path leads to. SQLite has its other files beside that, and not beside a link. A link may be there
-// before its file is.
+// file resolves symbolic links, since SQLite keeps its other files next to the target. The target need not exist yet.
 func (s *Store) file() string {
 	path := s.path
 	for range 40 { // the kernel follows no more either
@@ -147,8 +146,8 @@ func (s *Store) file() string {
 	return path
 }
 
-// unfit says why two runs that use this file might not see each other.
-func unfit(path string) error {
+// checkLocation says why two runs that use this file might not see each other.
+func checkLocation(path string) error {
 	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
 			Remedy: "name a file on a local disk, or use a server as backend", Permanent: true}
@@ -171,7 +170,7 @@ func open(path, mode string) (*conn, error) {
 func (s *Store) disconnect() {
 	if s.c != nil {
 		if !s.readOnly {
-			stay(s.path)
+			holdReadLock(s.path)
 		}
 		_ = s.c.Close()
 	}
@@ -186,7 +185,7 @@ func (s *Store) disconnect() {
 func (s *Store) create() error {
 	path := s.file()
 	dir := filepath.Dir(path)
-	if s.isUsual() {
+	if s.isDefault() {
 		if err := createFolder(dir); err != nil {
 			return err
 		}
@@ -213,7 +212,7 @@ func (s *Store) create() error {
 	if mode&0o002 != 0 {
 		mode = 0o600
 	}
-	if err := errors.Join(f.Chmod(mode), f.Close(), furnish(f.Name())); err != nil {
+	if err := errors.Join(f.Chmod(mode), f.Close(), createTable(f.Name())); err != nil {
 		return err
 	}
 	_, _ = os.Remove(path+"-wal"), os.Remove(path+"-shm")
@@ -224,8 +223,8 @@ func (s *Store) create() error {
 	return cmp.Or(err, os.WriteFile(path, data, 0))
 }
 
-// furnish makes the table in an empty file. A key's document fits into a page of this size.
-func furnish(path string) error {
+// createTable makes the table in an empty file. A key's document fits into a page of this size.
+func createTable(path string) error {
 	c, err := open(path, "mode=rw")
 	if err != nil {
 		return err
@@ -238,9 +237,9 @@ func furnish(path string) error {
 	return cmp.Or(err, c.Close())
 }
 
-// isUsual tells whether this is the default path. Only that one makes its folder: a folder that is missing anywhere else is more
+// isDefault reports whether this is the default path. Only that one makes its folder: a folder that is missing anywhere else is more
 // likely a typing error.
-func (s *Store) isUsual() bool {
+func (s *Store) isDefault() bool {
 	path, err := DefaultPath(os.Getenv, os.Geteuid())
 	return err == nil && path == s.file()
 }

@@ -15,7 +15,7 @@ func unlock(f *os.File, at, n int64) {
 	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK, Start: at, Len: n})
 }
 
-// locked tells whether another open file may have one of these bytes locked. n is 0 for all bytes from there on.
+// locked reports whether another open file may have one of these bytes locked. n is 0 for all bytes from there on.
 func locked(f *os.File, at, n int64) bool {
 	l := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: n}
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &l) != nil || l.Type != unix.F_UNLCK
@@ -36,7 +36,7 @@ var networks = map[int64]string{
 	unix.OCFS2_SUPER_MAGIC: "OCFS2", 0x01161970: "GFS2", 0x0bd00bd0: "Lustre", 0x47504653: "GPFS", 0x19830326: "BeeGFS",
 }
 
-// network names the network file system that a folder is on, if it is.
+// network returns the name of the network file system that dir is on, or "".
 func network(dir string) string {
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) != nil {
@@ -45,7 +45,7 @@ func network(dir string) string {
 	return networks[int64(uint32(st.Type))]
 }
 
-// mountedAlone tells whether a container was given this one file, and not its folder.
+// mountedAlone reports whether a container was given this one file, and not its folder.
 func mountedAlone(path string) bool {
 	var st unix.Statx_t
 	return unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0

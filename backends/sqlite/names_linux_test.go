@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// A link may be there before its database is. Who uses the link, and who uses the file, still keep each other out.
+// A link may be there before its database is. Runs that use the link and runs that use the file still exclude each other.
 func TestLinkedFile(t *testing.T) {
 	path, link := file(t), file(t)
 	if err := os.Symlink(path, link); err != nil {

@@ -48,7 +48,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 // tryWrite takes the lock of a writer and gives it back. It makes nothing.
 func (s *Store) tryWrite(ctx context.Context) error {
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
-		if s.isUsual() {
+		if s.isDefault() {
 			return nil // the first run makes the folder too
 		}
 		return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)

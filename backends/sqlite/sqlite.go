@@ -1,6 +1,6 @@
 // Package sqlite keeps documents in one table of a SQLite database on this host. It is the store that needs no server.
 //
-// All its users are processes of one host, and that decides much. Time is the host's, by a clock that nobody can set
+// All its users are processes of one host. Time is the host's, by a clock that nobody can set
 // (clock.go). A holder that died is noticed at once, by a lock of the kernel (alive.go). Commits do not wait for the disk:
 // a power cut that loses the last ones also ends every job.
 //
@@ -34,7 +34,7 @@ const (
 // longLog is how long the write-ahead log may be when a run ends.
 const longLog = 256 << 10
 
-// Store is one way to a database. It has one connection, which one operation at a time uses.
+// Store is a backends.Store. It has one connection, which one operation uses at a time.
 type Store struct {
 	path     string
 	readOnly bool
@@ -83,7 +83,7 @@ func (s *Store) load(c *conn, a *answer, names ...string) error {
 	return err
 }
 
-// Swap gives each document a random version, so none ever comes again, even in a file that was replaced.
+// Swap gives each document a random version, so versions never repeat, even if the file is replaced.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	is := backends.Item{Name: name, Version: strconv.FormatUint(rand.Uint64(), 36), Data: data}
 	text := `UPDATE ` + table + ` SET version=?3, data=?4 WHERE name=?1 AND version=?2`

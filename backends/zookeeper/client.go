@@ -28,7 +28,7 @@ type client struct {
 
 // newClient begins with any of the hosts, so that not all clients crowd on the first one.
 func newClient(hosts []string, config *tls.Config, greeting []byte, timeout time.Duration) *client {
-	c := &client{hosts: hosts, dialer: &net.Dialer{}, hint: "want TLS (tls=true)", greeting: greeting, timeout: timeout,
+	c := &client{hosts: hosts, dialer: &net.Dialer{}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{})}
 	if config != nil {
 		c.dialer, c.hint = &tls.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
@@ -51,7 +51,7 @@ func (c *client) Close() error {
 	return nil
 }
 
-// connection returns the present one, or begins one to the next server.
+// connection returns the current connection, or starts one to the next server.
 func (c *client) connection() (*conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -65,7 +65,7 @@ func (c *client) connection() (*conn, error) {
 	return c.conn, nil
 }
 
-// ask sends requests in one piece. If a server does not answer in half of the time it asks the next one. So a request may be
+// ask sends requests as one batch. If a server does not answer in half the time, ask tries the next one, so a request may be
 // carried out twice.
 func (c *client) ask(ctx context.Context, requests ...request) ([]answer, error) {
 	patience := c.timeout
@@ -79,7 +79,7 @@ func (c *client) ask(ctx context.Context, requests ...request) ([]answer, error)
 		}
 		answers, err := conn.ask(ctx, patience/2, requests)
 		switch {
-		case err == nil: // the transactions of an ensemble count its leaders
+		case err == nil: // only an ensemble has a leader epoch in its zxids
 			c.ensemble.Store(answers[0].zxid>>32 > 0)
 			return answers, nil
 		case ctx.Err() != nil, try > len(c.hosts), err == errClosed:
@@ -88,8 +88,8 @@ func (c *client) ask(ctx context.Context, requests ...request) ([]answer, error)
 	}
 }
 
-// changes returns what will be closed at the next change of anything that is watched, or when the connection ends, since the server
-// then forgets what is watched.
+// changes returns a channel that is closed when a watched node changes. It is also closed when the connection ends, since the
+// server then forgets its watches.
 func (c *client) changes() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,15 +15,15 @@ import (
 )
 
 var (
-	errClosed   = errors.New("the store is closed")
-	errStranger = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
+	errClosed       = errors.New("the store is closed")
+	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
 )
 
 // conn is a connection to one server. Requests may be sent while it is still being made, and are answered in order.
 type conn struct {
 	host string
 	out  chan *batch
-	life context.Context // its cause tells why the connection ended
+	life context.Context // its cause says why the connection ended
 	end  context.CancelCauseFunc
 	gone chan struct{} // closed when nothing more will be sent
 
@@ -86,7 +86,7 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 	}
 }
 
-// goodbye is how long the end of the session may take to be sent. Without it, the servers would keep the session for a while.
+// goodbye limits the time for closing the session. If it is not closed, the servers keep it for a while.
 const goodbye = 100 * time.Millisecond
 
 // write sends batches until the connection ends.
@@ -123,7 +123,7 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		}
 		n := binary.BigEndian.Uint32(size[:])
 		if n < 16 || n > 64<<20 {
-			return errStranger
+			return errNotZooKeeper
 		}
 		p := make([]byte, n)
 		if _, err := io.ReadFull(r, p); err != nil {

@@ -33,7 +33,7 @@ func acquire(t *testing.T, b backends.Backend) backends.Lease {
 	return l
 }
 
-// Whatever is wrong is told in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
 func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	certs := testserver.NewCerts(t)
 	secure := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{TLS: certs})
@@ -137,7 +137,7 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 	}
 }
 
-// Who may only read can look at everything.
+// A user who may only read sees everything.
 func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	s := initialised(t, strings.Replace(server.URL("/reader"), "://", "://me:secret@", 1))
 	acquire(t, lease.New(s, backends.Options{}))

@@ -9,16 +9,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// refused is the error for an answer that stays the same until somebody acts on it.
+// refused returns the permanent error for a server's error code.
 func (s *Store) refused(c code) error {
 	e := &backends.Error{Err: fmt.Errorf("the server answers with error %d", c), Remedy: "check the path in the URL, and the server's log", Permanent: true}
 	switch {
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"
 	case c == codeNoAuth && s.login:
-		e.Err, e.Remedy = errors.New("the nodes are closed to this user"), "check user and password: the nodes belong to whoever ran lockrun init"
+		e.Err, e.Remedy = errors.New("access is denied to this user"), "check user and password: the nodes belong to whoever ran lockrun init"
 	case c == codeNoAuth:
-		e.Err, e.Remedy = errors.New("the nodes are closed without a login"), "write zookeeper://user@... and name a password_file"
+		e.Err, e.Remedy = errors.New("access is denied without a login"), "write zookeeper://user@... and name a password_file"
 	}
 	return e
 }
@@ -32,7 +32,7 @@ func (c *client) unreachable(ctx context.Context, host string, err error) error 
 	return backends.Unreachable(ctx, host, err)
 }
 
-// nodes are what init makes, the outer ones first.
+// nodes returns the nodes that Init creates, parents first.
 func (s *Store) nodes() (all []string) {
 	for i, c := range s.root + "/" {
 		if c == '/' && i > 0 {
@@ -42,8 +42,8 @@ func (s *Store) nodes() (all []string) {
 	return append(all, s.root+"/clock")
 }
 
-// Init implements backends.Initer. Nodes may be there already, in places where we may create none. So what counts in the end is
-// that the clock can be written.
+// Init implements backends.Initer. Parents may already exist in places where we may not create nodes, so it succeeds if the clock
+// can be written in the end.
 func (s *Store) Init(ctx context.Context) error {
 	var all []request
 	for _, node := range s.nodes() {

@@ -49,7 +49,7 @@ func (r request) packet(n int32) []byte {
 	return append(head, r.body...)
 }
 
-// about asks for what a node has. To watch it is to be told of its next change.
+// about returns a read request. If watch is 1, the server reports the node's next change.
 func about(op int32, path string, watch byte) request {
 	return request{op, append(text(nil, path), watch)}
 }
@@ -62,7 +62,7 @@ func set(path, data string) request {
 	return request{opSet, number(text(text(nil, path), data), anyVersion)}
 }
 
-// create makes an empty node. With a login it belongs to that, else to everybody.
+// create returns the request for an empty node. With a login only that user may use it, otherwise everybody.
 func create(path string, login bool) request {
 	scheme, id := "world", "anyone"
 	if login {
@@ -88,7 +88,7 @@ func greeting(user, password string) []byte {
 	b = append(b, make([]byte, 4+8)...) // the protocol's version, and the last transaction seen: none, since the servers may have lost it
 	b = number(b, 30_000)
 	b = text(append(b, make([]byte, 8)...), string(make([]byte, 16))) // a new session
-	b = append(b, 0)                                                  // not with a server that has lost the others
+	b = append(b, 0)                                                  // no read-only session
 	if user != "" {
 		b = append(b, request{opLogin, text(text(number(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
 	}
@@ -119,7 +119,7 @@ func mtime(body []byte) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-68+24:]))).UTC()
 }
 
-// result takes the answer to a transaction apart. If it was carried out, the body is the last request's.
+// result parses the answer to a transaction. On success, the body is that of its last request.
 func result(a answer) (code, []byte) {
 	const head = 9 // before each request's answer, and at the end
 	if a.code != 0 {

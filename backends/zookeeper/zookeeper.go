@@ -2,10 +2,10 @@
 //
 // The document k/nightly is the node /lockrun/k/nightly. Its first line is its version, a random word. Beside it is an empty
 // node that is named by that word, /lockrun/k/nightly.WORD, and each write replaces that node in the same transaction. So it
-// fails if somebody else was faster. ZooKeeper's own version numbers would not do: they begin anew if a node is made again, and
+// fails if somebody else was faster. ZooKeeper's own version numbers would not do: they restart if a node is recreated, and
 // go back if the servers are restored from a backup.
 //
-// Only a write tells the leader's clock. So each question begins with a write of the node /lockrun/clock. It also brings the
+// Only a write reveals the leader's clock. So each question begins with a write of the node /lockrun/clock. It also brings the
 // server that answers up to date, which may be behind the others.
 //
 // The package speaks ZooKeeper's protocol itself. So session, login and first question cost one round trip, while the Go client
@@ -49,9 +49,9 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	case len(u.Hosts) == 0:
 		return nil, u.Wrong("it names no host", example)
 	case path.Clean(root) != root:
-		return nil, u.Wrong("its path cannot be one of nodes", example)
+		return nil, u.Wrong("its path has an empty, . or .. element", example)
 	case (u.User == "") != (u.Password == ""), strings.Contains(u.User, ":"):
-		return nil, u.Wrong("a login is a user without ':' and a password", "zookeeper://user@zk1:2181/lockrun and name a password_file")
+		return nil, u.Wrong("a login needs a password, and a user name without ':'", "zookeeper://user@zk1:2181/lockrun and name a password_file")
 	}
 	named := *u
 	named.Path = root
@@ -61,8 +61,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 func (s *Store) Name() string { return s.name }
 
-// Blur implements backends.Blurred. Servers of an ensemble take turns in leading, and each has a clock. Their transactions
-// count the leaders, while those of a single server do not.
+// Blur implements backends.Blurred. The servers of an ensemble take turns as leader, each with its own clock.
 func (s *Store) Blur() time.Duration {
 	if s.ensemble.Load() {
 		return max(500*time.Millisecond, s.guess.Blur())
@@ -146,7 +145,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	}
 }
 
-// folders makes the nodes between the chroot and a document. They may be there already.
+// folders returns the requests that create a document's parents, which may already exist.
 func (s *Store) folders(name string) (all []request) {
 	for i, c := range name {
 		if c == '/' {
@@ -183,7 +182,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return slices.Collect(maps.Keys(documents)), nil
 }
 
-// Delete leaves a document that somebody writes at the same moment.
+// Delete skips a document that is being written at the same moment.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	items, _, err := s.Load(ctx, names...)
 	if err != nil {

@@ -27,7 +27,7 @@ func AWS(service, region string) backends.Sign {
 	k := cached(func(ctx context.Context, _ time.Time) (awsKeys, time.Time, error) {
 		found, err := findAWS(ctx, region)
 		if err == nil && found.ID == "" {
-			err = backends.Permanent("the credentials of AWS that were found are empty", "look at what aws sts get-caller-identity says")
+			err = backends.Permanent("the AWS credentials are empty", "run aws sts get-caller-identity")
 		}
 		return found, found.Expiration, err
 	})
@@ -40,7 +40,7 @@ func AWS(service, region string) backends.Sign {
 	}
 }
 
-// awsKeys are credentials as each of AWS's interfaces words them.
+// awsKeys are credentials, with the field names of all of AWS's interfaces.
 type awsKeys struct {
 	ID         string `json:"AccessKeyId" xml:"AccessKeyId"`
 	Secret     string `json:"SecretAccessKey" xml:"SecretAccessKey"`
@@ -111,8 +111,8 @@ func findAWS(ctx context.Context, region string) (k awsKeys, err error) {
 		}
 		return k, nil
 	case profile["role_arn"] != "" || profile["sso_session"] != "" || profile["sso_start_url"] != "":
-		return k, backends.Permanent("the AWS profile has a role or a login, which lockrun does not know",
-			"make another one with the line credential_process = aws configure export-credentials --profile NAME")
+		return k, backends.Permanent("the AWS profile uses a role or SSO, which lockrun does not support",
+			"add a profile with the line credential_process = aws configure export-credentials --profile NAME")
 	case relative != "" || full != "":
 		if relative != "" {
 			full = "http://169.254.170.2" + relative
@@ -122,7 +122,7 @@ func findAWS(ctx context.Context, region string) (k awsKeys, err error) {
 			text, _ := os.ReadFile(file) // without it the server says no
 			token = strings.TrimSpace(string(text))
 		}
-		return k, fetchJSON(ctx, "the container's server of credentials", "GET", full, map[string]string{"Authorization": token}, &k)
+		return k, fetchJSON(ctx, "the container's credential server", "GET", full, map[string]string{"Authorization": token}, &k)
 	}
 	return awsMachine(ctx)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// azureVersion is that of the interface. Each request has to name one.
+// azureVersion is the API version, which each request has to name.
 const azureVersion = "2021-12-02"
 
 // Azure adds credentials for a storage account, and says where that account is if the environment names a place. It looks for
@@ -82,7 +82,7 @@ func sharedKey(account string, key []byte) backends.Sign {
 	}
 }
 
-// azureToken is one for the identity in the environment (a secret, or a pod's token), or else for that of the machine.
+// azureToken gets a token for the identity in the environment (a secret, or a pod's token), or else for the machine's.
 func azureToken(ctx context.Context, now time.Time) (map[string]string, time.Time, error) {
 	var t struct {
 		Token   string      `json:"access_token"`

@@ -1,5 +1,5 @@
 // Package cloudauth adds credentials to HTTP requests. It finds them where the clouds' own programs do, and renews them before
-// they end. It looks for them when the first request is sent.
+// they expire. It looks for them when the first request is sent.
 package cloudauth
 
 import (
@@ -70,7 +70,7 @@ func headers(fetch source[map[string]string]) backends.Sign {
 // local asks servers on this machine or near it, which are never behind a proxy.
 var local = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// fetch returns the body of an answer with status 200. what is asked is named in errors. A POST sends the query as a form.
+// fetch returns the body of an answer with status 200. what names the server in errors. A POST sends the query as a form.
 func fetch(ctx context.Context, c *http.Client, what, method, address string, header map[string]string) ([]byte, error) {
 	form := ""
 	if method == "POST" {
@@ -112,7 +112,7 @@ func unanswered(ctx context.Context, what string, err error) error {
 	return fmt.Errorf("%s does not answer: %w", what, err)
 }
 
-// fetchJSON asks a server nearby, or with a POST one far away.
+// fetchJSON is fetch for JSON. A GET goes to a metadata server, so it bypasses proxies.
 func fetchJSON(ctx context.Context, what, method, address string, header map[string]string, into any) error {
 	c := local
 	if method == "POST" {

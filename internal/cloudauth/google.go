@@ -47,7 +47,7 @@ func Google(file, scope string) backends.Sign {
 	})
 }
 
-// googleAccount is what stands in a file of credentials. That of the metadata server stands in none.
+// googleAccount is a credentials file. The zero value stands for the metadata server's account.
 type googleAccount struct {
 	path     string
 	text     []byte
@@ -76,7 +76,7 @@ func findGoogle(path string) (a googleAccount, err error) {
 	case google.ServiceAccount, google.AuthorizedUser, google.ExternalAccount, google.ExternalAccountAuthorizedUser, google.ImpersonatedServiceAccount:
 		return a, nil
 	}
-	return a, backends.Permanent(path+" has no credentials of Google",
+	return a, backends.Permanent(path+" holds no Google credentials",
 		"name the JSON file of a service account, or what gcloud auth application-default login wrote")
 }
 

@@ -102,7 +102,7 @@ func TestGoogleMetadataServer(t *testing.T) {
 	}
 }
 
-// Nothing that a refusal says has a secret, or takes more than a line.
+// A refusal is one line without secrets.
 func TestGoogleRefusals(t *testing.T) {
 	person := func(status int, answer string) string {
 		return file(t, `{"type":"authorized_user","client_id":"c","client_secret":"secret","refresh_token":"secret","token_uri":"`+answering(t, status, answer).URL+`"}`)
@@ -112,7 +112,7 @@ func TestGoogleRefusals(t *testing.T) {
 		permanent          bool
 	}{
 		"a missing file": {"/none", "no such file", "readable file", true},
-		"another file":   {file(t, "secret"), "no credentials of Google", "service account", true},
+		"another file":   {file(t, "secret"), "no Google credentials", "service account", true},
 		"a broken key":   {file(t, `{"type":"service_account","private_key":"secret"}`), "cannot be used", "get a new key", true},
 		"half a file":    {file(t, `{"type":"impersonated_service_account"}`), "cannot be used", "create the file again", true},
 		"an old login":   {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},

@@ -27,7 +27,7 @@ type Cluster struct {
 	Server string // "https://host:port"
 	TLS    *tls.Config
 	Sign   backends.Sign
-	From   string // who knows all that, for messages
+	From   string // where these came from, for messages
 }
 
 // podAccount is where a pod finds the token of its service account.
@@ -60,7 +60,7 @@ func Kubernetes() (c Cluster, err error) {
 	return c, nil
 }
 
-// kubeLogin is what a kubeconfig file says of a cluster and a user. lockrun does not know more than this.
+// kubeLogin has the fields of a kubeconfig's cluster and user that lockrun supports.
 type kubeLogin struct {
 	Server    string
 	CAFile    string `yaml:"certificate-authority"`
@@ -156,7 +156,7 @@ func (l *kubeLogin) sign(r *http.Request, _ []byte, _ time.Time) error {
 	return nil
 }
 
-// run gets a token from the program that the clouds' clusters name.
+// run gets a token from a credential plugin, as managed clusters use.
 func (l *kubeLogin) run(ctx context.Context, _ time.Time) (map[string]string, time.Time, error) {
 	c := exec.CommandContext(ctx, l.Exec.Command, l.Exec.Args...)
 	c.Env = append(os.Environ(), `KUBERNETES_EXEC_INFO={"kind":"ExecCredential","apiVersion":"`+l.Exec.APIVersion+`","spec":{"interactive":false}}`)

@@ -73,7 +73,7 @@ func Start(j Job, s *Signals, d *Deadline) (*Tree, error) {
 
 	runtime.LockOSThread()
 	t.thread = threadID()
-	// Before the command, so that there is no moment in which nobody would stop it: it may well stop or kill lockrun itself.
+	// Start the guard first, because the command may freeze or kill lockrun at once.
 	t.protect()
 	if err := t.spawn(); err != nil {
 		t.dismissGuard()

@@ -171,7 +171,7 @@ func (r *runner) exited(res supervise.Result, tries int) ending {
 	switch {
 	case !res.Gone:
 		e.code, e.Outcome, e.survivors = codeLost, backends.Lost, true
-		e.Reason = r.about("cannot kill the command, so the lock stays taken until the lease runs out; look for processes in state D")
+		e.Reason = r.about("cannot kill the command, so the lock stays taken until the lease runs out; look for processes of another user, or in state D")
 	case lost && r.cfg.OnLost == "continue":
 		r.markLost(&e, "the lease was lost, but the command went on: "+r.whyLost(&e))
 	case lost || res.Cause == supervise.CauseDeadline || res.Cause == supervise.CauseLost:

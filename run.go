@@ -95,7 +95,7 @@ func (r *runner) execute(path string) ending {
 	delays := take.Backoff{First: 2 * r.cfg.RetryDelay, Most: max(2*r.cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 	for try := 1; ; try++ {
 		r.started = boottime.Now()
-		tree, err := supervise.Start(r.job(path, r.timeLeft(began)), r.signals, &deadline)
+		tree, err := supervise.Start(r.job(path, try, r.timeLeft(began)), r.signals, &deadline)
 		r.output.Started()
 		if err != nil && r.late() {
 			return r.finish(r.tooLate())
@@ -139,11 +139,12 @@ func (r *runner) late() bool {
 	return boottime.Now() >= term || r.lease.current() >= stateLost
 }
 
-func (r *runner) job(path string, timeout time.Duration) supervise.Job {
+func (r *runner) job(path string, try int, timeout time.Duration) supervise.Job {
 	j := supervise.Job{
 		Path: path, Argv: r.cfg.Command, Env: r.environment(), Owner: r.req.Owner, Grace: r.cfg.Grace, Timeout: timeout,
-		Warn:   func(s string) { r.ui.Warn("%s", s) },
-		Notice: func(s string) { r.ui.Notice("%s", s) },
+		Retried: try <= r.cfg.Retries,
+		Warn:    func(s string) { r.ui.Warn("%s", s) },
+		Notice:  func(s string) { r.ui.Notice("%s", s) },
 	}
 	j.Descendants = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}[r.cfg.Descendants]
 	if r.lease != nil {

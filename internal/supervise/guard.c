@@ -115,6 +115,7 @@ static int listen_for(int64_t ms) {
 		case MSG_STAND_DOWN:
 			_exit(0);
 		case MSG_COMMAND_ENDED:
+			tree_look(&tree, 0); // the last chance to find members by their group
 			tree.child_lives = 0;
 			break;
 		case MSG_COMMAND_STARTED:

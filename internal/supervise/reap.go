@@ -37,6 +37,9 @@ func (t *Tree) reapCommand() {
 			t.stopped = false
 		default:
 			t.ended, t.status = true, st
+			if t.cause == CauseNone && t.tty.interrupted(exitCode(st)) {
+				t.cause = CauseSignal
+			}
 			if t.guard.pipe != 0 {
 				writeMessage(t.guard.pipe, msgCommandEnded, 0)
 			}

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -46,6 +47,9 @@ func (t *Tree) due(now, term time.Duration) Cause {
 func (t *Tree) applies(due Cause, now, kill time.Duration) bool {
 	if !t.ended || t.stopping || due == CauseDeadline && now >= kill && t.status.Signaled() && t.status.Signal() == unix.SIGKILL {
 		return true
+	}
+	if t.job.Descendants == Wait && now >= kill {
+		return true // nothing shows whether the descendants exited or were killed
 	}
 	return t.job.Descendants != Leave && t.countLeft() > 0
 }
@@ -102,11 +106,14 @@ func (t *Tree) over(now time.Duration) bool {
 		t.gone = true
 		return true
 	}
+	if unix.Kill(-t.pid, 0) == unix.ESRCH {
+		t.tty.giveBack() // or Ctrl-C would reach nobody
+	}
 	switch {
 	case t.killing:
 		return t.hopeless(now)
 	case t.stopping:
-	case t.cause != CauseNone || t.job.Descendants == Kill:
+	case t.cause != CauseNone || t.job.Descendants == Kill, t.job.Descendants == Leave && t.job.Retried && t.status != 0:
 		t.stop(now)
 	case t.job.Descendants == Leave:
 		t.gone = true
@@ -133,12 +140,23 @@ func (t *Tree) fate() string {
 	return "are still running"
 }
 
-// hopeless reports whether KILL has had enough time.
+// hopeless reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting for as
+// long as the lease can be kept.
 func (t *Tree) hopeless(now time.Duration) bool {
 	if !t.killing || now < t.killAt+unkillable {
 		return false
 	}
-	t.left = max(1, len(t.descendants()))
+	left := t.descendants()
+	term, _ := t.deadline.get()
+	leased := now < term && t.wanted.Load() == int32(CauseNone)
+	if leased && slices.ContainsFunc(left, func(p proc) bool { return p.signal(0) == unix.EPERM }) {
+		if !t.forbidden {
+			t.warnf("not allowed to kill the job, so the lock is kept until it exits; run lockrun as the job's user")
+		}
+		t.forbidden, t.nextRound = true, now+time.Second
+		return false
+	}
+	t.left = max(1, len(left))
 	t.warnf("%s could not be killed", plural(t.left))
 	return true
 }

@@ -37,6 +37,7 @@ type Job struct {
 	Grace       time.Duration // between TERM and KILL
 	Timeout     time.Duration // longest run of the tree, by the boot clock; 0: none
 	Descendants Policy        // what happens to processes that outlive the command
+	Retried     bool          // another try follows a failure, so Leave applies only to a success
 
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File

@@ -101,6 +101,12 @@ func (tt *terminal) giveBack() {
 	}
 }
 
+// interrupted reports whether Ctrl-C or Ctrl-\ ended the command. In the foreground it gets them directly, so its exit code is
+// the only sign.
+func (tt *terminal) interrupted(code int) bool {
+	return tt.given && (code == 128+int(unix.SIGINT) || code == 128+int(unix.SIGQUIT))
+}
+
 func (tt *terminal) dueAt() time.Duration {
 	if tt.suspended {
 		return tt.resumeBy

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -355,4 +356,33 @@ func TestSessionLeaderIsNotStopped(t *testing.T) {
 	s.await("got <more>")
 	cmd.Wait()
 	readReport(t, p.Report).want(t, 3, CauseNone)
+}
+
+// Ctrl-C reaches the command without passing through lockrun, but it still stops the whole tree.
+func TestCtrlCStopsTheTree(t *testing.T) {
+	t.Parallel()
+	s := newSession(t)
+	pidfile := filepath.Join(s.dir, "pid")
+	s.send(s.lockrun(`sh -c 'echo $$ >` + pidfile + `; exec sleep 1000' & wait`))
+	pid := awaitPID(t, pidfile)
+	eventually(t, "the job has the terminal", func() bool { return hasTerminal(pid) })
+	s.key(ctrlC)
+	eventually(t, "the background process is gone", func() bool { return syscall.Kill(pid, 0) != nil })
+	s.owned()
+}
+
+func TestCtrlCEndsTheWaitForADaemon(t *testing.T) {
+	t.Parallel()
+	s := newSession(t)
+	pidfile := filepath.Join(s.dir, "pid")
+	write(t, pidfile+".sh", `setsid sh -c 'echo $$ >`+pidfile+`; exec sleep 1000' & until test -s `+pidfile+`; do sleep 0.02; done`, 0o700)
+	s.send(s.wrap(plan{Argv: []string{"sh", pidfile + ".sh"}, Descendants: Wait}))
+	pid := awaitPID(t, pidfile)
+	eventually(t, "lockrun has adopted it and has the terminal", func() bool {
+		parent, _ := strconv.Atoi(statusOf(pid, "PPid"))
+		return statusOf(parent, "Name") != "sh" && hasTerminal(parent)
+	})
+	s.key(ctrlC)
+	eventually(t, "the daemon is gone", func() bool { return syscall.Kill(pid, 0) != nil })
+	s.owned()
 }

@@ -51,6 +51,7 @@ type Tree struct {
 	stopping  bool
 	stopAt    time.Duration // when TERM was sent
 	killing   bool
+	forbidden bool          // some process may not be killed, and a warning has said so
 	killAt    time.Duration // when KILL was first sent
 	nextRound time.Duration // when to look again whether KILL has worked
 	pause     time.Duration

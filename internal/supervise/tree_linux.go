@@ -130,8 +130,9 @@ func look(pid int) (proc, bool) {
 }
 
 // signal checks first that the pid has not been reused.
-func (p proc) signal(sig syscall.Signal) {
+func (p proc) signal(sig syscall.Signal) error {
 	if again, ok := look(p.pid); ok && again.start == p.start {
-		unix.Kill(p.pid, sig)
+		return unix.Kill(p.pid, sig)
 	}
+	return unix.ESRCH
 }

@@ -35,4 +35,4 @@ func (t *Tree) descendants() []proc {
 
 type proc struct{ pgrp int }
 
-func (p proc) signal(sig syscall.Signal) { unix.Kill(-p.pgrp, sig) }
+func (p proc) signal(sig syscall.Signal) error { return unix.Kill(-p.pgrp, sig) }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -133,6 +134,10 @@ func (s *resolver) resolveOption(o *Option) {
 	}
 	for _, set := range slices.Backward(found) {
 		s.apply(o, set)
+		if o.Name == "exit-code" && set.level != fromFlag && s.verb.Name != "run" && s.verb.Name != "doctor" {
+			// Otherwise skipped=0 would let a script go on without its lease.
+			maps.DeleteFunc(s.cfg.ExitCodes, func(_ string, code int) bool { return code == 0 })
+		}
 	}
 }
 

@@ -39,8 +39,8 @@ type pipe struct {
 	done chan struct{}
 }
 
-// pipeSize is how much the command can have left in a pipe when it exits.
-const pipeSize = 64 << 10
+// pipeSize is how much the command can have left in a pipe when it exits, if it has enlarged the pipe.
+const pipeSize = 1 << 20
 
 // Capture returns stdout and stderr for the next try, copies them to out and errs, and keeps their last size bytes. If out and
 // errs are the same file they share a pipe, which preserves the order. A nil result means that the stream is not captured.

@@ -239,10 +239,21 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	return append(backends.CheckWrites(ctx, s, "never"), backends.CheckServers(s, len(s.urls), func(i int) error {
+	return append(backends.CheckWrites(ctx, s, "never"), s.checkCompaction(ctx), backends.CheckServers(s, len(s.urls), func(i int) error {
 		ctx, cancel := context.WithTimeout(ctx, s.timeout/2)
 		defer cancel()
 		_, err := s.Do(ctx, "GET", s.urls[i]+"/health", nil, nil)
 		return err
 	}))
+}
+
+// checkCompaction asks for the first revision. By default etcd keeps them all, until it is full and refuses everybody's writes.
+func (s *Store) checkCompaction(ctx context.Context) backends.Check {
+	_, _, err := s.ask(ctx, "range", object{"key": []byte(s.prefix), "revision": 1})
+	if err != nil && strings.Contains(err.Error(), "compacted") {
+		return backends.Checked(s, "compaction", "old revisions are removed", nil)
+	}
+	c := backends.Checked(s, "compaction", "no old revision has been removed yet, and each heartbeat adds one", err)
+	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h, or it will fill up")
+	return c
 }

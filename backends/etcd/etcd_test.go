@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
@@ -33,4 +34,16 @@ func TestStore(t *testing.T) {
 		url := fmt.Sprintf("etcd://%s/test/%d", server.Addr(), n)
 		return func() backends.Store { return open(t, url) }
 	})
+}
+
+func TestDoctorAsksForCompaction(t *testing.T) {
+	t.Parallel()
+	s := open(t, "etcd://"+testserver.StartEtcd(t).Addr())
+	advised := func() bool { return strings.Contains(fmt.Sprint(s.Doctor(t.Context())), "--auto-compaction-retention") }
+	if _, _, err := s.Swap(t.Context(), "k/x", "", nil); err != nil || !advised() {
+		t.Fatalf("no advice for a new server: %v", err)
+	}
+	if _, _, err := s.ask(t.Context(), "compaction", object{"revision": 2}); err != nil || advised() {
+		t.Errorf("advice after a compaction: %v", err)
+	}
 }

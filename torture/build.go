@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 )
@@ -36,50 +35,3 @@ func (b *builder) run(program string, args ...string) error {
 	}
 	return nil
 }
-
-// stage lets package testserver start servers outside a test, and takes them away.
-type stage struct {
-	cleanups []func()
-	failed   bool
-}
-
-// failure is what ends a performance early.
-type failure struct{ error }
-
-// perform plays one game.
-func perform(game func(*stage) *report) (r *report, err error) {
-	s := &stage{}
-	defer func() {
-		for len(s.cleanups) > 0 { // backwards, and a clean-up may add another
-			last := s.cleanups[len(s.cleanups)-1]
-			s.cleanups = s.cleanups[:len(s.cleanups)-1]
-			last()
-		}
-	}()
-	defer func() { s.failed = err != nil }()
-	return r, catch(func() { r = game(s) })
-}
-
-// catch returns the failure that ended f.
-func catch(f func()) (err error) {
-	defer func() {
-		if v := recover(); v != nil {
-			f, ok := v.(failure)
-			if !ok {
-				panic(v)
-			}
-			err = f.error
-		}
-	}()
-	f()
-	return nil
-}
-
-func (s *stage) Helper()                           {}
-func (s *stage) Logf(format string, args ...any)   { fmt.Fprintf(os.Stderr, format+"\n", args...) }
-func (s *stage) Fatalf(format string, args ...any) { panic(failure{fmt.Errorf(format, args...)}) }
-func (s *stage) Failed() bool                      { return s.failed }
-func (s *stage) Cleanup(f func())                  { s.cleanups = append(s.cleanups, f) }
-
-// Skipf ends the game as well: whoever asked for it should know that it was not played.
-func (s *stage) Skipf(format string, args ...any) { s.Fatalf(format, args...) }

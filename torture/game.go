@@ -38,6 +38,7 @@ type config struct {
 // game is one store under torture.
 type game struct {
 	config
+	t     testserver.TB
 	arena *arena
 	dir   string        // of the claims and counters of jobs
 	stop  chan struct{} // closed at the end
@@ -74,13 +75,9 @@ type report struct {
 	codes      map[string]int // how many runs had this exit code
 	excused    map[string]int // overlaps that the contract allows for, by their cause
 	violations []violation
-	failure    error // of the attack itself
 }
 
 func (r *report) String() string {
-	if r.failure != nil {
-		return fmt.Sprintf("the attack itself FAILED: %v\n", r.failure)
-	}
 	text := fmt.Sprintf("%d runs, %d grants in %v, seed %d, %d broken promises\n", r.runs, r.granted, r.took.Round(time.Second), r.seed, len(r.violations))
 	for i, counts := range []map[string]int{r.done, r.codes, r.excused} {
 		text += "  " + []string{"done to runs and to the store", "exit codes", "overlaps that are allowed for"}[i] + ":"
@@ -103,16 +100,16 @@ func play(t testserver.TB, c config, build func(t testserver.TB, g *game) *arena
 		t.Fatalf("%v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	g := &game{config: c, dir: dir, stop: make(chan struct{}), done: map[string]int{}}
+	g := &game{config: c, t: t, dir: dir, stop: make(chan struct{}), done: map[string]int{}}
 	g.skew = 5 * time.Hour
 	g.arena = build(t, g)
 	g.arena.g = g
 	g.init(g.arena.url)
 	began := boottime.Now()
-	r := &report{seed: g.seed, codes: map[string]int{}, failure: catch(func() {
-		g.attack()
-		g.calm()
-	})}
+	r := &report{seed: g.seed, codes: map[string]int{}}
+	t.Cleanup(g.sweep)
+	g.attack()
+	g.calm()
 	g.sweep()
 	k := g.judge()
 	g.mu.Lock() // somebody may have survived the sweep
@@ -240,7 +237,7 @@ func (g *game) init(url string) {
 			return
 		}
 		if time.Since(began) > time.Minute {
-			panic(failure{fmt.Errorf("lockrun init: %w: %s", err, out)})
+			g.t.Fatalf("lockrun init: %v: %s", err, out)
 		}
 	}
 }

@@ -21,6 +21,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testserver"
 )
 
 // options are the command line.
@@ -72,17 +74,22 @@ func (o *options) run() (code int, err error) {
 		if o.on != "" && !slices.Contains(strings.Split(o.on, ","), s.name) {
 			continue
 		}
-		r, err := perform(func(t *stage) *report { return play(t, o.config, s.build) })
+		r, err := perform(func(t testserver.TB) *report { return play(t, o.config, s.build) })
 		if err != nil {
-			r = &report{failure: err}
+			fmt.Printf("\n%s: the attack itself FAILED: %v\n", s.name, err)
+			code = 2
+			continue
 		}
 		fmt.Printf("\n%s: %v", s.name, r)
-		switch {
-		case r.failure != nil:
-			code = 2
-		case len(r.violations) > 0:
+		if len(r.violations) > 0 {
 			code = max(code, 1)
 		}
 	}
 	return code, nil
+}
+
+// perform plays one game outside a test.
+func perform(game func(testserver.TB) *report) (r *report, err error) {
+	err = testserver.Run(func(t testserver.TB) { r = game(t) })
+	return r, err
 }

@@ -73,7 +73,7 @@ func (o *options) findMutants() (code int, err error) {
 		if !strings.Contains(m.name, o.mutant) || o.on != "" && !strings.Contains(o.on, m.store) {
 			continue
 		}
-		r, err := perform(func(t *stage) *report { return m.play(t, o.config, o.builder) })
+		r, err := perform(func(t testserver.TB) *report { return m.play(t, o.config, o.builder) })
 		if err = errors.Join(err, m.found(r)); err != nil {
 			code = 1
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -132,8 +133,9 @@ func (b *backend) sweepRefusals(ctx context.Context, key string, now time.Time) 
 	b.deleteSome(ctx, names[:max(old, len(names)-b.keep.Runs)])
 }
 
-// deleteSome limits how much cleaning a single run does.
+// deleteSome limits how much cleaning a single run does. It picks at random, because other runs may be cleaning too.
 func (b *backend) deleteSome(ctx context.Context, names []string) {
+	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	if names = names[:min(len(names), 64)]; len(names) > 0 {
 		_ = b.store.Delete(ctx, names...) // the next one tries again
 	}

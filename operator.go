@@ -133,10 +133,12 @@ func (c *call) serve(ctx context.Context) error {
 
 // doMetrics prints what the page has at /metrics.
 func doMetrics(c *call) int {
-	p := c.page()
-	if err := web.WriteMetrics(context.Background(), c.pageOptions(), p); err != nil {
+	var text strings.Builder
+	if err := web.WriteMetrics(context.Background(), c.pageOptions(), &text); err != nil {
 		return c.failed(err)
 	}
+	p := c.page()
+	p.Untrusted(text.String())
 	return c.printed(p.Flush(), codeOK)
 }
 

@@ -22,7 +22,11 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := u.Only("tls", "ca", "cert", "key", "server_name", "prefix", "wait_replicas", own); err != nil {
 		return nil, err
 	}
-	s := &Store{name: u.String(), prefix: cmp.Or(u.Param("prefix"), "lockrun:"), kind: kind, readOnly: o.ReadOnly, tags: []string{""}, guides: u.Addrs(port),
+	named := *u
+	if u.Password == "" {
+		named.User = "" // redis-cli reads redis://word@host as a password
+	}
+	s := &Store{name: named.String(), prefix: cmp.Or(u.Param("prefix"), "lockrun:"), kind: kind, readOnly: o.ReadOnly, tags: []string{""}, guides: u.Addrs(port),
 		masters: map[string]master{}, servers: newClient(o.WithDefaults().Timeout)}
 	if socket := u.Param("socket"); socket != "" {
 		s.name, s.guides = "redis://"+socket, append(s.guides, socket)

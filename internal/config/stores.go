@@ -85,7 +85,11 @@ func (s *resolver) store(option, raw string) Store {
 	if len(names) > 0 {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
-	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, ui.Quoted(raw), known)
+	shown := ui.Quoted(raw)
+	if strings.ContainsAny(raw, "=@") { // another tool's connection string, which may have a password
+		shown = "the value"
+	}
+	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, shown, known)
 	return Store{URL: raw}
 }
 

@@ -20,14 +20,18 @@ func Logs(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) 
 		if r.Output == "" || cfg.Token != 0 && r.Token != cfg.Token {
 			continue
 		}
-		text := r.Output
-		if p.terminal {
-			text = defused(text)
-		}
-		fmt.Fprint(p, text)
+		p.Untrusted(r.Output)
 		return true, nil
 	}
 	return false, nil
+}
+
+// Untrusted prints text that comes from other hosts. Only a terminal needs protection from it.
+func (p *Page) Untrusted(text string) {
+	if p.terminal {
+		text = defused(text)
+	}
+	fmt.Fprint(p, text)
 }
 
 // defused escapes all control characters except newlines and tabs, so that a job's output cannot control the terminal.

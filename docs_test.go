@@ -222,8 +222,8 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	}
 	same("the record's field", told("| field | meaning |", 0), fieldsOf(t, backends.Record{}))
 	same("the state's field", told("| field | meaning |", 1), fieldsOf(t, backends.State{}))
-	same("the outcome", told("| outcome | of a run |", 0), metrics.Outcomes[:])
-	same("the metric", told("| metric | what it tells |", 0), metrics.Names())
+	same("the outcome", told("| outcome | meaning |", 0), metrics.Outcomes[:])
+	same("the metric", told("| metric | meaning |", 0), metrics.Names())
 }
 
 // fieldsOf are the names in a value's JSON.

@@ -1,6 +1,6 @@
 #!/bin/sh
-# A deployment in steps, under one lease: for a script that is more than one command, or that has to ask along the way whether
-# it may still go on.
+# A multi-step deployment under one lease. Use this pattern if a script runs several commands, or must check between steps
+# that it still holds the lease.
 #
 #     deploy.sh VERSION      with the steps as programs: $STEPS/fetch, $STEPS/migrate, $STEPS/switch
 set -eu
@@ -8,15 +8,15 @@ version=${1:?usage: deploy.sh VERSION}
 steps=${STEPS:-/etc/deploy.d}
 key=deploy-production
 
-# --while-pid: a background process renews the lease as long as this script lives, however it ends.
+# --while-pid: a background process renews the lease until this script exits, for any reason.
 token=$(lockrun acquire --key "$key" --ttl 5m --wait 20m --while-pid $$)
 trap 'lockrun release --key "$key" --token "$token" || echo "deploy: the lease was not ours any more" >&2' EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-# mine: nobody stops a script whose lease is lost (an operator broke it; the store was away for too long), so it asks
-# before what must not happen twice. 79: somebody else may be at work.
+# mine: nothing stops a script that loses its lease (to an unlock or a long store outage), so check before each step that must
+# not run twice. Exit 79 means another deployment may be running.
 mine() {
 	lockrun renew --key "$key" --token "$token" || {
 		code=$?
@@ -27,7 +27,7 @@ mine() {
 
 "$steps/fetch" "$version"
 mine migrate
-"$steps/migrate" "$version" "$token" # the token rises with each deployment: a receiver can refuse a late one
+"$steps/migrate" "$version" "$token" # fencing token: lets the receiver reject a stale deployment
 mine switch
 "$steps/switch" "$version" "$token"
 echo "deployed $version under token $token"

@@ -1,12 +1,12 @@
 #!/bin/bash
-# A fault drill for operators: kills, freezes and partitions a throw-away Redis server under real jobs, and prints what
-# happened. It starts and ends everything itself, on the loopback, in a folder of its own; nothing of yours is touched.
+# A failure drill: kills, freezes and partitions a throwaway Redis server while real jobs run, and prints what happened. It
+# runs on loopback in its own directory, cleans up afterwards and touches nothing else.
 #
 #     drill.sh              all drills, half a minute
 #     drill.sh freeze ...   only these
 #
-# Needs lockrun, redis-server and redis-cli in PATH, and socat for the partition. TTL=6s (the default) is how long each lease
-# lasts; take your job's own to see its times. Ends with 0 where lockrun did what it promises, else with 1.
+# Needs lockrun, redis-server and redis-cli in PATH, and socat for the partition. Set TTL (default 6s) to your job's TTL to
+# see its timings. Exits 0 if lockrun kept its promises, otherwise 1.
 set -u
 ttl=${TTL:-6s}
 here=$(mktemp -d)
@@ -30,7 +30,7 @@ broken() { say "  BROKEN: $*"; wrong=1; }
 need() { command -v "$1" >/dev/null || { echo "drill: $1 is missing; install it" >&2; exit 69; }; }
 now() { date +%s%3N; }
 
-# until WHAT SECONDS COMMAND...: repeats it until it succeeds; a failure ends the drill.
+# until WHAT SECONDS COMMAND...: retries COMMAND until it succeeds; a timeout ends the drill.
 until_() {
 	local what=$1 end=$(($(now) + $2 * 1000))
 	shift 2
@@ -46,7 +46,7 @@ start_server() {
 	until_ "the server answers" 30 redis-cli -p "$port" ping || exit 69
 }
 
-# The relay stands for the network: frozen, it loses what is sent without telling anybody.
+# The relay simulates the network: freezing it silently drops traffic.
 start_relay() {
 	socat "TCP-LISTEN:$link,bind=127.0.0.1,reuseaddr,fork" "TCP:127.0.0.1:$port" 2>"$here/relay.err" &
 	relay=$!
@@ -54,7 +54,7 @@ start_relay() {
 }
 relays() { [ -z "$relay" ] || { echo "$relay"; ps -o pid= --ppid "$relay"; }; }
 
-# begin NAME [PORT]: a job that shows that it is alive, in a run of its own.
+# begin NAME [PORT]: starts a separate run whose job reports that it is alive.
 begin() {
 	key=$1
 	url=redis://127.0.0.1:${2:-$port}
@@ -72,7 +72,7 @@ dead() { ! alive; }
 last_sign() { tail -n 1 "$here/$key.alive"; }
 first_sign() { head -n 1 "$here/$1.alive"; }
 
-# stopped_in_time: the job was over before the next run of the key began.
+# stopped_in_time: checks that the job ended before the key's next run began.
 successor() {
 	local before
 	begin_next

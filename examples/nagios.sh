@@ -1,5 +1,5 @@
 #!/bin/sh
-# A check for Nagios, Icinga and others that run its plugins: critical if a job has not succeeded lately.
+# A plugin for Nagios, Icinga and compatible monitors: critical if a job has not succeeded recently.
 #
 #     nagios.sh order-reconcile --succeeded-within 26h
 #

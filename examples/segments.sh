@@ -1,11 +1,11 @@
 #!/bin/sh
-# Work in 16 segments on any number of hosts, at most 10 of them at once over all hosts, each done once a day. Started at
-# about the same time everywhere; a host that joins late, or that starts it again, does what is left.
+# Processes 16 segments once a day each, at most 10 at a time across any number of hosts. Start it everywhere at about the
+# same time; a late host or a rerun picks up the remaining segments.
 #
 #     segments.sh COMMAND [ARG...]      run as: COMMAND ARG... SEGMENT
 #
-# The run id names day and segment: done means skipped (76), and one that failed is tried again by the next start. The slots
-# only bound how many run at once: which slot a segment gets says nothing about it.
+# The run id combines day and segment. Finished segments are skipped (76), and failed ones are retried on the next start.
+# Slots only limit concurrency; slot numbers are unrelated to segments.
 set -u
 segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 [ $# -gt 0 ] || { echo "usage: segments.sh COMMAND [ARG...]" >&2; exit 64; }
@@ -13,7 +13,7 @@ segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 pids=
 n=0
 while [ "$n" -lt "$segments" ]; do
-	# Done already, or being done by another host: both are fine. What is full is waited for.
+	# A segment that is done or running elsewhere is fine. If all slots are busy, wait.
 	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 2m --exit-code done=0 -- "$@" "$n" &
 	pids="$pids $!"
 	n=$((n + 1))

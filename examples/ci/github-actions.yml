@@ -1,5 +1,5 @@
-# .github/workflows/deploy.yml: two deployments never overlap, whichever runner, repository or person starts them. GitHub's
-# own "concurrency" keeps apart the runs of one repository only, and drops those that wait but for the newest.
+# .github/workflows/deploy.yml: deployments never overlap, whichever runner, repository or person starts them. GitHub's own
+# "concurrency" covers only one repository, and cancels all but the newest pending run.
 name: deploy
 on:
   push:
@@ -17,9 +17,9 @@ jobs:
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379
           ttl: 5m
           run: ./deploy.sh
-        env: # any other option of lockrun
+        env: # any other lockrun option
           LOCKRUN_WAIT: 20m
           LOCKRUN_TIMEOUT: 30m
-          # The commit is the run id: a job that is started again after a success does nothing (76).
+          # The commit is the run id, so rerunning a successful job does nothing (76).
           LOCKRUN_RUN_ID: ${{ github.sha }}
           LOCKRUN_EXIT_CODE: done=0

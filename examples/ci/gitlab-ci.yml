@@ -1,5 +1,5 @@
-# .gitlab-ci.yml: two deployments never overlap, whichever project or person starts them. GitLab's resource_group keeps apart
-# the jobs of one project only. LOCKRUN_BACKEND is a masked variable of the project or group.
+# .gitlab-ci.yml: deployments never overlap, whichever project or person starts them. GitLab's resource_group covers only one
+# project. Set LOCKRUN_BACKEND as a masked project or group variable.
 deploy:
   stage: deploy
   timeout: 1h

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Mails what became of a run:
+# Mails a run's outcome:
 #
 #     lockrun --key order-reconcile --hook 'failed=/etc/lockrun/hooks/mail.sh ops@example.com' \
 #         --hook 'lost=/etc/lockrun/hooks/mail.sh ops@example.com' -- /usr/local/bin/order-reconcile
 #
-# Cron's own mail says the same about a job that prints something; this one also comes from a systemd timer or a container.
-# SENDMAIL names another program that takes a message with its headers on stdin.
+# Cron already mails a job's output, but this also works from a systemd timer or a container. Set SENDMAIL to use another
+# program that reads a message with headers on stdin.
 set -eu
 to=${1:?usage: mail.sh ADDRESS, with the run record on stdin}
 . "$(dirname "$0")/record.sh"

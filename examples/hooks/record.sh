@@ -1,12 +1,12 @@
-# Read by the hooks beside it: takes the run record on stdin apart. It is one JSON object a line; text in it stays as
-# JSON writes it, so that no newline, quote or control character of a key or a reason gets into what is made of it.
+# Sourced by the other hooks to parse the run record, one line of JSON on stdin. Strings stay JSON-escaped, so a key or reason
+# cannot inject newlines, quotes or control characters.
 
 record=$(cat)
 
-# text NAME: the field as it stands between its quotes; nothing where it is null.
+# text NAME: prints a string field without its quotes, or nothing if it is null.
 text() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":"(([^"\\]|\\.)*)".*/\1/p'; }
 
-# number NAME: the field's digits; nothing where it is null.
+# number NAME: prints a numeric field, or nothing if it is null.
 number() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":(-?[0-9.]+).*/\1/p'; }
 
 event=${LOCKRUN_EVENT:-$(text outcome)}

@@ -1,9 +1,9 @@
 #!/bin/sh
-# Writes what became of a run to the system's log, where it is kept, searched and forwarded like everything else:
+# Writes a run's outcome to syslog:
 #
 #     lockrun --key order-reconcile --hook 'failed=/etc/lockrun/hooks/syslog.sh' --hook 'skipped=/etc/lockrun/hooks/syslog.sh' -- ...
 #
-# What follows it goes to logger: syslog.sh -n loghost -P 514 -d
+# Arguments are passed to logger: syslog.sh -n loghost -P 514 -d
 set -eu
 . "$(dirname "$0")/record.sh"
 case $event in

@@ -1,5 +1,5 @@
-# The job's image with lockrun in it. The lockrun binary that `make build` links is static, so that any base will do; one
-# for TLS needs root certificates, as this one has.
+# The job's image, with lockrun added. `make build` produces a static binary, so any base image works. TLS needs root
+# certificates, which this one includes.
 #
 #     make build && docker build -f examples/kubernetes/Dockerfile -t registry.example/order-reconcile:1.0 .
 FROM gcr.io/distroless/static-debian12:nonroot

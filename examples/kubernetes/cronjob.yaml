@@ -1,15 +1,14 @@
-# A nightly job on Kubernetes, with its lease there too. Apply role.yaml as well.
+# A nightly job that keeps its lease in the cluster. Apply role.yaml as well.
 #
-# concurrencyPolicy: Forbid is the first line of defence: one CronJob does not start a second Job beside a running one. It
-# says nothing about a Job that somebody creates by hand (kubectl create job --from=cronjob/order-reconcile), about a pod on
-# a node that the control plane has lost, which may still run when its replacement starts, nor about two pods of one Job,
-# which Kubernetes does not rule out. lockrun is the second line: the command runs under a lease that exists once for all of
-# them, and is dead before the lease can pass to another. For jobs in several clusters, use a store that all of them reach.
+# concurrencyPolicy: Forbid stops a CronJob from starting a second Job while one is running. It does not cover manual Jobs
+# (kubectl create job --from=cronjob/order-reconcile), pods still running on an unreachable node, or duplicate pods of one
+# Job. lockrun does: they all compete for one lease, and the command is stopped before that lease can change hands. For jobs
+# in several clusters, use a store they can all reach.
 #
-# To make it yours, in this file and in role.yaml:
-#   1. Replace each order-reconcile by the name of your job.
-#   2. Replace both schedules, and the image. Dockerfile beside this file builds one with the job and lockrun.
-#   3. Outside of the namespace default, replace that name, too.
+# To adapt this file and role.yaml:
+#   1. Replace order-reconcile with your job's name throughout.
+#   2. Replace both schedules and the image. The Dockerfile here builds an image with the job and lockrun.
+#   3. Replace the namespace "default" if you use another.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -33,24 +32,24 @@ spec:
         spec:
           serviceAccountName: order-reconcile
           restartPolicy: Never
-          # From TERM to KILL: what the job needs to end after TERM, and --grace and --hook-timeout. lockrun doctor --key KEY
-          # tells how much the last two are.
+          # Allow for the job's shutdown time plus --grace and --hook-timeout. lockrun doctor --key KEY prints how long the
+          # last two take.
           terminationGracePeriodSeconds: 90
           containers:
             - name: order-reconcile
               image: registry.example/order-reconcile:1.0
-              # lockrun is PID 1: it passes TERM on to the whole tree of the job, waits for its end, reaps orphans, and only
-              # then gives the lease back.
+              # As PID 1, lockrun forwards TERM to the job's process tree, waits for it to exit, reaps orphans and only then
+              # releases the lease.
               command: ["lockrun"]
-              # --schedule goes by UTC here. For another time zone, write CRON_TZ=Europe/Berlin in front of the expression, too.
-              # One run of each tick succeeds, and later ones exit 0. A failed one is tried again by backoffLimit. After a
-              # crash, --wait lets the new pod wait until the lease of the old one has ended, so it has to be longer than --ttl.
+              # --schedule uses UTC here. If you change timeZone, also prefix the expression, as in CRON_TZ=Europe/Berlin.
+              # Once a tick succeeds, later runs exit 0. Failures are retried up to backoffLimit. Keep --wait longer than
+              # --ttl, so a new pod can wait for a crashed pod's lease to expire.
               args: ["--key", "order-reconcile", "--schedule", "30 2 * * *", "--ttl", "5m", "--wait", "10m", "--grace", "30s",
                 "--timeout", "2h", "--exit-code", "done=0", "--", "/usr/local/bin/order-reconcile"]
               env:
                 - name: LOCKRUN_BACKEND
                   value: kubernetes://default
-                - name: LOCKRUN_HOLDER # whom lockrun status names
+                - name: LOCKRUN_HOLDER # the holder shown by lockrun status
                   valueFrom:
                     fieldRef:
                       fieldPath: metadata.name

@@ -1,5 +1,5 @@
-# What lockrun may do in a namespace whose Leases hold its locks (kubernetes://NAMESPACE). Apply it beside the CronJob. For each
-# further job, in any namespace, add a subject. If you replace one, it loses its rights.
+# The permissions lockrun needs in the namespace that holds its Leases (kubernetes://NAMESPACE). Apply this with the CronJob.
+# Add a subject for each additional job, in any namespace. Replacing a subject revokes its access.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -20,4 +20,4 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: order-reconcile
-    namespace: default # of the account
+    namespace: default # the service account's namespace

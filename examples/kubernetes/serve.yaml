@@ -1,5 +1,5 @@
-# The web page of lockrun, with /metrics for Prometheus. It has no login, so reach it by kubectl port-forward service/lockrun 9170,
-# or put a proxy with a login in front. It only reads, with the rights of role.yaml.
+# lockrun's web page and Prometheus /metrics. There is no login, so use kubectl port-forward service/lockrun 9170 or an
+# authenticating proxy. It only reads, using the permissions from role.yaml.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,22 +1,22 @@
-# Alerts about jobs that run under lockrun. Load it with
+# Alerts for jobs that run under lockrun. Load them with
 #
 #     rule_files: [lockrun.rules.yml]
 #
-# and have Prometheus scrape "lockrun serve", which answers for all hosts of a store; the job "lockrun" in the
-# README is an example. A run that no store answered is known to no store, and so not counted: LockrunNoSuccess notices.
+# and scrape "lockrun serve", which covers every host that shares the store (see docs/operating.md). Runs that could not reach
+# any store are not counted; LockrunNoSuccess catches those.
 #
-# A counter that is new to Prometheus starts at its first value, so increase() would miss a key whose very first run goes
-# wrong. Hence "or (... unless ... offset 10m)": what was not there ten minutes ago counts as new. The price: when
-# Prometheus sees a store for the first time, what the history still tells alerts once.
+# A new counter has no earlier sample, so increase() would miss a key whose first run fails. The clause "or (... unless ...
+# offset 10m)" catches series that did not exist ten minutes ago. As a side effect, old failures alert once when Prometheus
+# first scrapes a store.
 groups:
-  # What is expected of each job; edit these. Keys without a line have the defaults of the alerts below.
+  # Per-job thresholds; edit these. Unlisted keys use the defaults in the alerts below.
   - name: lockrun-expectations
     rules:
-      # The longest time between two successes, with room for one failed try.
+      # Maximum time between successes, allowing for one failed run.
       - record: lockrun:expected_interval_seconds
         expr: vector(7200)
         labels: {key: order-reconcile}
-      # The longest that runs of this job should hold their lease, on average over an hour.
+      # Maximum time a run should hold its lease, averaged over an hour.
       - record: lockrun:hold_bound_seconds
         expr: vector(2700)
         labels: {key: order-reconcile}
@@ -24,7 +24,7 @@ groups:
   - name: lockrun
     rules:
       - alert: LockrunContention
-        # Where two hosts try each tick on purpose, use --schedule (the second is "done", not "skipped"), or leave the key out.
+        # If two hosts start each tick on purpose, use --schedule (the second is "done", not "skipped") or exclude the key.
         expr: |
           sum by (key) (increase(lockrun_runs_total{outcome="skipped"}[5m]))
             / sum by (key) (increase(lockrun_runs_total[5m])) > 0.05

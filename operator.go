@@ -19,6 +19,7 @@ import (
 	"github.com/lockrun/lockrun/internal/show"
 	"github.com/lockrun/lockrun/internal/ui"
 	"github.com/lockrun/lockrun/internal/web"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // withBackend opens the store and calls do, each within the backend timeout. It returns the exit code of do, or that of its
@@ -91,7 +92,7 @@ func doDoctor(c *call) int {
 
 // timingOf returns the timing that a run with this configuration would get.
 func timingOf(cfg *config.Config) doctor.Timing {
-	t := newTiming(backends.Grant{TTL: cfg.TTL, Drift: cfg.TTL/100 + 2*time.Millisecond}, cfg)
+	t := newTiming(backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}, cfg)
 	term, _, until := t.deadlines(0)
 	return doctor.Timing{Every: t.Every, Grace: t.Grace, Term: term, Until: until}
 }

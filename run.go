@@ -148,10 +148,7 @@ func (r *runner) job(path string, try int, timeout time.Duration) supervise.Job 
 	}
 	j.Descendants = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}[r.cfg.Descendants]
 	if r.lease != nil {
-		j.Grace = r.lease.t.Grace
-		if l, ok := r.lease.Lease.(backends.Liveness); ok {
-			j.Keep = l.Files()
-		}
+		j.Grace, j.Keep = r.lease.t.Grace, r.lease.Files()
 	}
 	if r.cfg.KeepOutput > 0 {
 		j.Stdout, j.Stderr = r.output.Capture(int(r.cfg.KeepOutput), r.io.Out, r.io.Err, r.ui)

@@ -31,6 +31,9 @@ type Backend interface {
 	// it sent the request that was answered.
 	Acquire(ctx context.Context, r Request) (Lease, error)
 
+	// Wait returns nil when it is worth repeating the refused request r. Status counts r as waiting meanwhile.
+	Wait(ctx context.Context, r Request) error
+
 	// Abandon undoes an Acquire whose answer is unknown or no longer wanted. It leaves no minimum hold, attempt or record.
 	Abandon(ctx context.Context, r Request) error
 
@@ -71,6 +74,10 @@ type Backend interface {
 type Lease interface {
 	// Grant returns what was granted. It never changes.
 	Grant() Grant
+
+	// Files returns the files that must stay open for the lease to last, if any. The guard keeps copies, so that after
+	// lockrun's death nobody gets the key until the job is dead too.
+	Files() []*os.File
 
 	// Renew sets the expiry to the store's now plus ttl. ErrLost: the lease is positively gone, expired or somebody
 	// else's, and was not re-created. Any other error: not known, ask again.
@@ -135,19 +142,6 @@ type Query struct {
 	Since    time.Time // only what ended at this moment of the store's clock or later; zero: everything
 	Outcomes []Outcome // only these; nil: all
 	Limit    int       // at most this many of those that match, the newest; 0: no limit
-}
-
-// Waiter is implemented by backends that can tell when a key may have become free, sooner or cheaper than by asking
-// again and again.
-type Waiter interface {
-	// Wait returns nil when it is worth repeating the refused request r, or ctx's error. Status counts r as waiting meanwhile.
-	Wait(ctx context.Context, r Request) error
-}
-
-// Liveness is implemented by leases that last only while a file is open. The guard keeps a copy of it,
-// so that after lockrun's death nobody gets the key until the job is dead too.
-type Liveness interface {
-	Files() []*os.File
 }
 
 // Initer is implemented by backends whose table, topic or chroot has to be created once.

@@ -147,9 +147,11 @@ func (l *slot) left(until time.Time, at moment) time.Duration {
 	return until.Sub(at.now)
 }
 
-// grant also allows for clocks that differ in rate by one in a thousand.
+// Drift is how far two clocks may run apart in d.
+func Drift(d time.Duration) time.Duration { return d / 1000 }
+
 func (l *slot) grant() backends.Grant {
-	return backends.Grant{Token: l.Token, Slot: l.N, Attempt: l.Attempt, AcquiredAt: l.At, TTL: l.TTL, Drift: l.TTL / 1000, Takeover: l.Takeover}
+	return backends.Grant{Token: l.Token, Slot: l.N, Attempt: l.Attempt, AcquiredAt: l.At, TTL: l.TTL, Drift: Drift(l.TTL), Takeover: l.Takeover}
 }
 
 func (d *document) find(f func(l *slot) bool) *slot {

@@ -40,10 +40,7 @@ type backend struct {
 	places  map[string]backends.Item // in the line of waiting runs, by owner
 }
 
-var (
-	_ backends.Waiter = (*backend)(nil)
-	_ backends.Doctor = (*backend)(nil)
-)
+var _ backends.Doctor = (*backend)(nil)
 
 // New returns the backend of a store. It does not use the network. Closing the backend closes the store.
 func New(s backends.Store, o backends.Options) backends.Backend {
@@ -251,7 +248,6 @@ type held struct {
 
 func (l *held) Grant() backends.Grant { return l.slot.grant() }
 
-// Files implements backends.Liveness.
 func (l *held) Files() []*os.File {
 	if l.b.witness != nil && l.slot.Proof != "" {
 		if f := l.b.witness.File(l.slot.Proof); f != nil {

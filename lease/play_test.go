@@ -97,7 +97,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 		return said(p.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
 	case "waits":
 		a.Request, a.woken = wish(words[0], options), make(chan error, 1)
-		go func() { a.woken <- p.b.(backends.Waiter).Wait(ctx, a.Request) }()
+		go func() { a.woken <- p.b.Wait(ctx, a.Request) }()
 		return ""
 	case "is":
 		synctest.Wait()

@@ -53,9 +53,9 @@ type view struct {
 // moment is the store's clock as it was with that answer, or as it must be by now.
 func (b *backend) moment(v view) moment {
 	early, late := v.now, v.now
-	if v.old { // clocks may differ in rate, by one in a thousand
+	if v.old {
 		least, most := boottime.Now()-v.got, boottime.Now()-v.sent
-		early, late = early.Add(least-least/1000), late.Add(most+most/1000)
+		early, late = early.Add(least-Drift(least)), late.Add(most+Drift(most))
 	}
 	blur := b.blur()
 	at := moment{early: micros(early.Add(-blur)), now: micros(early), late: micros(late.Add(blur))}

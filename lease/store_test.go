@@ -97,7 +97,7 @@ func TestWaitingRunsStandInLine(t *testing.T) {
 			b, r := New(s, backends.Options{}), request("")
 			go func() {
 				for {
-					if err := b.(backends.Waiter).Wait(t.Context(), r); err != nil {
+					if err := b.Wait(t.Context(), r); err != nil {
 						return
 					}
 					woken <- i
@@ -142,7 +142,7 @@ func TestADeadPlaceInLine(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := make(chan error)
-		go func() { got <- New(s, backends.Options{}).(backends.Waiter).Wait(t.Context(), request("")) }()
+		go func() { got <- New(s, backends.Options{}).Wait(t.Context(), request("")) }()
 		time.Sleep(time.Second)
 		if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
 			t.Fatal(err)
@@ -329,7 +329,7 @@ func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		began := time.Now()
-		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).(backends.Waiter).Wait(ctx, request(""))
+		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).Wait(ctx, request(""))
 		if err == nil || time.Since(began) != time.Second {
 			t.Errorf("Wait = %v after %v", err, time.Since(began))
 		}

@@ -31,13 +31,12 @@ type store struct {
 	proxy    *testserver.Proxy
 	url      string
 	env      []string
-	skew     time.Duration // how far a host's clock may be off
-	volatile bool          // a stand-in that loses its data in a restart
+	volatile bool // a stand-in that loses its data in a restart
 }
 
 func behind(t *testing.T, url string, s server) *store {
 	p := testserver.StartProxy(t, s.Addr())
-	return &store{server: s, proxy: p, url: strings.Replace(url, "ADDR", p.Addr(), 1), skew: 13 * time.Hour}
+	return &store{server: s, proxy: p, url: strings.Replace(url, "ADDR", p.Addr(), 1)}
 }
 
 func cloud(url string) func(t *testing.T) *store {
@@ -45,7 +44,7 @@ func cloud(url string) func(t *testing.T) *store {
 		scheme, _, _ := strings.Cut(url, ":")
 		s := behind(t, url, testserver.StartCloud(t, scheme))
 		s.env = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=" + password, "AZURE_STORAGE_KEY=" + testserver.AzureKey}
-		s.volatile, s.skew = true, 4*time.Minute // beyond that, the clouds refuse a signed request
+		s.volatile = true
 		return s
 	}
 }
@@ -64,7 +63,7 @@ var stores = map[string]func(t *testing.T) *store{
 	},
 	"kafka": func(t *testing.T) *store {
 		k := testserver.StartKafka(t, testserver.KafkaConfig{Proxied: true})
-		return &store{server: k, proxy: k.Proxy, url: k.URL("locks"), skew: 13 * time.Hour}
+		return &store{server: k, proxy: k.Proxy, url: k.URL("locks")}
 	},
 	"kubernetes": func(t *testing.T) *store {
 		k := testserver.StartKubernetes(t)
@@ -102,7 +101,7 @@ func TestServers(t *testing.T) {
 			h := newHost(t, s.url, password).with(s.env...).with("LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
 			h.binary = program
 			h.lockrun(0, "init")
-			h.checkWrongClocks(s.skew)
+			h.checkWrongClocks()
 			h.checkSlowNetwork(s.proxy)
 			if !s.volatile {
 				c := h.hold("restart", 0, "--ttl", "5m", "--heartbeat", "100ms")
@@ -119,8 +118,8 @@ func TestServers(t *testing.T) {
 }
 
 // checkWrongClocks checks that a host which is ahead sees the lease of one that is behind, and that both name ticks alike.
-func (h *host) checkWrongClocks(skew time.Duration) {
-	ahead, behind := h.with("WRONG_CLOCK="+skew.String()), h.with("WRONG_CLOCK=-"+skew.String())
+func (h *host) checkWrongClocks() {
+	ahead, behind := h.with("WRONG_CLOCK=13h"), h.with("WRONG_CLOCK=-13h")
 	c := behind.hold("clocks", 0)
 	ahead.lockrun(0, "status", "clocks")
 	ahead.lockrun(75, "--key", "clocks", "--", "echo", "started").silent()

@@ -89,9 +89,6 @@ func addrs[S server](servers []S) string {
 func cloudArena(url string) func(t testserver.TB, g *game) *arena {
 	return func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()
-		if !strings.HasPrefix(url, "gs:") {
-			g.skew = 4 * time.Minute // beyond that, the clouds refuse a signed request
-		}
 		os.Setenv("AWS_ACCESS_KEY_ID", "id")
 		os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 		os.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)

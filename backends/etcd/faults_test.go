@@ -102,7 +102,7 @@ func TestCluster(t *testing.T) {
 	if err := backendtest.Beat(t, l); err != nil {
 		t.Errorf("without one member: %v", err)
 	}
-	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
+	backendtest.Findings(t, s, `(?m)^advice servers: .*connection refused; .*$`)
 	servers[2].Kill()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)

@@ -155,7 +155,7 @@ func TestWaitersReuseConnections(t *testing.T) {
 		all.Go(func() {
 			r := backendtest.Request("k")
 			for {
-				if err := b.(backends.Waiter).Wait(t.Context(), r); err != nil {
+				if err := b.Wait(t.Context(), r); err != nil {
 					t.Error(err)
 					return
 				}
@@ -302,7 +302,7 @@ func TestRights(t *testing.T) {
 	b := lease.New(s, backends.Options{})
 	l := backendtest.Acquire(t, s, "k")
 	woken := make(chan error)
-	go func() { woken <- b.(backends.Waiter).Wait(t.Context(), backendtest.Request("k")) }()
+	go func() { woken <- b.Wait(t.Context(), backendtest.Request("k")) }()
 	for all, _ := b.Status(t.Context(), "k"); *all[0].Waiters == 0; all, _ = b.Status(t.Context(), "k") {
 		time.Sleep(time.Millisecond)
 	}

@@ -183,7 +183,7 @@ func TestDeadHolder(t *testing.T) {
 		t.Fatal(line)
 	}
 	woken := make(chan error)
-	go func() { woken <- b.(backends.Waiter).Wait(t.Context(), request("k")) }()
+	go func() { woken <- b.Wait(t.Context(), request("k")) }()
 	select {
 	case err := <-woken:
 		t.Fatalf("woken while the holder lives: %v", err)

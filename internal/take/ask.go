@@ -91,20 +91,15 @@ func (a *Asker) left(start time.Duration) time.Duration {
 	return max(a.Wait-(a.Now()-start), 0)
 }
 
-// pause waits until the key may be free, the wait is over, or ctx ends. If the store cannot notify us, it sleeps for d.
+// pause waits until the key may be free, the wait is over, or ctx ends. If the store fails, it sleeps for d.
 func (a *Asker) pause(ctx context.Context, start, d time.Duration) {
 	left := a.left(start)
-	w, ok := a.Backend.(backends.Waiter)
-	if !ok {
-		backends.Sleep(ctx, min(d, left))
-		return
-	}
 	if left != config.WaitForever {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, left)
 		defer cancel()
 	}
-	if err := w.Wait(ctx, a.Request); err != nil && ctx.Err() == nil {
+	if err := a.Backend.Wait(ctx, a.Request); err != nil && ctx.Err() == nil {
 		backends.Sleep(ctx, min(d, left))
 	}
 }

@@ -22,7 +22,7 @@ func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
 // Open connects one host.
 func (s *sharedStore) Open() backends.Backend { return lease.New(s.Store, backends.Options{}) }
 
-// noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. It has no Wait method.
+// noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. Its Wait always fails.
 type noisy struct {
 	backends.Backend
 	before    func(ctx context.Context, n int) error
@@ -46,6 +46,8 @@ func (f *noisy) Acquire(ctx context.Context, r backends.Request) (backends.Lease
 	}
 	return l, err
 }
+
+func (*noisy) Wait(context.Context, backends.Request) error { return errSilence }
 
 func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
 	f.abandoned++

@@ -76,11 +76,7 @@ func (s *Several) refused(ctx context.Context, r backends.Request, i int, err er
 // Wait waits at the store that refused, and then for a random moment: two runs that name the stores in different orders would
 // otherwise come back together, and refuse each other for ever.
 func (s *Several) Wait(ctx context.Context, r backends.Request) error {
-	w, ok := s.All[s.refuser].(backends.Waiter)
-	if !ok {
-		return errors.ErrUnsupported
-	}
-	err := w.Wait(ctx, part(r, s.refuser))
+	err := s.All[s.refuser].Wait(ctx, part(r, s.refuser))
 	if s.refuser > 0 {
 		backends.Sleep(ctx, rand.N(500*time.Millisecond))
 	}
@@ -195,9 +191,7 @@ func (l leases) Grant() backends.Grant {
 // Files are those of all leases.
 func (l leases) Files() (all []*os.File) {
 	for _, h := range l {
-		if live, ok := h.Lease.(backends.Liveness); ok {
-			all = append(all, live.Files()...)
-		}
+		all = append(all, h.Files()...)
 	}
 	return all
 }

@@ -127,7 +127,10 @@ func (r *runner) ask(ctx context.Context) (err error) {
 
 // tick returns the tick of --schedule that lockrun was started for, by the store's clock.
 func (r *runner) tick(ctx context.Context) (string, error) {
-	now, err := backends.Within(ctx, r.cfg.BackendTimeout, r.store.Now)
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.BackendTimeout)
+	defer cancel()
+	var now time.Time
+	err := backends.UntilAnswered(ctx, func() (err error) { now, err = r.store.Now(ctx); return err })
 	if err != nil {
 		return "", err
 	}

@@ -50,6 +50,11 @@ func (f faulty) History(ctx context.Context, q backends.Query) (runs []backends.
 	return runs, err
 }
 
+func (f faulty) Now(ctx context.Context) (now time.Time, err error) {
+	err = f.before(ctx, "now", func() error { now, err = f.Backend.Now(ctx); return err })
+	return now, err
+}
+
 func (f faulty) Renew(ctx context.Context, ttl time.Duration) error {
 	return f.before(ctx, "renew", func() error { return f.Lease.Renew(ctx, ttl) })
 }
@@ -178,6 +183,13 @@ func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 	stuck := func(ctx context.Context) error { _ = term(ctx); select {} }
 	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": stuck}}.open, nil, "--key", "k", "--", "true").
 		want(t, 143, `cannot release the lock, so "k" may stay taken for 1m: the store did not answer in time`)
+}
+
+func TestScheduleSurvivesABriefOutage(t *testing.T) {
+	store, open := inMemory()
+	invoke(t, open, nil, "pause", "k").want(t, 0)
+	flaky := faulty{Backend: store.Open(), faults: faults{"now": fails(syscall.ECONNREFUSED, nil)}}
+	invoke(t, flaky.open, nil, "--key", "k", "--schedule", "@daily", "--", "true").want(t, codeSkipped)
 }
 
 func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {

@@ -39,6 +39,10 @@ func (b *bench) start() {
 			return cells(versus(m[0], m[1]), c.goal, show(m[2]))
 		})
 	}
+	b.row("`lockrun version`", func(t tb) string {
+		m := inTurns(b.runs, timed(t, []string{b.lockrun, "version"}, 1, 0), wholeRun(t, flock(t, "-n"), 1))
+		return versus(m[0], m[1])
+	})
 	b.row("package initialization", func(t tb) string {
 		return show(inTurns(b.runs/10, func() time.Duration { return b.initTime(t) })[0])
 	})

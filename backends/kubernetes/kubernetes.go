@@ -18,6 +18,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -97,17 +98,18 @@ type list struct {
 	Items    []resource
 }
 
+// These are compiled on first use, so that runs on other stores do not pay for them.
 var (
-	plain   = regexp.MustCompile(`^[a-z0-9]+([-/][a-z0-9]+)*$`)
-	unusual = regexp.MustCompile(`(~..|[^a-z0-9])+`)
+	plain   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]+([-/][a-z0-9]+)*$`) })
+	unusual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(~..|[^a-z0-9])+`) })
 )
 
 // id turns a name into a valid object name or label. If that loses characters, it appends a hash.
 func id(name string) string {
-	if len(name) < 64 && plain.MatchString(name) {
+	if len(name) < 64 && plain().MatchString(name) {
 		return strings.ReplaceAll(name, "/", ".")
 	}
-	readable := fmt.Sprintf("%.40s", unusual.ReplaceAllString(strings.ToLower(name), "-"))
+	readable := fmt.Sprintf("%.40s", unusual().ReplaceAllString(strings.ToLower(name), "-"))
 	return fmt.Sprintf("%s.%.10x", strings.TrimRight(readable, "-"), sha256.Sum256([]byte(name)))
 }
 

@@ -33,10 +33,10 @@ type backend struct {
 	keep    backends.Keep
 	timeout time.Duration // of an exchange while a run waits
 	closed  atomic.Bool
+	claimed sync.Map // the owners for which Acquire has sent a write
 
 	mu      sync.Mutex
 	written map[string]view          // documents as this process wrote them last
-	doubts  map[string]bool          // owners of an Acquire whose answer is not known
 	places  map[string]backends.Item // in the line of waiting runs, by owner
 }
 
@@ -46,7 +46,7 @@ var _ backends.Doctor = (*backend)(nil)
 func New(s backends.Store, o backends.Options) backends.Backend {
 	o = o.WithDefaults()
 	b := &backend{store: s, keep: o.Keep, timeout: o.Timeout,
-		written: map[string]view{}, doubts: map[string]bool{}, places: map[string]backends.Item{}}
+		written: map[string]view{}, places: map[string]backends.Item{}}
 	b.witness, _ = s.(backends.Witness)
 	b.watcher, _ = s.(backends.Watcher)
 	if i, ok := s.(backends.Initer); ok {
@@ -104,6 +104,7 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 		at = now
 		l, err := d.acquire(r, b.keep, at)
 		if err == nil {
+			b.claimed.Store(r.Owner, true)
 			l.Proof = b.attend(r)
 			got = *l
 		}
@@ -116,9 +117,7 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 			b.tidy(ctx, r.Key)
 		}
 		return &held{b, r.Key, got}, nil
-	case !backends.Positive(err):
-		b.doubt(r.Owner)
-	default:
+	case backends.Positive(err):
 		b.forget(r.Owner)
 		if r.Last {
 			b.leaveLine(ctx, r.Owner)
@@ -143,12 +142,6 @@ func (b *backend) forget(owner string) {
 	}
 }
 
-func (b *backend) doubt(owner string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.doubts[owner] = true
-}
-
 // refused records a refusal in a document of its own. That way, runs that are refused together do not compete
 // with each other or with the holder.
 func (b *backend) refused(ctx context.Context, owner string, rec backends.Record) error {
@@ -168,18 +161,15 @@ func (b *backend) refused(ctx context.Context, owner string, rec backends.Record
 	return nil
 }
 
-// Abandon writes the document even if it finds nothing, after an Acquire whose answer is not known. That Acquire may still be
-// on its way, and the new version makes it fail.
-func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
-	b.mu.Lock()
-	doubted := b.doubts[r.Owner]
-	b.mu.Unlock()
-	err := b.change(ctx, r.Key, r.RunID, false, func(d *document, at moment) error {
-		if !d.abandon(r.Owner, at) && !doubted {
-			return errSame
-		}
-		return nil
-	})
+// Abandon writes the document even if it finds no lease. The write of Acquire may still be on its way, and the new version
+// makes it fail.
+func (b *backend) Abandon(ctx context.Context, r backends.Request) (err error) {
+	if _, ok := b.claimed.Load(r.Owner); ok {
+		err = b.change(ctx, r.Key, r.RunID, true, func(d *document, at moment) error {
+			d.abandon(r.Owner, at)
+			return nil
+		})
+	}
 	if err == nil {
 		b.forget(r.Owner)
 		b.leaveLine(ctx, r.Owner)

@@ -144,14 +144,13 @@ func (d *document) ended(l *slot, o backends.Outcome, at moment) {
 	}
 }
 
-// abandon undoes an acquire whose answer nobody got. Only the token stays used up. It reports whether there was anything.
-func (d *document) abandon(owner string, at moment) (found bool) {
+// abandon undoes an acquire whose answer nobody got. Only the token stays used up.
+func (d *document) abandon(owner string, at moment) {
 	for {
 		l := d.find(func(l *slot) bool { return l.Owner == owner && !l.Released })
 		if l == nil {
-			return found
+			return
 		}
-		found = true
 		d.Did = "given back by " + l.Holder
 		d.ended(l, backends.NotStarted, at)
 		d.free(l.N)

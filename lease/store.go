@@ -191,9 +191,26 @@ func (b *backend) attempt(ctx context.Context, key, runID string, v view, decide
 	} else if err != nil {
 		return v, err
 	}
+	ctx, cancel := lingering(ctx)
+	defer cancel()
 	is, err = b.write(ctx, KeyName(key), v.items[0].Version, d.encode(at))
 	if err == nil && is.now.After(at.late.Add(is.got-began+100*time.Millisecond)) {
 		return is, backends.ErrConflict // somebody set the server's clock, and the lease ends too early by the new time
 	}
 	return is, err
+}
+
+// lingering returns a context with the deadline of ctx that outlasts its cancellation by one slow round trip. Cutting off a
+// write breaks the connection, and after TERM there is no time to log in again and undo the write.
+func lingering(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx.Err() != nil {
+		return ctx, func() {}
+	}
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(time.Hour)
+	}
+	longer, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(300*time.Millisecond, cancel) })
+	return longer, func() { stop(); cancel() }
 }

@@ -246,7 +246,7 @@ func TestUnknownAnswers(t *testing.T) {
 		"Acquire":             func() error { _, err := b.Acquire(ended, request("")); return err },
 		"Renew":               func() error { return l.Renew(ended, time.Minute) },
 		"Release":             func() error { return l.Release(ended, backends.End{Outcome: backends.Failed}) },
-		"Abandon":             func() error { return b.Abandon(ended, request("")) },
+		"Abandon":             func() error { return b.Abandon(ended, backends.Request{Key: "k", Owner: l.(*held).slot.Owner}) },
 		"Attach":              func() error { _, err := b.Attach(ended, "k", l.Grant().Token); return err },
 		"Status":              func() error { _, err := b.Status(ended); return err },
 		"History":             func() error { _, err := b.History(ended, backends.Query{}); return err },
@@ -332,6 +332,26 @@ func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
 		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).Wait(ctx, request(""))
 		if err == nil || time.Since(began) != time.Second {
 			t.Errorf("Wait = %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+// TERM must not break the connection that is needed to give the lease back, nor cause requests if nothing was taken.
+func TestInterruptedRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &counted{Store: memory.New(nil)}
+		b, r := New(remote{s}, backends.Options{}), request("")
+		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 0 {
+			t.Errorf("giving back nothing took %d exchanges: %v", s.n.Load(), err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Millisecond, cancel)
+		if _, err := b.Acquire(ctx, r); err != nil {
+			t.Errorf("the write was cut off: %v", err)
+		}
+		s.n.Store(0)
+		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 1 {
+			t.Errorf("giving back took %d exchanges: %v", s.n.Load(), err)
 		}
 	})
 }

@@ -150,7 +150,8 @@ func (h *host) checkSlowNetwork(p *testserver.Proxy) {
 	r := h.start("--key", "slow", "--", "sleep", "100")
 	h.await("lockrun asks for the lease", func() bool { return p.Requests()-before >= last || time.Since(r.started) > slack })
 	r.signal(syscall.SIGTERM)
-	if r.wants(143).stderr() != "" { // on a busy machine, the second for giving it back may not be enough
+	sent := time.Now()
+	if r.wants(143).stderr() != "" && time.Since(sent) > time.Second/2 { // a busy machine may run out of time, but must say so
 		r.says("lockrun: warning: cannot release the lock")
 		return
 	}
@@ -206,12 +207,11 @@ func (h *host) refused(key string) {
 	r.within(2*time.Second, r.started)
 }
 
-// interrupted wants that TERM ends an unanswered acquire, after a second in which lockrun tries to give back what that may have
-// taken.
+// interrupted checks that TERM ends an unanswered acquire at once. Nothing was written, so there is nothing to give back.
 func (h *host) interrupted() {
 	h.t.Helper()
 	r := h.start("--key", "interrupted", "--backend-timeout", "5m", "--", "echo", "started").asking()
 	asked := time.Now()
 	r.signal(syscall.SIGTERM)
-	r.wants(143).says("lockrun: warning: cannot release the lock, so ").within(2500*time.Millisecond, asked)
+	r.wants(143).silent().within(0, asked)
 }

@@ -109,7 +109,7 @@ func (s *interrupted) Swap(ctx context.Context, name, version string, data []byt
 		s.arrive()
 	}
 	s.interrupt()
-	return backends.Item{}, time.Time{}, ctx.Err()
+	return backends.Item{}, time.Time{}, context.Canceled
 }
 
 // testInterrupted is TERM on a slow network. It must leave no lease behind.

@@ -103,8 +103,9 @@ cross: # other systems compile; Windows, where nothing would be protected, is re
 		CGO_ENABLED=0 GOOS=$${to%/*} GOARCH=$${to#*/} $(GO) build -o /dev/null . ; done
 	{ ! GOOS=windows $(GO) build ./internal/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 
+# It measures an installed copy, because Linux may cache the linker's output in huge pages, which changes time and memory.
 bench: build ## measure lockrun and its peers (BENCHFLAGS=-update rewrites the tables of bench/README.md)
-	$(GO) run ./bench -lockrun '$(abspath $(OUT))' $(BENCHFLAGS)
+	dir=$$(mktemp -d); trap 'rm -r $$dir' EXIT; install '$(OUT)' $$dir/lockrun; $(GO) run ./bench -lockrun $$dir/lockrun $(BENCHFLAGS)
 
 dist: ## archives, deb, rpm, apk, checksums and bills of materials for all systems, unpublished, into dist/
 	cd packaging && $(GO) build -o ../dist-tools/ github.com/goreleaser/goreleaser/v2

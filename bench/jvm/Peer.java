@@ -112,6 +112,7 @@ public final class Peer {
     static long median(int n, Callable<Long> sample) throws Exception {
         long[] all = new long[n];
         for (int i = 0; i < n; i++) {
+            Thread.sleep(1); // ShedLock refuses a lock within the millisecond of its release
             all[i] = sample.call();
         }
         Arrays.sort(all);

@@ -69,7 +69,7 @@ func doLogs(c *call) int {
 	return c.show(func(ctx context.Context, b backends.Backend, cfg *config.Config, p *show.Page) (bool, error) {
 		found, err := show.Logs(ctx, b, cfg, p)
 		if err == nil && !found {
-			c.ui.Err("no output is kept of %q; to keep what failed runs print, use --keep-output 16KB", cfg.Keys[0])
+			c.ui.Err("no output was kept for %q; to keep what failed runs print, use --keep-output 16KB", cfg.Keys[0])
 		}
 		return found, err
 	})

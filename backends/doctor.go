@@ -38,6 +38,6 @@ func CheckServers(s Store, n int, ask func(i int) error) Check {
 		return Checked(s, "servers", "all of them answer", errors.Join(down...))
 	}
 	c := Checked(s, "servers", "", down[0])
-	c.OK, c.Remedy = true, "start it again; lockrun needs most of them"
+	c.OK, c.Remedy = true, "start it again; lockrun needs a majority"
 	return c
 }

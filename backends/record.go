@@ -100,7 +100,7 @@ type PastPause struct {
 const MinimumHold = "minimum hold"
 
 // SameRun is the reason given if the holder has the run id that was asked for, so that no other slot helps.
-const SameRun = "the same run id"
+const SameRun = "this tick or run id is already running"
 
 // NotLoose is the reason why Attach refuses a live lease. If somebody else released it, the key would pass on while COMMAND still
 // runs, and the run would count as done however it ends.

@@ -13,13 +13,15 @@ import (
 // A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. Its entry in stores.go
 // is lease.Over(x.Open). Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
 // helpers for TLS, HTTP, and errors in plain words. A store in which something has to be created first is an Initer too, and
-// one with something to check is a Doctor.
+// one with something to check is a Doctor; both are in backends.go.
 //
 // Names consist of letters, digits and the characters - _ ~ and /, and have at most 850 bytes. A and a differ. They are the
-// same in a URL, a path and a table, without escaping. A document has a few kilobytes, and one with what a run printed up to 256.
+// same in a URL, a path and a table, without escaping. Most documents are a few kilobytes; a run's output can reach 256 KB.
+//
+// A version must never come back for a name, even after Delete. So a hash or a counter per document will not do; see Stamp.
 //
 // An error other than ErrConflict means that the answer is not known: the request may have been carried out, or may still
-// be. Every request may be repeated. A store that knows more returns an *Error with Remedy and Permanent set; package lease
+// be. Every request may be repeated. A store that knows more returns an *Error with Remedy and Permanent (errors.go); package lease
 // adds what was tried and on which store.
 //
 // All methods are safe for concurrent use, and return soon after ctx has ended.
@@ -122,5 +124,5 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// OpenFunc opens the backend of a URL. It returns *UsageError if the URL is wrong, and *Error if the store cannot be opened.
+// OpenFunc is what lease.Over makes of a store's Open. It returns *UsageError if the URL is wrong.
 type OpenFunc func(ctx context.Context, u *URL, o Options) (Backend, error)

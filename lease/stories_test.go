@@ -121,8 +121,8 @@ var stories = map[string]string{
 	"a run id runs once at a time, whatever slots are free": `
 		A takes run=r slots=3 ttl=2m = attempt 1, slot 0
 		B takes run=q slots=3 = attempt 1, slot 1
-		C takes run=r slots=3 = held by A for 2m0s: the same run id
-		C takes run=r slots=2 = held by A for 2m0s: the same run id
+		C takes run=r slots=3 = held by A for 2m0s: this tick or run id is already running
+		C takes run=r slots=2 = held by A for 2m0s: this tick or run id is already running
 		A ends failed
 		C takes run=r slots=3 hold=1h = attempt 2, slot 0
 		C ends failed
@@ -182,7 +182,7 @@ var stories = map[string]string{
 		A takes run=r = attempt 1
 		B takes = held by A for 1m0s
 		B takes last = held by A for 1m0s
-		B takes run=r last = held by A for 1m0s: the same run id
+		B takes run=r last = held by A for 1m0s: this tick or run id is already running
 		A renews
 		A ends succeeded
 		B takes run=r last = done

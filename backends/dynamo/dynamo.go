@@ -219,7 +219,7 @@ func (s *Store) Init(ctx context.Context) error {
 		}
 		if r.Table.TableStatus == "ACTIVE" {
 			if !slices.Equal(r.Table.KeySchema, keySchema) {
-				return backends.Permanent("the table has other keys than kind and name", notOurs)
+				return backends.Permanent("the table's keys are not kind and name", notOurs)
 			}
 			return nil
 		}

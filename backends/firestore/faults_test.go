@@ -36,7 +36,7 @@ func testNetwork(t *testing.T, e *testserver.Firestore) {
 }
 
 func TestIncompleteAnswers(t *testing.T) {
-	for body, want := range map[string]string{`[]`: "has no time", `[{"error":{"message":"too slow"}}]`: "broke off: too slow"} {
+	for body, want := range map[string]string{`[]`: "has no time", `[{"error":{"message":"too slow"}}]`: "was cut off: too slow"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) }))
 		defer s.Close()
 		if err := backendtest.Try(t.Context(), open(t, "firestore://p/c?endpoint="+s.URL), "k"); err == nil || !strings.Contains(err.Error(), want) {

@@ -130,7 +130,7 @@ func (s *Store) ask(ctx context.Context, what string, body, into any, expected .
 	if r, ok := into.(*found); ok && err == nil {
 		for _, one := range *r {
 			if one.Error != nil {
-				return a, errors.New("its answer broke off: " + one.Error.Message)
+				return a, errors.New("its answer was cut off: " + one.Error.Message)
 			}
 		}
 	}

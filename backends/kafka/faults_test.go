@@ -46,7 +46,7 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	refuses(t, k.URL("compact"), backendtest.Permanent, "cleanup.policy=compact")
 	refuses(t, k.URL("small"), backendtest.Permanent, "max.message.bytes")
 	refuses(t, k.URL("good")+"?tls=true", backendtest.Permanent, "does not speak TLS")
-	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "wants no login on this port; leave")
+	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "takes no logins on this port; leave")
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return opener(t, "kafka://"+addr+"/good", backends.Options{})() })
 }
 

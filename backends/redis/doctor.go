@@ -48,7 +48,7 @@ func (s *Store) examine(addr, text string) (found []backends.Check) {
 	add("eviction", keeps, keeps, "maxmemory-policy is "+info["maxmemory_policy"], "set maxmemory-policy noeviction: a full server drops leases while jobs run")
 	saved := info["rdb_last_bgsave_status"] != "err" && info["aof_last_write_status"] != "err"
 	add("persistence", saved, saved && info["aof_enabled"] == "1", "appendonly is "+info["aof_enabled"]+", and the status of the last save is "+info["rdb_last_bgsave_status"],
-		"set appendonly yes, and check the disk if a save failed: a server that loses its data forgets leases and what is done")
+		"set appendonly yes, and check the disk if a save failed: a server that loses its data forgets leases and which runs succeeded")
 	n, _ := strconv.Atoi(info["connected_slaves"])
 	remedy := "check the replicas, or lower wait_replicas"
 	if s.replicas == 0 {

@@ -16,7 +16,7 @@ var (
 	errNoMaster       = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
 )
 
-const rights = "give the user the rights that docs/backends/redis.md lists"
+const rights = "give the user the permissions that docs/backends/redis.md lists"
 
 // advice is what to do about an answer.
 var advice = []struct {

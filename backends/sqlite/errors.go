@@ -72,7 +72,7 @@ func whyNoTable(c *conn) error {
 	case strings.HasPrefix(tables[0].Name, "lockrun"):
 		return errors.New("the database was made by another version of lockrun")
 	}
-	return errors.New("the file is a database of another program")
+	return errors.New("the file is another program's database")
 }
 
 // denied names the file that this user may not use. SQLite does not say which of them it is.

@@ -22,6 +22,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -57,7 +58,11 @@ func main() {
 	}
 	count(key+"."+slot+".count", func() {
 		for end := boottime.Now() + work; boottime.Now() < end; {
-			time.Sleep(min(5*time.Millisecond, end-boottime.Now()))
+			tick := 100 * time.Millisecond
+			if slices.ContainsFunc(claims, func(c *claim) bool { return c.other != "" }) {
+				tick = 5 * time.Millisecond // only the end of an overlap needs a precise time
+			}
+			time.Sleep(min(tick, end-boottime.Now()))
 			for _, c := range claims {
 				if c.other != "" && c.take() {
 					say("o", c.other)

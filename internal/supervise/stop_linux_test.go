@@ -157,7 +157,7 @@ func TestPolicies(t *testing.T) {
 func TestWaitedForCanBeStopped(t *testing.T) {
 	t.Parallel()
 	argv := func(dir string) []string {
-		return []string{"sh", "-c", `setsid sleep 60 & sleep 61 & echo >` + dir + `/gone`}
+		return []string{"sh", "-c", `setsid sleep 60 & sleep 61 & echo $$ >` + dir + `/pid`}
 	}
 	short := 200 * time.Millisecond
 	for name, c := range map[string]struct {
@@ -176,7 +176,7 @@ func TestWaitedForCanBeStopped(t *testing.T) {
 			p.Argv, p.Descendants, p.Grace = argv(dir), Wait, short
 			s := begin(t, p)
 			if c.sig != 0 {
-				awaitFile(t, dir+"/gone", "\n")
+				awaitDead(t, map[string]int{"the command": awaitPID(t, dir+"/pid")})
 				s.Process.Signal(c.sig)
 			}
 			s.end().want(t, 0, c.cause)

@@ -46,7 +46,9 @@ func TestFleet(t *testing.T) {
 
 func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 	s := &metered{Store: memory.New(nil), perSecond: map[int64]int{}}
-	useKey(t, s.Store)
+	for range pageSize * 3 / 2 { // gives the key's document its usual size, which DynamoDB charges for
+		ran(t, host(s.Store), request(""), success)
+	}
 	var won atomic.Int32
 	var all sync.WaitGroup
 	for range hosts {
@@ -54,7 +56,7 @@ func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 			time.Sleep(rand.N(splay + 1))
 			r := request("")
 			r.Last = true
-			if _, err := New(s, backends.Options{}).Acquire(t.Context(), r); err == nil {
+			if _, err := host(s).Acquire(t.Context(), r); err == nil {
 				won.Add(1)
 			}
 		})
@@ -64,20 +66,6 @@ func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 		t.Errorf("%d of %d hosts got the lease", won.Load(), hosts)
 	}
 	return s
-}
-
-// useKey gives the key's document its usual size, which DynamoDB charges for.
-func useKey(t *testing.T, s backends.Store) {
-	b := New(s, backends.Options{})
-	for range pageSize * 3 / 2 {
-		l, err := b.Acquire(t.Context(), request(""))
-		if err == nil {
-			err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 }
 
 // price is in millionths of a dollar, at list prices in the cheapest regions. S3 stands for all object stores.

@@ -74,7 +74,7 @@ func (n *naive) refuse(r backends.Request, err error, now time.Time) error {
 	return nil
 }
 
-// history plays what random bytes say, and returns the first thing that the reference objects to.
+// history plays what random numbers say, and returns the first thing that the reference objects to.
 func history(next func(n int) int) error {
 	d, _ := decode("k", nil)
 	n := &naive{leases: map[string]*promise{}, slots: 1 + next(3), done: map[string]bool{}}
@@ -140,21 +140,4 @@ func TestRandomHistories(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
-}
-
-func FuzzHistories(f *testing.F) {
-	f.Add([]byte("lockrun"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		i := 0
-		err := history(func(n int) int {
-			if len(b) == 0 {
-				return n - 1
-			}
-			i++
-			return int(b[i%len(b)]+byte(i/len(b))) % n
-		})
-		if err != nil {
-			t.Error(err)
-		}
-	})
 }

@@ -18,7 +18,7 @@ import (
 type play struct {
 	*testing.T
 	store  *memory.Store
-	b      backends.Backend
+	b      *backend
 	actors map[string]*actor
 	tokens map[string]int64 // the last one of each key
 }
@@ -50,7 +50,7 @@ func (p *play) step(words []string) string {
 	case "keep":
 		k := backends.Keep{Age: duration(options["age"]), DoneAge: duration(options["done"])}
 		_, _ = fmt.Sscan(options["runs"], &k.Runs)
-		p.b = New(p.store, backends.Options{Keep: k})
+		p.b = New(p.store, backends.Options{Keep: k}).(*backend)
 		return ""
 	case "unlock":
 		return p.unlock(ctx, key, words[1:])
@@ -156,7 +156,7 @@ func (p *play) unlock(ctx context.Context, key string, who []string) string {
 		token = p.actors[who[0]].lease.Grant().Token
 	}
 	broken, err := p.b.Break(ctx, key, token, "ops")
-	return strings.ReplaceAll(tell(broken, err, func(s backends.State) string { return s.Holder }), ";", ",")
+	return tell(broken, err, func(s backends.State) string { return s.Holder })
 }
 
 func (p *play) history(ctx context.Context, key string, options map[string]string) string {
@@ -170,12 +170,12 @@ func (p *play) history(ctx context.Context, key string, options map[string]strin
 	}
 	records, err := p.b.History(ctx, q)
 	_, why := options["why"]
-	return strings.ReplaceAll(tell(records, err, func(r backends.Record) string {
+	return tell(records, err, func(r backends.Record) string {
 		if why {
 			return fmt.Sprintf("%s %s (%s)", r.Outcome, r.Holder, r.Reason)
 		}
 		return fmt.Sprintf("%s %s", r.Outcome, r.Holder)
-	}), ";", ",")
+	})
 }
 
 func state(s backends.State) string {
@@ -200,7 +200,7 @@ func tell[T any](all []T, err error, one func(T) string) string {
 	for _, v := range all {
 		texts = append(texts, one(v))
 	}
-	return strings.Join(texts, "; ")
+	return strings.Join(texts, ", ")
 }
 
 // said is an answer in a few words.

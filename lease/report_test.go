@@ -1,10 +1,11 @@
 package lease
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"strings"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -26,63 +27,57 @@ func (c *pageCounter) Load(ctx context.Context, names ...string) ([]backends.Ite
 
 // Whoever asks again and again only pays for what is new.
 func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
-	now := time.Now().Truncate(time.Second).Add(-400 * time.Minute)
-	s := &pageCounter{memory.New(func() time.Time { return now }), map[string]int{}}
-	b := New(s, backends.Options{})
-	for i := range 400 {
-		now = now.Add(time.Minute)
-		l, err := b.Acquire(t.Context(), request(""))
-		if err == nil {
-			again := request("")
-			again.Last = true
-			_, _ = b.Acquire(t.Context(), again) // is refused
-			err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded, Reason: fmt.Sprint(i)})
+	synctest.Test(t, func(t *testing.T) {
+		now := time.Now().Truncate(time.Second).Add(-400 * time.Minute)
+		s := &pageCounter{memory.New(func() time.Time { return now }), map[string]int{}}
+		b := host(s)
+		for range 400 {
+			now = now.Add(time.Minute)
+			r := request("")
+			r.Schedule = "@daily"
+			l := acquired(t, b, r)
+			r.Owner, r.Last = backends.NewOwner(), true
+			_, _ = b.Acquire(t.Context(), r) // is refused
+			must(t, l.Release(t.Context(), success))
 		}
-		if err != nil {
-			t.Fatal(err)
+		for _, c := range []struct {
+			q                  backends.Query
+			runs, skips, pages int
+		}{
+			{backends.Query{Since: now.Add(-5 * time.Minute)}, 6, 6, 4},
+			{backends.Query{Since: now.Add(-time.Hour)}, 61, 61, 20},
+			{backends.Query{Since: now.Add(-70 * day)}, 400, 400, 40},
+			{backends.Query{Key: "k", Limit: 20}, 20, 20, 4},
+			{backends.Query{Outcomes: []backends.Outcome{backends.Succeeded}}, 400, 0, 40},
+		} {
+			clear(s.loads)
+			records := wantHistory(t, b, c.q, cmp.Or(c.q.Limit, c.runs+c.skips))
+			if s.loads["h"] > c.pages || s.loads["s"] != c.skips || records[0].EndedAt.Before(now) {
+				t.Errorf("%+v: loaded %v, and the newest record is %+v", c.q, s.loads, records[0])
+			}
+			if slices.ContainsFunc(records, func(r backends.Record) bool { return r.Schedule != "@daily" }) {
+				t.Errorf("%+v: a record lacks its schedule", c.q)
+			}
 		}
-	}
-	for _, c := range []struct {
-		minutes, runs, skips, pages int
-	}{{5, 6, 6, 4}, {60, 61, 61, 20}, {100000, 400, 400, 40}} {
-		s.loads = map[string]int{}
-		records, err := b.History(t.Context(), backends.Query{Since: now.Add(-time.Duration(c.minutes) * time.Minute)})
-		if err != nil || len(records) != c.runs+c.skips || s.loads["h"] > c.pages || s.loads["s"] != c.skips {
-			t.Errorf("%d minutes: %d records, %v, after loading %v", c.minutes, len(records), err, s.loads)
-		}
-	}
-	s.loads = map[string]int{}
-	newest, err := b.History(t.Context(), backends.Query{Key: "k", Limit: 20})
-	if err != nil || len(newest) != 20 || s.loads["h"] > 4 || s.loads["s"] != 20 || newest[0].EndedAt.Before(newest[19].EndedAt) {
-		t.Errorf("%d records, %v, after loading %v", len(newest), err, s.loads)
-	}
-	s.loads = map[string]int{}
-	records, err := b.History(t.Context(), backends.Query{Outcomes: []backends.Outcome{backends.Succeeded}})
-	if err != nil || len(records) != 400 || s.loads["s"] > 0 || strings.Contains(fmt.Sprint(records), "skipped") {
-		t.Errorf("%d records, %v, after loading %v", len(records), err, s.loads)
-	}
+	})
 }
 
 func TestTheLastSuccessIsNotForgotten(t *testing.T) {
 	b := New(memory.New(nil), backends.Options{Keep: backends.Keep{Runs: 2, Age: time.Hour}})
-	for i := range 30 {
-		l, err := b.Acquire(t.Context(), request(""))
-		if err != nil {
-			t.Fatal(err)
-		}
-		end := backends.End{Outcome: backends.Failed}
-		if i == 0 {
-			end.Outcome = backends.Succeeded
-		}
-		if err := l.Release(t.Context(), end); err != nil {
-			t.Fatal(err)
-		}
+	ran(t, b, request(""), success)
+	for range 29 {
+		ran(t, b, request(""), backends.End{Outcome: backends.Failed})
 	}
-	records, err := b.History(t.Context(), backends.Query{Key: "k", Limit: 1, Outcomes: []backends.Outcome{backends.Succeeded}})
-	if err != nil || len(records) != 1 {
-		t.Errorf("%+v, %v", records, err)
+	wantHistory(t, b, backends.Query{Key: "k", Limit: 1, Outcomes: []backends.Outcome{backends.Succeeded}}, 1)
+	wantHistory(t, b, backends.Query{Key: "k"}, 3)
+}
+
+// wantHistory returns the records of a query, which must be n.
+func wantHistory(t *testing.T, b backends.Backend, q backends.Query, n int) []backends.Record {
+	t.Helper()
+	records, err := b.History(t.Context(), q)
+	if err != nil || len(records) != n {
+		t.Fatalf("%+v: %d records, %v; want %d", q, len(records), err, n)
 	}
-	if records, err = b.History(t.Context(), backends.Query{Key: "k"}); err != nil || len(records) != 3 {
-		t.Errorf("%d records, %v", len(records), err)
-	}
+	return records
 }

@@ -15,10 +15,35 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
+var success = backends.End{Outcome: backends.Succeeded}
+
+// host connects one host to a store.
+func host(s backends.Store) *backend { return New(s, backends.Options{}).(*backend) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func acquired(t *testing.T, b backends.Backend, r backends.Request) backends.Lease {
+	t.Helper()
+	l, err := b.Acquire(t.Context(), r)
+	must(t, err)
+	return l
+}
+
+// ran takes a lease and releases it.
+func ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End) {
+	t.Helper()
+	must(t, acquired(t, b, r).Release(t.Context(), end))
+}
+
 // counted counts the exchanges with a store.
 type counted struct {
 	*memory.Store
-	n atomic.Int32
+	n, syncs atomic.Int32
 }
 
 func (c *counted) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
@@ -36,49 +61,50 @@ func (c *counted) List(ctx context.Context, prefix string) ([]string, error) {
 	return c.Store.List(ctx, prefix)
 }
 
-// Each exchange is a round trip, so an added one has to be on purpose.
+func (c *counted) Sync(context.Context) error { c.syncs.Add(1); return nil }
+
+// Each exchange is a round trip, so an added one has to be on purpose. Only a done-mark waits for the disk.
 func TestExchanges(t *testing.T) {
 	s := &counted{Store: memory.New(nil)}
-	a, b := New(s, backends.Options{}), New(s, backends.Options{})
-	count := func(what string, want int32, f func() error) {
+	took := func(what string, exchanges, syncs int32) {
 		t.Helper()
-		s.n.Store(0)
-		if err := f(); err != nil && !backends.Positive(err) {
-			t.Fatal(err)
-		}
-		if n := s.n.Load(); n != want {
-			t.Errorf("%s took %d exchanges, want %d", what, n, want)
+		if n, synced := s.n.Swap(0), s.syncs.Swap(0); n != exchanges || synced != syncs {
+			t.Errorf("%s took %d exchanges and %d syncs, want %d and %d", what, n, synced, exchanges, syncs)
 		}
 	}
-	var l backends.Lease
-	acquire := func(id string) func() error {
-		return func() (err error) { l, err = a.Acquire(t.Context(), request(id)); return err }
-	}
-	release := func() error { return l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}) }
-	count("acquire", 2, acquire(""))
-	count("renew", 1, func() error { return l.Renew(t.Context(), time.Minute) })
-	count("skip", 1, func() error { _, err := b.Acquire(t.Context(), request("")); return err })
-	count("release", 1, release)
-	count("acquire with a run id", 2, acquire("tick"))
-	count("release with a run id", 1, release)
+	l := acquired(t, host(s), request(""))
+	took("acquire", 2, 0)
+	must(t, l.Renew(t.Context(), time.Minute))
+	took("renew", 1, 0)
+	wantHeld(t, s)
+	took("skip", 1, 0)
+	must(t, l.Release(t.Context(), success))
+	took("release", 1, 0)
+	ran(t, host(s), request("tick"), backends.End{Outcome: backends.Failed})
+	took("a failure with a run id", 3, 0)
+	ran(t, host(s), request("tick"), success)
+	took("a success with a run id", 3, 1)
 }
 
-// Whoever sets the server's clock forward must not make a lease end that was renewed a moment ago.
-func TestARenewalSurvivesAJumpOfTheClock(t *testing.T) {
-	var jump time.Duration
-	s := memory.New(func() time.Time { return time.Now().Add(jump) })
-	l, err := New(s, backends.Options{}).Acquire(t.Context(), request(""))
-	if err != nil {
-		t.Fatal(err)
+// wantHeld checks that another host is refused, for the rest of the TTL.
+func wantHeld(t *testing.T, s backends.Store) {
+	t.Helper()
+	_, err := host(s).Acquire(t.Context(), request(""))
+	if held, ok := errors.AsType[*backends.HeldError](err); !ok || held.Left <= 0 || held.Left > time.Minute {
+		t.Errorf("another host got %+v", err)
 	}
-	jump = 50 * time.Second
-	if err := l.Renew(t.Context(), time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	jump += 50 * time.Second
-	var held *backends.HeldError
-	if _, err := New(s, backends.Options{}).Acquire(t.Context(), request("")); !errors.As(err, &held) {
-		t.Errorf("another has the key: %v", err)
+}
+
+// No host's clock decides. And setting the server's clock forward must not end a lease that was renewed a moment ago.
+func TestWrongClocks(t *testing.T) {
+	for _, off := range []time.Duration{-9 * time.Hour, 0, 9 * time.Hour} {
+		s := memory.New(func() time.Time { return time.Now().Add(off) })
+		l := acquired(t, host(s), request(""))
+		wantHeld(t, s)
+		off += 35 * time.Second
+		must(t, l.Renew(t.Context(), time.Minute))
+		off += 35 * time.Second
+		wantHeld(t, s)
 	}
 }
 
@@ -86,20 +112,14 @@ func TestARenewalSurvivesAJumpOfTheClock(t *testing.T) {
 func TestWaitingRunsStandInLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
-		l, err := New(s, backends.Options{}).Acquire(t.Context(), request(""))
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := acquired(t, host(s), request(""))
 		const waiting = 50
 		woken := make(chan int, waiting)
 		leases := make(chan backends.Lease, waiting)
 		for i := range waiting {
-			b, r := New(s, backends.Options{}), request("")
+			b, r := host(s), request("")
 			go func() {
-				for {
-					if err := b.Wait(t.Context(), r); err != nil {
-						return
-					}
+				for b.Wait(t.Context(), r) == nil {
 					woken <- i
 					if l, err := b.Acquire(t.Context(), r); err == nil {
 						leases <- l
@@ -109,15 +129,13 @@ func TestWaitingRunsStandInLine(t *testing.T) {
 			}()
 			time.Sleep(10 * time.Millisecond)
 		}
-		states, err := New(s, backends.Options{}).Status(t.Context(), "k")
+		states, err := host(s).Status(t.Context(), "k")
 		if err != nil || *states[0].Waiters != waiting {
 			t.Errorf("%v waiters, %v", states[0].Waiters, err)
 		}
 		for i := range waiting {
 			time.Sleep(time.Second)
-			if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-				t.Fatal(err)
-			}
+			must(t, l.Release(t.Context(), success))
 			l = <-leases
 			if synctest.Wait(); len(woken) != 1 {
 				t.Errorf("%d runs were woken for release %d", len(woken), i)
@@ -133,20 +151,15 @@ func TestWaitingRunsStandInLine(t *testing.T) {
 func TestADeadPlaceInLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
-		l, err := New(s, backends.Options{}).Acquire(t.Context(), request(""))
-		if err != nil {
-			t.Fatal(err)
-		}
-		dead := New(s, backends.Options{}).(*backend)
+		l := acquired(t, host(s), request(""))
+		dead := host(s)
 		if _, err := dead.stand(t.Context(), request(""), moment{now: time.Now(), late: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 		got := make(chan error)
-		go func() { got <- New(s, backends.Options{}).Wait(t.Context(), request("")) }()
+		go func() { got <- host(s).Wait(t.Context(), request("")) }()
 		time.Sleep(time.Second)
-		if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, l.Release(t.Context(), success))
 		released := time.Now()
 		if err := <-got; err != nil || time.Since(released) > placeLook {
 			t.Errorf("woken after %v, %v", time.Since(released), err)
@@ -154,17 +167,10 @@ func TestADeadPlaceInLine(t *testing.T) {
 	})
 }
 
-// sundial is a store whose clock has only whole seconds.
-type sundial struct{ backends.Store }
-
-func (sundial) Blur() time.Duration { return time.Second }
-
 func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
-	b := New(sundial{memory.New(nil)}, backends.Options{})
+	b := host(remote{memory.New(nil)})
 	r := request("")
-	if _, err := b.Acquire(t.Context(), r); err != nil {
-		t.Error(err)
-	}
+	acquired(t, b, r)
 	r.TTL = 4 * time.Second
 	var usage *backends.UsageError
 	if _, err := b.Acquire(t.Context(), r); !errors.As(err, &usage) {
@@ -182,40 +188,27 @@ func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, ti
 
 // What was done is not done again, and then told as nothing to do.
 func TestASlowAnswerIsNoClockThatWasSet(t *testing.T) {
-	b := New(distant{memory.New(nil)}, backends.Options{})
-	if _, err := b.Acquire(t.Context(), request("")); err != nil {
-		t.Fatal(err)
-	}
+	b := host(distant{memory.New(nil)})
+	acquired(t, b, request(""))
 	if broken, err := b.Break(t.Context(), "k", 0, "ann"); err != nil || len(broken) != 1 {
 		t.Errorf("unlock: %+v, %v", broken, err)
 	}
 }
 
-// KEY-02, KEY-03: no key is taken for another, whatever a store makes of names.
+// No key is taken for another, whatever a store makes of names.
 func TestOddKeys(t *testing.T) {
 	keys := []string{"\x01", " job", "'", "-rf", "..", "/a", "0", "Job", "a\nb", "a b", "a%2Fb", "a/b", "jo\u0308b", "job", "job ", "j\u00f6b", "{a}{b}", strings.Repeat("k", 255)}
 	slices.Sort(keys)
-	b := New(memory.New(nil), backends.Options{})
+	b := host(memory.New(nil))
 	for _, key := range keys {
 		r := request("run")
 		r.Key = key
-		l, err := b.Acquire(t.Context(), r)
-		if err == nil {
-			err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
-		}
-		records, _ := b.History(t.Context(), backends.Query{Key: key})
-		if err != nil || len(records) != 1 || records[0].Key != key {
-			t.Errorf("%q: %v, %+v", key, err, records)
-		}
+		ran(t, b, r, success)
+		wantHistory(t, b, backends.Query{Key: key}, 1)
 	}
 	states, err := b.Status(t.Context())
-	if err != nil || len(states) != len(keys) {
-		t.Fatalf("%+v, %v", states, err)
-	}
-	for i, s := range states {
-		if s.Key != keys[i] {
-			t.Errorf("%q is listed instead of %q", s.Key, keys[i])
-		}
+	if !slices.EqualFunc(states, keys, func(s backends.State, key string) bool { return s.Key == key }) {
+		t.Errorf("%+v, %v", states, err)
 	}
 	for _, key := range []string{"", "a\x00b", "\xff", strings.Repeat("k", 256)} {
 		if b.Pause(t.Context(), key, backends.Pause{}) == nil || b.Record(t.Context(), backends.Record{Key: key}) == nil {
@@ -227,15 +220,11 @@ func TestOddKeys(t *testing.T) {
 // What is not known is never reported as a refusal or a loss.
 func TestUnknownAnswers(t *testing.T) {
 	s := memory.New(nil)
-	b, closed := New(s, backends.Options{}), New(s, backends.Options{})
-	l, err := b.Acquire(t.Context(), request(""))
-	if err = errors.Join(err, closed.Close()); err != nil {
-		t.Fatal(err)
-	}
-	foreign, now, err := s.Swap(t.Context(), KeyName("foreign"), "", []byte("not ours"))
-	if err != nil || now.IsZero() {
-		t.Fatal(err)
-	}
+	b, closed := host(s), host(s)
+	l := acquired(t, b, request(""))
+	must(t, closed.Close())
+	foreign, _, err := s.Swap(t.Context(), KeyName("foreign"), "", []byte("not ours"))
+	must(t, err)
 	r := request("")
 	r.Key = "foreign"
 	ended, cancel := context.WithCancel(t.Context())
@@ -264,21 +253,7 @@ func TestUnknownAnswers(t *testing.T) {
 	}
 }
 
-// No host's clock decides.
-func TestHostsWithWrongClocks(t *testing.T) {
-	for _, off := range []time.Duration{-9 * time.Hour, 9 * time.Hour} {
-		s := memory.New(func() time.Time { return time.Now().Add(off) })
-		if _, err := New(s, backends.Options{}).Acquire(t.Context(), request("")); err != nil {
-			t.Fatal(err)
-		}
-		var held *backends.HeldError
-		if _, err := New(s, backends.Options{}).Acquire(t.Context(), request("")); !errors.As(err, &held) || held.Left <= 0 || held.Left > time.Hour {
-			t.Errorf("a clock that is %v off: %+v", off, err)
-		}
-	}
-}
-
-// remote is a store with a round trip of 20 ms.
+// remote is a store with a round trip of 20 ms, whose clock has only whole seconds.
 type remote struct{ backends.Store }
 
 func (s remote) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
@@ -298,10 +273,7 @@ func TestFiftyHoldersRenewTogether(t *testing.T) {
 		for range 50 {
 			r := request("")
 			r.Slots = 50
-			l, err := New(s, backends.Options{}).Acquire(t.Context(), r)
-			if err != nil {
-				t.Fatal(err)
-			}
+			l := acquired(t, host(s), r)
 			all.Go(func() {
 				<-start
 				ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
@@ -340,7 +312,7 @@ func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
 func TestInterruptedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &counted{Store: memory.New(nil)}
-		b, r := New(remote{s}, backends.Options{}), request("")
+		b, r := host(remote{s}), request("")
 		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 0 {
 			t.Errorf("giving back nothing took %d exchanges: %v", s.n.Load(), err)
 		}

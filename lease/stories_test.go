@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
@@ -100,7 +99,7 @@ var stories = map[string]string{
 		A takes slots=2 = held by B for 30s
 		B ends failed
 		A takes slots=2 = attempt 4, slot 1
-		status = held by C for 1h0m0s: minimum hold; held by A for 1m0s
+		status = held by C for 1h0m0s: minimum hold, held by A for 1m0s
 		unlock = C, A`,
 	"a run id succeeds once": `
 		A takes run=r = attempt 1
@@ -118,6 +117,12 @@ var stories = map[string]string{
 		C takes run=r = done
 		unlock = B
 		B takes run=r key=other = attempt 1`,
+	"a success with a run id also ends the count of runs without one": `
+		A takes = attempt 1
+		A ends failed
+		A takes run=r = attempt 1
+		A ends succeeded
+		A takes = attempt 1`,
 	"a run id runs once at a time, whatever slots are free": `
 		A takes run=r slots=3 ttl=2m = attempt 1, slot 0
 		B takes run=q slots=3 = attempt 1, slot 1
@@ -153,7 +158,7 @@ var stories = map[string]string{
 		A takes key=b = attempt 1
 		A takes key=a = attempt 1
 		pause key=c for=1h
-		status all = a held by A for 1m0s; b held by A for 1m0s; c paused by ops for 1h0m0s`,
+		status all = a held by A for 1m0s, b held by A for 1m0s, c paused by ops for 1h0m0s`,
 	"an unlock ends one lease or all": `
 		A takes slots=2 = attempt 1, slot 0
 		B takes slots=2 = attempt 2, slot 1
@@ -256,9 +261,10 @@ func TestStories(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := memory.New(nil)
-				p := &play{t, s, New(s, backends.Options{}), map[string]*actor{}, map[string]int64{}}
+				p := &play{t, s, host(s), map[string]*actor{}, map[string]int64{}}
 				for line := range strings.Lines(strings.TrimSpace(text)) {
 					time.Sleep(time.Millisecond) // so that no two records have the same time
+					clear(p.b.written)           // a remembered document is dated by the boot clock, which is not virtual
 					did, want, _ := strings.Cut(strings.TrimSpace(line), " =")
 					if got := p.step(strings.Fields(did)); got != strings.TrimSpace(want) {
 						t.Errorf("%s = %s, want%s", did, got, want)

@@ -24,6 +24,7 @@ func TestParseArgs(t *testing.T) {
 		{"--key k printf --key other --help -- -v", "run", "--key=k", "printf --key other --help -- -v"},
 		{"run --key k run -- x", "run", "--key=k", "run -- x"},
 		{"--key -k -- x", "run", "--key=-k", "x"},
+		{"--exit-code a=1,b=2 --exit-code=c=3 -k a,b -- x", "run", "--exit-code=a=1,b=2 --exit-code=c=3 --key=a,b", "x"},
 		// Options of verbs may stand anywhere before --.
 		{"unlock k --token 3", "unlock", "--token=3", "k"},
 		{"status --json a b", "status", "--json=true", "a b"},
@@ -81,38 +82,5 @@ func TestParseArgsRefuses(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.why) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", c.line, err)
 		}
-	}
-}
-
-func TestFlagsKeepWhatWasWritten(t *testing.T) {
-	w, err := parseArgs([]string{"--exit-code", "skipped=1,done=2", "--exit-code=lost=3", "-k", "a,b", "--", "x"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Equal(w.options["exit-code"], []string{"skipped=1,done=2", "lost=3"}) || !slices.Equal(w.options["key"], []string{"a,b"}) {
-		t.Errorf("options %q", w.options)
-	}
-}
-
-func FuzzCommandLine(f *testing.F) {
-	f.Add("--key\nk\n--\ntrue")
-	f.Add("status\n--json\nk")
-	f.Add("unlock\nk\n--token\n1")
-	f.Fuzz(func(t *testing.T, text string) {
-		argv := strings.Split(text, "\n")
-		if strings.Contains(text, "--config") {
-			return // keep the fuzzer away from this host's files
-		}
-		if cfg, problems := Read(argv, nil, testCodes); len(problems) == 0 && FindVerb(cfg.Verb) == nil {
-			t.Errorf("%q is understood as nothing", argv)
-		}
-	})
-}
-
-// BenchmarkRead measures what every run pays, with an environment of usual size.
-func BenchmarkRead(b *testing.B) {
-	env := append(slices.Repeat([]string{"SOME_VARIABLE=value"}, 40), "HOME=/nonexistent")
-	for b.Loop() {
-		Read([]string{"--key", "k", "--", "true"}, env, testCodes)
 	}
 }

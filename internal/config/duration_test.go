@@ -9,6 +9,7 @@ import (
 func TestParseDuration(t *testing.T) {
 	const day = 24 * time.Hour
 	for s, want := range map[string]time.Duration{
+		"0": 0, "0s": 0, "0d": 0, "0d0h": 0,
 		"90s": 90 * time.Second, "1h30m": 90 * time.Minute, "300ms": 300 * time.Millisecond, "1.5h": 90 * time.Minute,
 		"1d": day, "1d12h": 36 * time.Hour, "1.5d": 36 * time.Hour, "0d1s": time.Second, "3650d": 3650 * day, "+5s": 5 * time.Second,
 		"1d0s": day, "2d3h4m5s6ms": 2*day + 3*time.Hour + 4*time.Minute + 5*time.Second + 6*time.Millisecond,
@@ -27,11 +28,6 @@ func TestParseDuration(t *testing.T) {
 	} {
 		if got, err := parseDuration(s); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%q: %v, %v; want %s", s, got, err, why)
-		}
-	}
-	for _, s := range []string{"0", "0s", "0d", "0d0h"} {
-		if got, err := parseDuration(s); err != nil || got != 0 {
-			t.Errorf("%s: %v, %v", s, got, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,14 +31,7 @@ password_file = 7
 a = 1
 `
 	problems := parseConfig("f.toml", text).problems
-	var got []string
-	for _, p := range problems {
-		if p.Exit != exitConfig {
-			t.Errorf("%s: %s", p.Exit, p.Text)
-		}
-		got = append(got, p.Text)
-	}
-	for _, want := range []string{
+	wanted := []string{
 		"f.toml:2: unknown option ttk; lockrun help run lists the options",
 		"f.toml:3: wait must be a string in quotes",
 		"f.toml:4: exit_code must be a table like { skipped = 0 }",
@@ -51,23 +45,14 @@ a = 1
 		"f.toml:16: url must be a non-empty string",
 		"f.toml:17: password_file must be a non-empty string",
 		"f.toml:18: unknown option other",
-	} {
-		found := false
-		for i, g := range got {
-			if strings.HasPrefix(g, want) {
-				got, found = append(got[:i], got[i+1:]...), true
-				break
-			}
-		}
-		if !found {
+	}
+	for _, want := range wanted {
+		if !slices.ContainsFunc(problems, func(p Problem) bool { return p.Exit == exitConfig && strings.HasPrefix(p.Text, want) }) {
 			t.Errorf("missing: %s", want)
 		}
 	}
-	for _, g := range got {
-		t.Errorf("unexpected: %s", g)
-	}
-	if all := fmt.Sprint(problems); strings.Contains(all, "secret") {
-		t.Errorf("a value is shown: %s", all)
+	if all := fmt.Sprint(problems); len(problems) != len(wanted) || strings.Contains(all, "secret") {
+		t.Errorf("want %d problems that show no value, got %s", len(wanted), all)
 	}
 }
 
@@ -84,6 +69,9 @@ func TestConfigFileSyntax(t *testing.T) {
 		"quiet = 1":                     "f.toml:1: quiet must be true or false",
 		"hook = 1":                      "f.toml:1: hook must be a table like { failed =",
 		"token = 1":                     "f.toml:1: unknown option token",
+		"backend = []":                  "f.toml:1: backend must be a string in quotes, or a list",
+		"backend = [1]":                 "f.toml:1: backend must be a string in quotes, or a list",
+		"record = ['a']":                "f.toml:1: record must be a string in quotes",
 		"jobs = 3":                      "f.toml:1: jobs is not a table",
 		"ttl = '1s'\nexit_code.a = 'b'": "f.toml:2: exit_code must be a table like { skipped = 0 }",
 	} {

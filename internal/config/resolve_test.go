@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -22,7 +23,7 @@ func TestMain(m *testing.M) {
 func file(t testing.TB, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -132,23 +133,14 @@ func tomlOf(o *Option, text string) string {
 	return o.key() + " = \"" + text + "\""
 }
 
+// That flags and variables come first is shown by config.txtar and env_options.txtar in testscripts/scripts.
 func TestPrecedence(t *testing.T) {
-	home := t.TempDir()
-	write := func(path, text string) string {
-		t.Helper()
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	old := SystemFile
 	defer func() { SystemFile = old }()
-	SystemFile = write(filepath.Join(home, "etc.toml"), "holder = 'system'\nttl = '61s'\nslots = 2\n[jobs.k]\nslots = 3\nwait = '9s'\n")
-	write(filepath.Join(home, ".config/lockrun/config.toml"), "holder = 'user'\nttl = '62s'\n[jobs.k]\nholder = 'user job'\n")
-	given := write(filepath.Join(home, "given.toml"), "holder = 'given'\n")
+	SystemFile = file(t, "etc.toml", "holder = 'system'\nttl = '61s'\nslots = 2\n[jobs.k]\nslots = 3\nwait = '9s'\n")
+	user := file(t, ".config/lockrun/config.toml", "holder = 'user'\nttl = '62s'\n[jobs.k]\nholder = 'user job'\n")
+	home := strings.TrimSuffix(user, "/.config/lockrun/config.toml")
+	given := file(t, "given.toml", "holder = 'given'\n")
 	env := []string{"HOME=" + home}
 	if c := good(t, "--key k -- x", env...); c.Holder != "user job" || c.TTL != 62*time.Second || c.Slots != 3 || c.Wait != 9*time.Second {
 		t.Errorf("user before system, job before file: %q %v %d %v", c.Holder, c.TTL, c.Slots, c.Wait)
@@ -159,15 +151,7 @@ func TestPrecedence(t *testing.T) {
 	if c := good(t, "--key k --config "+given+" -- x", env...); c.Holder != "given" || c.TTL != 62*time.Second {
 		t.Errorf("--config before user: %q %v", c.Holder, c.TTL)
 	}
-	env = append(env, "LOCKRUN_HOLDER=env", "LOCKRUN_CONFIG="+given)
-	if c := good(t, "--key k -- x", env...); c.Holder != "env" {
-		t.Errorf("variable before files: %q", c.Holder)
-	}
-	if c := good(t, "--key k --holder flag -- x", env...); c.Holder != "flag" {
-		t.Errorf("flag before variable: %q", c.Holder)
-	}
-	xdg := t.TempDir()
-	write(filepath.Join(xdg, "lockrun/config.toml"), "holder = 'xdg'")
+	xdg := strings.TrimSuffix(file(t, "lockrun/config.toml", "holder = 'xdg'"), "/lockrun/config.toml")
 	if c := good(t, "--key k -- x", "HOME="+home, "XDG_CONFIG_HOME="+xdg); c.Holder != "xdg" {
 		t.Errorf("XDG_CONFIG_HOME before ~/.config: %q", c.Holder)
 	}
@@ -199,20 +183,11 @@ func TestRenewAcceptsAConfiguredAutoTTL(t *testing.T) {
 	}
 }
 
-func TestOuterRunIsNotInherited(t *testing.T) {
-	outer := []string{"LOCKRUN_OWNER=0123456789abcdef0123456789abcdef", "LOCKRUN_KEY=outer", "LOCKRUN_RUN_ID=r", "LOCKRUN_TOKEN=7", "LOCKRUN_TTL=5m"}
-	_, problems := resolved(t, "-- x", outer...)
-	if len(problems) != 1 || problems[0].Exit != exitUsage || !strings.Contains(problems[0].Text, "no key given") {
-		t.Errorf("got %v", problems)
-	}
-	if c := good(t, "--key inner -- x", outer...); c.RunID != "" || c.Key != "inner" || c.TTL != 5*time.Minute {
-		t.Errorf("got key %q, run id %q, ttl %v", c.Key, c.RunID, c.TTL)
-	}
-	if _, problems := resolved(t, "release --key k", outer...); len(problems) != 1 || !strings.Contains(problems[0].Text, "no token") {
-		t.Errorf("got %v", problems)
-	}
-	if c := good(t, "-- x", outer[1:]...); c.Key != "outer" || c.RunID != "r" {
-		t.Errorf("without an owner they are options: key %q, run id %q", c.Key, c.RunID)
+// testscripts/scripts/env_options.txtar shows the same for the key and the run id.
+func TestOuterTokenIsNotInherited(t *testing.T) {
+	c, problems := resolved(t, "renew --key k", "LOCKRUN_OWNER="+backends.NewOwner(), "LOCKRUN_TOKEN=7", "LOCKRUN_TTL=5m")
+	if len(problems) != 1 || !strings.Contains(problems[0].Text, "no token") || c.TTL != 5*time.Minute {
+		t.Errorf("got %v, and a TTL of %v", problems, c.TTL)
 	}
 }
 
@@ -233,7 +208,13 @@ func TestProblems(t *testing.T) {
 		{"status --json=maybe", "", exitUsage, []string{`--json "maybe" is neither true nor false`}},
 		{"-k k --on-lost x -- x", "", exitUsage, []string{`--on-lost "x" is not one of kill, continue`}},
 		{"-k k --keep-output 1MB -- x", "", exitUsage, []string{`is not a size from 0 to 64KB; write it like`}},
-		{"history --since x", "", exitUsage, []string{`is not a duration like 12h, nor a time`}},
+		{"history --since x", "", exitUsage, []string{`is not a duration like 12h, nor a time like 2026-11-30 or`}},
+		{"history --since -1h", "", exitUsage, []string{"is not a duration"}},
+		{"history --since 0s", "", exitUsage, []string{"is not a duration"}},
+		{"history --since 5", "", exitUsage, []string{"is not a duration"}},
+		{"history --outcome lost,", "", exitUsage, []string{"is not a list of outcomes"}},
+		{"serve --listen :", "", exitUsage, []string{"is not an address"}},
+		{"serve --listen http://localhost:1", "", exitUsage, []string{"is not an address"}},
 		{"history --outcome won --outcome lost", "", exitUsage, []string{`--outcome "won" is not a list`}},
 		{"-k k --hook /notify/secret?a=b -- x", "", exitUsage, []string{`--hook is not EVENT=COMMAND`}},
 		{"status --config " + file(t, "e.toml", "backend = ['', 'redis://h']"), "", exitConfig, []string{"backend is empty"}},

@@ -51,10 +51,4 @@ func TestStoresByFlagVariableAndFile(t *testing.T) {
 	if c := good(t, "--key k -- x", conf, "LOCKRUN_ON_UNAVAILABLE=fail"); c.Fallback != nil {
 		t.Errorf("a fallback that is not asked for: %+v", c.Fallback)
 	}
-	for text, why := range map[string]string{"backend = []": "backend must be a string in quotes, or a list", "backend = [1]": "a list", "record = ['a']": "record must be a string in quotes"} {
-		_, problems := resolved(t, "--key k -- x", "LOCKRUN_CONFIG="+file(t, "bad.toml", text))
-		if len(problems) != 1 || problems[0].Exit != exitConfig || !strings.Contains(problems[0].Text, why) {
-			t.Errorf("%s: %v; want %s", text, problems, why)
-		}
-	}
 }

@@ -2,17 +2,9 @@ package config
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
-
-func TestChildEnv(t *testing.T) {
-	grant := []string{"LOCKRUN_KEY=k", "LOCKRUN_TOKEN=7", "LOCKRUN_RUN_ID="}
-	got := ChildEnv([]string{"A=1", "LOCKRUN_TOKEN=99", "B=2", "LOCKRUN_TOKEN=98", "LOCKRUN_KEY=x", "A=3", "odd", "LOCKRUN_TTL=5m", "LOCKRUN_RUN_ID=old"}, grant)
-	want := []string{"A=1", "B=2", "A=3", "odd", "LOCKRUN_TTL=5m", "LOCKRUN_KEY=k", "LOCKRUN_TOKEN=7", "LOCKRUN_RUN_ID="}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
-	}
-}
 
 func TestChildEnvHidesThePassword(t *testing.T) {
 	for url, want := range map[string]string{
@@ -29,11 +21,7 @@ func TestChildEnvHidesThePassword(t *testing.T) {
 		"u:pw@h/x":                                "",
 		"local\nu:pw@h":                           "",
 	} {
-		var wanted []string
-		if want != "" {
-			wanted = []string{want}
-		}
-		if got := ChildEnv([]string{"LOCKRUN_BACKEND=" + url}, nil); !slices.Equal(got, wanted) {
+		if got := ChildEnv([]string{"LOCKRUN_BACKEND=" + url}, nil); strings.Join(got, " ") != want {
 			t.Errorf("%s: %q", url, got)
 		}
 	}

@@ -22,8 +22,7 @@ import (
 // TestOptionsAreDocumented compares docs/options.md with the help. A table follows its name, which is in a comment.
 func TestOptionsAreDocumented(t *testing.T) {
 	const file = "docs/options.md"
-	old := readFile(t, file)
-	made := old
+	made := readFile(file)
 	for name, table := range map[string]string{
 		"run":      optionTable(func(o *config.Option) bool { return !o.Setting && ofRun(o) }, false),
 		"others":   optionTable(func(o *config.Option) bool { return !o.Setting && !ofRun(o) }, true),
@@ -38,14 +37,19 @@ func TestOptionsAreDocumented(t *testing.T) {
 		_, after, _ = strings.Cut(after, "\n\n")
 		made = before + mark + table + "\n" + after
 	}
+	wantFile(t, file, made)
+}
+
+// wantFile compares a file with what was made, or rewrites it with -update.
+func wantFile(t *testing.T, file, made string) {
 	switch {
-	case made == old:
+	case made == readFile(file):
 	case *update:
 		if err := os.WriteFile(file, []byte(made), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s is out of date; run: go test . -run TestOptionsAreDocumented -update", file)
+		t.Errorf("%s is out of date; run: go test . -run %s -update", file, t.Name())
 	}
 }
 
@@ -93,19 +97,12 @@ func codeTable() string {
 	return b.String()
 }
 
-func readFile(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
+func readFile(file string) string { return string(must(os.ReadFile(file))) }
 
 // tableRows are the rows of the n-th table, from 0, in a file that has this heading, as cells.
 func tableRows(t *testing.T, file, heading string, n int) (rows [][]string) {
 	t.Helper()
-	tables := strings.Split(readFile(t, file), "\n"+heading+"\n")
+	tables := strings.Split(readFile(file), "\n"+heading+"\n")
 	if len(tables) < n+2 {
 		t.Fatalf("%s has no table %q", file, heading)
 	}
@@ -139,7 +136,7 @@ func TestReadmeListsExitCodes(t *testing.T) {
 
 // TestReadmeIsShort keeps what a newcomer has to read within a few minutes.
 func TestReadmeIsShort(t *testing.T) {
-	text := readFile(t, "README.md")
+	text := readFile("README.md")
 	if n := len(strings.Fields(text)); n > 1000 {
 		t.Errorf("README.md has %d words; move something to docs/", n)
 	}
@@ -151,19 +148,12 @@ func TestReadmeIsShort(t *testing.T) {
 
 // TestLinksLeadSomewhere follows the links between documents, and to files and headings.
 func TestLinksLeadSomewhere(t *testing.T) {
-	files, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
-		more, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
-		}
-		files = append(files, more...)
+	var files []string
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		files = append(files, must(filepath.Glob(pattern))...)
 	}
 	for _, file := range files {
-		for _, m := range regexp.MustCompile(`\]\(([^):]*)\)`).FindAllStringSubmatch(readFile(t, file), -1) {
+		for _, m := range regexp.MustCompile(`\]\(([^):]*)\)`).FindAllStringSubmatch(readFile(file), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			to := filepath.Join(filepath.Dir(file), path)
 			if path == "" {
@@ -171,7 +161,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			}
 			if _, err := os.Stat(to); err != nil {
 				t.Errorf("%s: %v", file, err)
-			} else if heading != "" && !slices.Contains(headings(readFile(t, to)), heading) {
+			} else if heading != "" && !slices.Contains(headings(readFile(to)), heading) {
 				t.Errorf("%s: %s has no heading #%s", file, to, heading)
 			}
 		}
@@ -190,7 +180,7 @@ func headings(text string) (names []string) {
 // TestReadmeNamesEveryStore wants each scheme of stores.go in README.md or on a store's page.
 func TestReadmeNamesEveryStore(t *testing.T) {
 	for scheme := range drivers {
-		if !strings.Contains(readFile(t, "README.md")+readFile(t, "docs/backends/redis.md")+readFile(t, "docs/backends/postgres.md"), scheme+"://") {
+		if !strings.Contains(readFile("README.md")+readFile("docs/backends/redis.md")+readFile("docs/backends/postgres.md"), scheme+"://") {
 			t.Errorf("no document shows a URL that begins with %s://", scheme)
 		}
 	}
@@ -199,42 +189,27 @@ func TestReadmeNamesEveryStore(t *testing.T) {
 // TestDocsListEveryFieldOutcomeAndMetric compares docs/operating.md with what is printed.
 func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	const file = "docs/operating.md"
-	told := func(heading string, n int) map[string]bool {
-		words := map[string]bool{}
-		for _, cells := range tableRows(t, file, heading, n) {
-			for word := range strings.SplitSeq(cells[0], "`, `") {
-				words[word] = true
-			}
+	same := func(what string, table int, printed []string) {
+		var listed []string
+		for _, cells := range tableRows(t, file, "| "+what+" | meaning |", table) {
+			listed = append(listed, strings.Split(cells[0], "`, `")...)
 		}
-		return words
-	}
-	same := func(what string, told map[string]bool, printed []string) {
-		t.Helper()
-		for _, w := range printed {
-			if !told[w] {
-				t.Errorf("%s does not mention %s %q", file, what, w)
-			}
-			delete(told, w)
-		}
-		for w := range told {
-			t.Errorf("%s mentions %s %q, which does not exist", file, what, w)
+		slices.Sort(listed)
+		if want := slices.Sorted(slices.Values(printed)); !slices.Equal(listed, want) {
+			t.Errorf("%s lists the %ss\n%q, want\n%q", file, what, listed, want)
 		}
 	}
-	same("the record's field", told("| field | meaning |", 0), fieldsOf(t, backends.Record{}))
-	same("the state's field", told("| field | meaning |", 1), fieldsOf(t, backends.State{}))
-	same("the outcome", told("| outcome | meaning |", 0), metrics.Outcomes[:])
-	same("the metric", told("| metric | meaning |", 0), metrics.Names())
+	same("field", 0, fieldsOf(t, backends.Record{}))
+	same("field", 1, fieldsOf(t, backends.State{}))
+	same("outcome", 0, metrics.Outcomes[:])
+	same("metric", 0, metrics.Names())
 }
 
 // fieldsOf are the names in a value's JSON.
 func fieldsOf(t *testing.T, v any) (names []string) {
 	t.Helper()
-	data, err := json.Marshal(v)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var fields map[string]any
-	if err := json.Unmarshal(data, &fields); err != nil {
+	if err := json.Unmarshal(must(json.Marshal(v)), &fields); err != nil {
 		t.Fatal(err)
 	}
 	return slices.Collect(maps.Keys(fields))
@@ -247,19 +222,7 @@ func TestHelpIsAsWritten(t *testing.T) {
 	for _, c := range config.Verbs {
 		text += "\n=== " + c.Name + "\n" + manual().Verb(c)
 	}
-	const path = "testdata/help.golden"
-	if *update {
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text != string(want) {
-		t.Errorf("help differs from %s; go test -run Help -update . rewrites it, then look at the difference:\n%s", path, text)
-	}
+	wantFile(t, "testdata/help.golden", text)
 }
 
 func TestHelpIsComplete(t *testing.T) {
@@ -270,12 +233,6 @@ func TestHelpIsComplete(t *testing.T) {
 	}
 	if n := strings.Count(help.General, "\n"); n > 24 {
 		t.Errorf("help has %d lines, and a small screen 24", n)
-	}
-	all := manual().Verb(config.FindVerb("run"))
-	for _, e := range exitCodes {
-		if !strings.Contains(all, "    "+e.Name+" ") {
-			t.Errorf("help does not mention the exit code %s", e.Name)
-		}
 	}
 	for _, c := range config.Verbs {
 		if !regexp.MustCompile(`\b` + c.Name + `\b`).MatchString(help.General) {

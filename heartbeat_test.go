@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -48,9 +49,7 @@ func (b *keeperBench) reported() (states []leaseState, kills []time.Duration, lo
 // keep starts a keeper with the defaults of the given TTL inside a synctest bubble.
 func keep(t *testing.T, cfg config.Config, renew func(ctx context.Context, n int) error) *keeperBench {
 	t.Helper()
-	if cfg.BackendTimeout == 0 {
-		cfg.BackendTimeout = 5 * time.Second
-	}
+	cfg.BackendTimeout = cmp.Or(cfg.BackendTimeout, 5*time.Second)
 	b := &keeperBench{lease: &scripted{renew: renew}}
 	start := time.Now()
 	now := func() time.Duration { return time.Since(start) + time.Duration(b.suspend.Load()) }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -31,10 +30,10 @@ type spoken struct {
 	out, err string
 }
 
-// invoke carries out a command line in this process.
+// invoke carries out a command line in this process. A job can read what lockrun has said so far in the file $SAID.
 func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
 	dir := t.TempDir()
-	std := IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: env}
+	std := IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
 	defer std.Out.Close()
 	defer std.Err.Close()
 	code := dispatch(argv, std, open)
@@ -61,9 +60,25 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// tempFile returns the path of a new file with this text.
+func tempFile(t *testing.T, text string) string {
+	f := must(os.CreateTemp(t.TempDir(), ""))
+	defer f.Close()
+	must(f.WriteString(text))
+	return f.Name()
+}
+
+// sharedMemory is a store that several hosts of a test share.
+type sharedMemory struct{ *memory.Store }
+
+// Open connects one host.
+func (s *sharedMemory) Open() backends.Backend { return lease.New(s.Store, backends.Options{}) }
+
 // inMemory opens one store in memory as often as it is asked.
-func inMemory() (*sharedMemory, opener) {
-	s := newMemory(time.Now, backends.DefaultKeep)
+func inMemory() (*sharedMemory, opener) { return withClock(time.Now) }
+
+func withClock(now func() time.Time) (*sharedMemory, opener) {
+	s := &sharedMemory{memory.New(now)}
 	return s, func(context.Context, *config.Config) (backends.Backend, error) { return s.Open(), nil }
 }
 
@@ -82,13 +97,18 @@ func untouched(t testing.TB) opener {
 
 // taken takes a lease for somebody else.
 func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
-	t.Helper()
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
-	l, err := s.Open().Acquire(context.Background(), r)
-	if err != nil {
-		t.Fatal(err)
+	return must(s.Open().Acquire(t.Context(), r))
+}
+
+// ran adds finished runs to a key. Another host releases them, so that only the store's clock dates their end.
+func ran(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
+	for _, end := range ends {
+		token := taken(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
+		if err := must(s.Open().Attach(t.Context(), key, token)).Release(t.Context(), end); err != nil {
+			t.Fatal(err)
+		}
 	}
-	return l
 }
 
 func TestUnreachableStoreIs69(t *testing.T) {
@@ -124,6 +144,7 @@ func TestMessagesOfVerbs(t *testing.T) {
 		{"resume k", codeNo, `nothing to resume: "k" is not paused`},
 		{"init", 0, "memory: needs nothing to be created"},
 		{"check k", codeUsage, "--succeeded-within 26h"},
+		{"doctor --key=", codeUsage, "empty"},
 		{"completion tcsh", codeUsage, `no completion for "tcsh"; use bash, zsh or fish`},
 		{"help me", codeUsage, `unknown command "me"; see lockrun help`},
 	} {
@@ -205,10 +226,7 @@ func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
 
 // With several stores, or a forgotten variable, the user needs to know which URL is wrong.
 func TestWrongURLNamesItsSource(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "c.toml")
-	if err := os.WriteFile(path, []byte("backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := tempFile(t, "backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n")
 	for _, c := range []struct{ env, args, says string }{
 		{"LOCKRUN_CONFIG=" + path, "", path + ":3: redis URL: unknown parameter"},
 		{"LOCKRUN_CONFIG=" + path, "-b dev", path + ":5: backend URL: it does not begin with a scheme"},
@@ -223,19 +241,4 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.env, c.args, got.code, got.err)
 		}
 	}
-}
-
-// sharedMemory is a store that several hosts of a test share.
-type sharedMemory struct {
-	*memory.Store
-	keep backends.Keep
-}
-
-func newMemory(now func() time.Time, keep backends.Keep) *sharedMemory {
-	return &sharedMemory{memory.New(now), keep}
-}
-
-// Open connects one host.
-func (s *sharedMemory) Open() backends.Backend {
-	return lease.New(s.Store, backends.Options{Keep: s.keep})
 }

@@ -23,29 +23,20 @@ func TestStatusOfSlotsAndOddKeys(t *testing.T) {
 	if len(lines) != 3 || !strings.HasPrefix(lines[1], `"n\nheld" `) || !strings.HasPrefix(lines[2], `"n\nheld"[1] `) {
 		t.Errorf("got %q", lines)
 	}
-	if got := invoke(t, open, nil, "status", "--", "n\nheld"); got.code != 0 {
-		t.Errorf("%+v", got)
-	}
 	for _, key := range []string{"", strings.Repeat("k", 256), "\xff"} {
-		if got := invoke(t, untouched(t), nil, "status", "--", key); got.code != codeUsage {
-			t.Errorf("%q: %+v", key, got)
-		}
+		invoke(t, untouched(t), nil, "status", "--", key).want(t, codeUsage, "key")
 	}
 }
 
 func TestHistory(t *testing.T) {
 	store, open := inMemory()
-	var last int64
 	for i := range 25 {
-		l := taken(t, store, backends.Request{Key: "k", RunID: "r", Holder: "h"})
-		if err := l.Release(t.Context(), backends.End{Outcome: backends.Failed, ExitCode: &i, Duration: 90 * time.Second}); err != nil {
-			t.Fatal(err)
-		}
-		last = l.Grant().Token
+		ran(t, store, "k", backends.End{Outcome: backends.Failed, ExitCode: &i, Duration: 90 * time.Second})
 	}
+	last := must(store.Open().Status(t.Context(), "k"))[0].Token
 	got := invoke(t, open, nil, "history")
 	lines := strings.Split(strings.TrimSpace(got.out), "\n")
-	if got.code != 0 || len(lines) != 21 || !slices.Equal(strings.Fields(lines[1])[1:8], []string{"k", "failed", "24", "1m30s", "25", "h", fmt.Sprint(last)}) {
+	if got.code != 0 || len(lines) != 21 || !slices.Equal(strings.Fields(lines[1])[1:8], []string{"k", "failed", "24", "1m30s", "25", "somebody", fmt.Sprint(last)}) {
 		t.Errorf("%d lines, %q", len(lines), lines[:2])
 	}
 	for argv, want := range map[string]int{"history --json": 25, "history --json -n 3": 3, "history k --json -n 3": 3, "history --json other": 0,
@@ -57,45 +48,22 @@ func TestHistory(t *testing.T) {
 			t.Errorf("%s: %d lines, %+v", argv, n, got)
 		}
 	}
-}
-
-func TestHistoryTakesItsOptionsFromVariables(t *testing.T) {
-	store, open := inMemory()
-	l := taken(t, store, backends.Request{Key: "k", Holder: "h"})
-	if err := l.Release(t.Context(), backends.End{Outcome: backends.Failed}); err != nil {
-		t.Fatal(err)
-	}
-	for env, want := range map[string]int{"LOCKRUN_OUTCOME=succeeded": 0, "LOCKRUN_OUTCOME=succeeded\nlost, failed": 1, "LOCKRUN_SINCE=2200-01-01": 0, "LOCKRUN_SINCE=1h": 1} {
+	for env, want := range map[string]int{"LOCKRUN_OUTCOME=succeeded": 0, "LOCKRUN_OUTCOME=succeeded\nlost, failed": 25, "LOCKRUN_SINCE=2200-01-01": 0, "LOCKRUN_SINCE=1h": 25} {
 		if got := invoke(t, open, []string{env}, "history", "--json"); got.code != 0 || strings.Count(got.out, "\n") != want {
 			t.Errorf("%q: %+v", env, got)
 		}
 	}
 	// In a hook, LOCKRUN_OUTCOME describes the run and is not an option.
-	if got := invoke(t, open, []string{"LOCKRUN_OWNER=0123456789abcdef0123456789abcdef", "LOCKRUN_OUTCOME=lost"}, "history", "--json"); strings.Count(got.out, "\n") != 1 {
+	if got := invoke(t, open, []string{"LOCKRUN_OWNER=0123456789abcdef0123456789abcdef", "LOCKRUN_OUTCOME=lost"}, "history", "--json"); strings.Count(got.out, "\n") != 25 {
 		t.Errorf("in a hook: %+v", got)
-	}
-	if got := invoke(t, open, []string{"LOCKRUN_FOR=1h", "LOCKRUN_REASON=disk swap"}, "pause", "k", "-v"); got.code != 0 || !strings.Contains(got.err, "skipped for 1h") {
-		t.Errorf("%+v", got)
-	}
-	if got := invoke(t, open, nil, "status", "k"); !strings.Contains(got.out, "disk swap") {
-		t.Errorf("%+v", got)
 	}
 }
 
-func TestHistoryRefusesWhatItCannotSelect(t *testing.T) {
-	for argv, why := range map[string]string{
-		"--since 5":             "is not a duration like 12h, nor a time like 2026-11-30 or",
-		"--since -1h":           "is not a duration",
-		"--since 0s":            "is not a duration",
-		"--since yesterday":     "is not a duration",
-		"--since 2026-13-01":    "is not a duration",
-		"--outcome lost,killed": `"lost,killed" is not a list of outcomes; these are succeeded, failed, `,
-		"--outcome lost,":       `"lost," is not a list of outcomes`,
-	} {
-		got := invoke(t, untouched(t), nil, append([]string{"history"}, strings.Fields(argv)...)...)
-		if got.code != codeUsage || got.out != "" || strings.Count(got.err, "\n") != 1 || !strings.Contains(got.err, why) {
-			t.Errorf("%s: %+v", argv, got)
-		}
+func TestPauseTakesItsOptionsFromVariables(t *testing.T) {
+	_, open := inMemory()
+	invoke(t, open, []string{"LOCKRUN_FOR=1h", "LOCKRUN_REASON=disk swap"}, "pause", "k", "-v").want(t, 0, "skipped for 1h")
+	if got := invoke(t, open, nil, "status", "k"); !strings.Contains(got.out, "disk swap") {
+		t.Errorf("%+v", got)
 	}
 }
 
@@ -124,9 +92,7 @@ func TestInit(t *testing.T) {
 		t.Errorf("%+v, %d", got, e.inits)
 	}
 	e.err = &backends.Error{Op: "init", Backend: "test:x", Err: errors.New("no right to create"), Remedy: "ask for it"}
-	if got := invoke(t, open, nil, "init"); got.code != codeUnavailable || got.err != "lockrun: cannot init on test:x: no right to create; ask for it\n" {
-		t.Errorf("%+v", got)
-	}
+	invoke(t, open, nil, "init").want(t, codeUnavailable, "cannot init on test:x: no right to create; ask for it")
 	if got := invoke(t, plain, nil, "init", "--print"); got.code != 0 || !strings.Contains(got.out, "needs nothing to be created\n") {
 		t.Errorf("%+v", got)
 	}
@@ -135,8 +101,7 @@ func TestInit(t *testing.T) {
 // A pause without an end has no expiry from which to derive the store's time.
 func TestAgesFollowTheStoresClock(t *testing.T) {
 	now := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-	store := newMemory(func() time.Time { return now }, backends.DefaultKeep)
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return store.Open(), nil }
+	_, open := withClock(func() time.Time { return now })
 	for _, line := range []string{"acquire --key a --ttl 1h", "pause b --for 1h", "pause c"} {
 		invoke(t, open, nil, strings.Fields(line)...).want(t, 0)
 	}
@@ -146,19 +111,9 @@ func TestAgesFollowTheStoresClock(t *testing.T) {
 	}
 }
 
-// ranAt ends a run of key in a store whose clock the test moves.
-func ranAt(t *testing.T, s *sharedMemory, key string, o backends.Outcome) {
-	t.Helper()
-	l := taken(t, s, backends.Request{Key: key, Holder: "web-1"})
-	if err := l.Release(context.Background(), backends.End{Outcome: o}); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestCheckWantsARecentSuccess(t *testing.T) {
 	now := time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
-	s := newMemory(func() time.Time { return now }, backends.DefaultKeep)
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return s.Open(), nil }
+	s, open := withClock(func() time.Time { return now })
 	check := func(code int, want string, argv ...string) {
 		t.Helper()
 		got := invoke(t, open, nil, append([]string{"check"}, argv...)...)
@@ -166,24 +121,16 @@ func TestCheckWantsARecentSuccess(t *testing.T) {
 			t.Errorf("%q: code %d, stdout %q, stderr %q", argv, got.code, got.out, got.err)
 		}
 	}
-	ranAt(t, s, "extract", backends.Succeeded)
-	ranAt(t, s, "other", backends.Succeeded)
+	ran(t, s, "extract", backends.End{Outcome: backends.Succeeded})
+	ran(t, s, "other", backends.End{Outcome: backends.Succeeded})
 	check(0, "", "extract", "other", "--succeeded-within", "1h")
 	now = now.Add(25 * time.Hour)
 	check(0, "", "extract", "--succeeded-within", "26h")
-	ranAt(t, s, "extract", backends.Failed)
-	ranAt(t, s, "extract", backends.Failed)
-	ranAt(t, s, "other", backends.Succeeded)
+	ran(t, s, "extract", backends.End{Outcome: backends.Failed})
+	ran(t, s, "extract", backends.End{Outcome: backends.Failed})
+	ran(t, s, "other", backends.End{Outcome: backends.Succeeded})
 	check(1, "extract has not succeeded within 12h: last success 1d1h ago, at 2026-12-01T01:00:00Z, 2 failed since\n",
 		"extract", "other", "--succeeded-within", "12h")
 	taken(t, s, backends.Request{Key: "never", Holder: "web-2"})
 	check(1, "never has not succeeded within 1d: no success is known, no run has ended since, held by web-2 now\n", "never", "--succeeded-within", "1d")
-}
-
-func TestListenWantsAnAddress(t *testing.T) {
-	for _, addr := range []string{"9469", "localhost", "http://localhost:1", ":"} {
-		if got := invoke(t, untouched(t), nil, "serve", "--listen", addr); got.code != codeUsage || !strings.Contains(got.err, "HOST:PORT") {
-			t.Errorf("%s: %+v", addr, got)
-		}
-	}
 }

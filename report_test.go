@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,18 +13,12 @@ import (
 
 // The result file of an earlier run must not pass for that of a rejected command line.
 func TestARefusedCommandLineHasAResult(t *testing.T) {
-	bad := filepath.Join(t.TempDir(), "bad.toml")
-	if err := os.WriteFile(bad, []byte("nonsense = 1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	named := filepath.Join(t.TempDir(), "named.toml")
-	if err := os.WriteFile(named, []byte("[jobs.k]\nexit_code = { usage = 9 }\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	bad := tempFile(t, "nonsense = 1\n")
+	named := tempFile(t, "[jobs.k]\nexit_code = { usage = 9 }\n")
 	for _, c := range []struct {
 		line string // FILE is the result file, @ in the variable
 		env  string
-		code float64 // 0: the file is left alone, since it may be COMMAND's
+		code int // 0: the file is left alone, since it may be COMMAND's
 	}{
 		{"--key k --ttl 0 --result-file FILE -- true", "", codeUsage},
 		{"--result-file FILE -- true", "", codeUsage},
@@ -42,28 +35,17 @@ func TestARefusedCommandLineHasAResult(t *testing.T) {
 		{"--key k --nonsense job --result-file FILE", "", 0},
 		{"--ttl 0 -- job --result-file FILE", "", 0},
 	} {
-		file := filepath.Join(t.TempDir(), "r.json")
-		if err := os.WriteFile(file, []byte(`{"outcome":"succeeded"}`), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		file := tempFile(t, `{"outcome":"succeeded"}`)
 		line := strings.Fields(strings.ReplaceAll(c.line, "FILE", file))
 		said := invoke(t, untouched(t), []string{strings.ReplaceAll(c.env, "@", file)}, line...)
-		data, err := os.ReadFile(file)
-		var got struct {
-			Key, Outcome, Message string
-			Code                  float64 `json:"lockrun_exit_code"`
-			Ended                 any     `json:"ended_at"`
-		}
-		if err != nil || json.Unmarshal(data, &got) != nil {
-			t.Fatalf("%s: %s, %v", c.line, data, err)
-		}
+		got := resultOf(t, file)
 		switch {
 		case c.code == 0:
 			if got.Outcome != "succeeded" {
-				t.Errorf("%s: wrote %s", c.line, data)
+				t.Errorf("%s: wrote %+v", c.line, got)
 			}
-		case got.Code != c.code || float64(said.code) != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(said.err, got.Message) || got.Message == "":
-			t.Errorf("%s: %d, %s, having said %s", c.line, said.code, data, said.err)
+		case got.Code != c.code || said.code != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(said.err, got.Message) || got.Message == "":
+			t.Errorf("%s: %d, %+v, having said %s", c.line, said.code, got, said.err)
 		}
 	}
 }
@@ -90,17 +72,18 @@ func TestEndOfARecordWithoutARelease(t *testing.T) {
 	}
 }
 
-// resultOf is the record in a result file.
-func resultOf(t *testing.T, path string) (rec backends.Record) {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, &rec)
-	}
-	if err != nil {
+type resultFile struct {
+	Outcome backends.Outcome
+	Message string
+	Code    int `json:"lockrun_exit_code"`
+	Ended   any `json:"ended_at"`
+}
+
+func resultOf(t *testing.T, path string) (r resultFile) {
+	if err := json.Unmarshal(must(os.ReadFile(path)), &r); err != nil {
 		t.Fatal(err)
 	}
-	return rec
+	return r
 }
 
 // The command has exited with 0, which Healthchecks would count as a success.

@@ -29,7 +29,8 @@ func (f faults) before(ctx context.Context, op string, do func() error) error {
 	return do()
 }
 
-// faulty is a real store, and its lease, with faults that a server cannot be made to show on cue.
+// faulty is a real store, and its lease, with faults that a server cannot be made to show on cue. It opens and grants
+// however late that is, so a short --backend-timeout only affects the faults.
 type faulty struct {
 	backends.Backend
 	backends.Lease
@@ -37,17 +38,22 @@ type faulty struct {
 }
 
 func (f faulty) open(ctx context.Context, _ *config.Config) (backends.Backend, error) {
-	return f, f.before(ctx, "open", ctx.Err)
+	return f, f.before(ctx, "open", func() error { return nil })
 }
 
 func (f faulty) Acquire(ctx context.Context, r backends.Request) (_ backends.Lease, err error) {
-	err = f.before(ctx, "acquire", func() error { f.Lease, err = f.Backend.Acquire(ctx, r); return err })
+	err = f.before(ctx, "acquire", func() error { f.Lease, err = f.Backend.Acquire(context.WithoutCancel(ctx), r); return err })
 	return f, err
 }
 
 func (f faulty) History(ctx context.Context, q backends.Query) (runs []backends.Record, err error) {
 	err = f.before(ctx, "history", func() error { runs, err = f.Backend.History(ctx, q); return err })
 	return runs, err
+}
+
+func (f faulty) Status(ctx context.Context, keys ...string) (states []backends.State, err error) {
+	err = f.before(ctx, "status", func() error { states, err = f.Backend.Status(ctx, keys...); return err })
+	return states, err
 }
 
 func (f faulty) Now(ctx context.Context) (now time.Time, err error) {
@@ -80,6 +86,7 @@ func hangs(context.Context) error        { select {} }
 func timesOut(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 func dawdles(context.Context) error      { time.Sleep(100 * time.Millisecond); return nil }
 
+// The command "await TEXT" runs until lockrun has printed that text.
 func TestRunOnAFaultyStore(t *testing.T) {
 	const bug, nobody = "internal error, please report it: oops", `\(broken by an operator, expired, or removed\)`
 	var store backends.Backend
@@ -95,10 +102,10 @@ func TestRunOnAFaultyStore(t *testing.T) {
 	}{
 		"panic before the lease": {faults{"open": panics}, "--on-unavailable run -- true", codeInternal, backends.Unavailable, []string{bug}},
 		"panic in a renewal": {faults{"renew": panics, "history": forbidden, "release": forbidden, "close": forbidden},
-			"--exit-code internal=7 -- sleep 1000", 7, backends.Lost, []string{bug}},
-		"panic and --on-lost continue": {faults{"renew": panics, "release": forbidden}, "--on-lost continue -- sleep 1", 0, backends.Lost,
+			"--exit-code internal=7 -- await doomsday", 7, backends.Lost, []string{bug}},
+		"panic and --on-lost continue": {faults{"renew": panics, "release": forbidden}, "--on-lost continue -- await goes on", 0, backends.Lost,
 			[]string{"the lease is lost, but the command goes on: " + bug, "the lease was lost, but the command went on: " + bug}},
-		"stuck client library": {faults{"release": hangs, "close": hangs}, "-- false", 1, backends.Failed,
+		"stuck client library": {faults{"release": hangs, "close": hangs}, "--backend-timeout 5ms -- false", 1, backends.Failed,
 			[]string{"cannot release the lock, .*: the store did not answer in time"}},
 		"unreadable history": {faults{"history": fails(denied)}, "--ttl auto -- true", 0, backends.Succeeded,
 			[]string{"cannot read the history, so --ttl auto is 1m: .*denied"}},
@@ -106,19 +113,19 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			codeUsage, backends.NotStarted, []string{"too short"}},
 		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.Lost,
 			[]string{"took token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lost lease either: .*denied"}},
-		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, errNoAnswer)}, "-v --wait 2s -- true", codeUnavailable, backends.Unavailable,
-			[]string{"waiting: ", "still waiting, but the store does not answer: ", "; the command was not started"}},
+		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, errNoAnswer, denied)}, "-v --wait 1h --backend-timeout 5ms -- true",
+			codeUnavailable, backends.Unavailable, []string{"waiting: ", "still waiting, but the store does not answer: ", "; the command was not started"}},
 		"skip": {faults{"acquire": fails(denied)}, "--on-unavailable skip -- true", codeSkipped, backends.Unavailable,
 			[]string{`denied; skipped \(--on-unavailable skip\) \(key "k"\)`}},
 		"no lock": {faults{"acquire": fails(denied)}, "--on-unavailable run -- false", 1, backends.Failed, []string{"denied; the command runs WITHOUT A LOCK"}},
 		"unwritable record": {faults{"record": fails(denied)}, "-v -- /nosuch", codeNotFound, backends.NotStarted,
 			[]string{"cannot execute /nosuch", "cannot write the run record: .*denied"}},
-		"unlocked":             {faults{"renew": unlocks}, "-- sleep 1000", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
-		"unlocked, no history": {faults{"renew": unlocks, "history": timesOut}, "-- sleep 1000", codeLost, backends.Lost, []string{nobody}},
-		"removed":              {faults{"renew": fails(lost)}, "-- sleep 1000", codeLost, backends.Lost, []string{nobody}},
-		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- sleep 1", 0, backends.Succeeded,
+		"unlocked":             {faults{"renew": unlocks}, "-- await doomsday", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
+		"unlocked, no history": {faults{"renew": unlocks, "history": timesOut}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
+		"removed":              {faults{"renew": fails(lost)}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
+		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- await work again", 0, backends.Succeeded,
 			[]string{"took token", "a renewal failed, trying again: .*denied", "renewals work again", "exited with 0"}},
-		"timeout": {nil, "--timeout 10ms -- sleep 1000", codeTimeout, backends.TimedOut, []string{"the command was stopped after --timeout 10ms"}},
+		"timeout": {nil, "--timeout 10ms -- await doomsday", codeTimeout, backends.TimedOut, []string{"the command was stopped after --timeout 10ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			shared, _ := inMemory()
@@ -134,11 +141,11 @@ func TestRunOnAFaultyStore(t *testing.T) {
 					return renew(ctx)
 				}
 			}
-			argv := append([]string{"--result-file", dir + "/result"}, strings.Fields("--key k --heartbeat 10ms --backend-timeout 500ms "+c.line)...)
-			if i := slices.Index(argv, "sleep"); i > 0 {
-				argv = slices.Insert(argv, i, "sh", "-c", `: >"$0"; exec "$@"`, dir+"/running")
+			argv := append([]string{"--result-file", dir + "/result"}, strings.Fields("--key k --heartbeat 10ms "+c.line)...)
+			if i := slices.Index(argv, "await"); i > 0 {
+				argv = slices.Replace(argv, i, i+1, "sh", "-c", `: >"$0"; until grep -q "$*" "$SAID"; do sleep 0.02; done`, dir+"/running")
 			}
-			invoke(t, faulty{Backend: store, faults: c.faults}.open, nil, argv...).want(t, c.code, c.says...)
+			invoke(t, faulty{Backend: store, faults: c.faults}.open, []string{"LOCKRUN_TIMEOUT=1m"}, argv...).want(t, c.code, c.says...)
 			if rec := resultOf(t, dir+"/result"); rec.Outcome != c.outcome {
 				t.Errorf("the result is %+v", rec)
 			}
@@ -194,11 +201,7 @@ func TestScheduleSurvivesABriefOutage(t *testing.T) {
 
 func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 	store, open := inMemory()
-	for outcome, d := range map[backends.Outcome]time.Duration{backends.Succeeded: time.Hour, backends.Failed: 2 * time.Hour} {
-		if err := taken(t, store, backends.Request{Key: "k"}).Release(t.Context(), backends.End{Outcome: outcome, Duration: d}); err != nil {
-			t.Fatal(err)
-		}
-	}
+	ran(t, store, "k", backends.End{Outcome: backends.Succeeded, Duration: time.Hour}, backends.End{Outcome: backends.Failed, Duration: 2 * time.Hour})
 	if got := holding(t, open, "--ttl auto").lease.t; got.TTL != 90*time.Minute || got.Every != got.TTL/3 || got.Grace != 10*time.Second {
 		t.Errorf("%+v", got)
 	}
@@ -226,8 +229,8 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 
 // TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
-	s := newMemory(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) }, backends.DefaultKeep)
-	r := &runner{call: call{cfg: &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *", BackendTimeout: time.Second}}, store: s.Open(), splayed: 8 * time.Minute}
+	s, _ := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
+	r := &runner{call: call{cfg: &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *", BackendTimeout: time.Minute}}, store: s.Open(), splayed: 8 * time.Minute}
 	if id, err := r.tick(t.Context()); err != nil || id != "2026-12-01T00:00:00Z" {
 		t.Errorf("%s, %v", id, err)
 	}
@@ -236,8 +239,7 @@ func TestSplayDoesNotChangeTheTick(t *testing.T) {
 // A nightly job that failed is run again by hand in the afternoon, which must not take the coming night's name.
 func TestARerunByHandRepairsLastNight(t *testing.T) {
 	var now time.Time
-	store := newMemory(func() time.Time { return now }, backends.DefaultKeep)
-	open := func(context.Context, *config.Config) (backends.Backend, error) { return store.Open(), nil }
+	_, open := withClock(func() time.Time { return now })
 	for _, c := range []struct {
 		at, tick string // tick: "" for one that is done
 		code     int
@@ -248,10 +250,7 @@ func TestARerunByHandRepairsLastNight(t *testing.T) {
 		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, by an early cron
 		{"2026-12-01T01:00:01Z", "", codeDone},
 	} {
-		var err error
-		if now, err = time.Parse(time.RFC3339, c.at); err != nil {
-			t.Fatal(err)
-		}
+		now = must(time.Parse(time.RFC3339, c.at))
 		got := invoke(t, open, nil, "--key", "nightly", "--schedule", "CRON_TZ=UTC 0 1 * * *", "--", "sh", "-c", fmt.Sprintf("test $LOCKRUN_RUN_ID = %s && exit %d; exit 9", c.tick, c.code))
 		if got.code != c.code || got.err != "" {
 			t.Errorf("at %s: %+v", c.at, got)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -27,10 +29,22 @@ func TestMain(m *testing.M) {
 
 const ample = time.Minute
 
-func within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
+// patient returns a context that times out when the test says so.
+func patient(t *testing.T) (ctx context.Context, timeOut func()) {
+	ctx, stop := context.WithTimeout(t.Context(), ample)
+	t.Cleanup(stop)
+	ctx, cancel := context.WithCancelCause(ctx)
+	return ctx, func() { cancel(context.DeadlineExceeded) }
+}
+
+// tries returns a context that has time for n HTTP requests, and times out during the next.
+func tries(t *testing.T, n int) context.Context {
+	ctx, timeOut := patient(t)
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) {
+		if n--; n < 0 {
+			timeOut()
+		}
+	}})
 }
 
 // captured returns what f writes to its file.
@@ -47,10 +61,7 @@ func captured(t *testing.T, f func(*os.File)) string {
 
 func TestHook(t *testing.T) {
 	large := strings.Repeat("x", 1<<20) // more than a pipe holds, like a record with 64 KB of output
-	for name, c := range map[string]struct {
-		command, stdin, out, err string
-		timeout                  time.Duration
-	}{
+	for name, c := range map[string]struct{ command, stdin, out, err string }{
 		"input and output":  {command: "cat; echo \"$A\"; echo \xff >&2", stdin: "{}", out: "{}\n1\n2\n\xff\n"},
 		"large record":      {command: "echo $(wc -c)", stdin: large, out: "1048577\n"},
 		"unread record":     {command: "true", stdin: large},
@@ -58,18 +69,35 @@ func TestHook(t *testing.T) {
 		"signal":            {command: "kill -9 $$", err: "it ended with code 137"},
 		"too long for exec": {command: large + large, err: "cannot execute /bin/sh: argument list too long"},
 		"flood":             {command: "cat", stdin: large, out: large[:maxOutput], err: "what it printed after 64 KB was dropped"},
-		"stopped parent":    {command: "kill -STOP $PPID", timeout: 2 * time.Second, err: "it did not end in time, and some of its processes may be left"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var err error
+			ctx, _ := patient(t)
 			out := captured(t, func(f *os.File) {
-				err = runHook(within(t, cmp.Or(c.timeout, ample)), c.command, append(os.Environ(), "A=1\n2"), []byte(c.stdin), f)
+				err = runHook(ctx, c.command, append(os.Environ(), "A=1\n2"), []byte(c.stdin), f)
 			})
 			if out != c.out || fmt.Sprint(err) != cmp.Or(c.err, "<nil>") {
 				t.Errorf("printed %.100q, returned %v", out, err)
 			}
 		})
+	}
+}
+
+func TestHookStopsItsParent(t *testing.T) {
+	t.Parallel()
+	ctx, timeOut := patient(t)
+	stopped := filepath.Join(t.TempDir(), "stopped")
+	go func() {
+		for backends.Sleep(ctx, 10*time.Millisecond) {
+			if _, err := os.Stat(stopped); err == nil {
+				timeOut()
+			}
+		}
+	}()
+	err := runHook(ctx, `kill -STOP $PPID; : >"$FILE"`, []string{"FILE=" + stopped}, nil, os.Stderr)
+	if fmt.Sprint(err) != "it did not end in time, and some of its processes may be left" {
+		t.Errorf("returned %v", err)
 	}
 }
 
@@ -102,7 +130,7 @@ func TestPingRetries(t *testing.T) {
 				}
 			}))
 			defer s.Close()
-			err := ping(within(t, 3*time.Second), "http://user:secret@"+s.Listener.Addr().String()+"/a%2Fsecret/?secret", "/3", nil)
+			err := ping(tries(t, len(answers)), "http://user:secret@"+s.Listener.Addr().String()+"/a%2Fsecret/?secret", "/3", nil)
 			if strings.TrimPrefix(fmt.Sprint(err), s.URL+" ") != want {
 				t.Errorf("after %d tries: %v", asked.Load(), err)
 			}
@@ -112,7 +140,7 @@ func TestPingRetries(t *testing.T) {
 
 func TestPingErrorsHideTheURL(t *testing.T) {
 	for to, want := range map[string]string{"http://127.0.0.1:1/secret": "refused", "http://h:secret/": "the URL is not valid"} {
-		if got := fmt.Sprint(ping(within(t, 500*time.Millisecond), to, "", nil)); strings.Contains(got, "secret") || !strings.Contains(got, want) {
+		if got := fmt.Sprint(ping(tries(t, 1), to, "", nil)); strings.Contains(got, "secret") || !strings.Contains(got, want) {
 			t.Errorf("%s: %s", to, got)
 		}
 	}

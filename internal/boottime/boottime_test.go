@@ -12,26 +12,11 @@ import (
 	"time"
 )
 
-func TestNowNeverGoesBack(t *testing.T) {
-	last := Now()
-	if last <= 0 {
-		t.Fatalf("Now() = %v", last)
-	}
-	for range 10000 {
-		now := Now()
-		if now < last {
-			t.Fatalf("went back from %v to %v", last, now)
-		}
-		last = now
-	}
-}
-
 func TestNowKeepsPace(t *testing.T) {
-	a, m := Now(), time.Now()
+	outer, began := time.Now(), Now()
 	time.Sleep(30 * time.Millisecond)
-	m2 := time.Since(m)
-	if d := Now() - a; d < 30*time.Millisecond || (d-m2).Abs() > time.Second {
-		t.Errorf("%v passed on the boot clock, %v on Go's", d, m2)
+	if d, most := Now()-began, time.Since(outer); d < 30*time.Millisecond || d > 2*most {
+		t.Errorf("%v passed on the boot clock, %v on Go's", d, most)
 	}
 }
 

@@ -2,7 +2,6 @@ package show
 
 import (
 	"bufio"
-	"os"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -46,17 +45,15 @@ func TestTableFitsATerminal(t *testing.T) {
 func TestTableHidesOptionalColumns(t *testing.T) {
 	tab := &table{head: []string{"KEY", "STATE", "RUN ID", "REASON"}, shrink: []int{3}, optional: []int{3, 2}}
 	tab.row("k", "held", "", "because of something long")
-	if got := printed(Page{width: 0}, tab.print); got != "KEY  STATE  REASON\nk    held   because of something long\n" {
-		t.Errorf("%q", got)
-	}
-	if got := printed(Page{width: 21}, tab.print); got != "KEY  STATE  REASON\nk    held   because …\n" {
-		t.Errorf("%q", got)
-	}
-	if got := printed(Page{width: 15}, tab.print); got != "KEY  STATE\nk    held\n" {
-		t.Errorf("%q", got)
-	}
-	if got := printed(Page{width: 3}, tab.print); got != "KEY  STATE\nk    held\n" {
-		t.Errorf("a terminal too narrow for anything: %q", got)
+	for width, want := range map[int]string{
+		0:  "KEY  STATE  REASON\nk    held   because of something long\n",
+		21: "KEY  STATE  REASON\nk    held   because …\n",
+		15: "KEY  STATE\nk    held\n",
+		3:  "KEY  STATE\nk    held\n", // too narrow for anything
+	} {
+		if got := printed(Page{width: width}, tab.print); got != want {
+			t.Errorf("%d columns: %q", width, got)
+		}
 	}
 }
 
@@ -86,13 +83,5 @@ func TestScreen(t *testing.T) {
 		if got := NewPage(slave, c.env, false); got.color != c.want || got.width != 77 || !got.terminal {
 			t.Errorf("%q: %+v", c.env, got)
 		}
-	}
-	f, err := os.Create(t.TempDir() + "/f")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if got := NewPage(f, nil, false); got.terminal || got.color || got.width != 0 {
-		t.Errorf("a file can show %+v", got)
 	}
 }

@@ -77,6 +77,7 @@ func assessed(records ...[]*backends.Record) *Job {
 func TestHeadlines(t *testing.T) {
 	ok, failed := ago(backends.Succeeded, hour), ago(backends.Failed, 2*hour)
 	for want, v := range map[string]*View{
+		"No runs yet": {At: morning},
 		"Reading the store / The first time takes a moment": {},
 		"k is fine / The last trouble: k failed at 06:14.":  {At: morning, Jobs: []*Job{assessed(ok, failed)}},
 		"k needs a look / The other one is fine.":           {At: morning, Jobs: []*Job{assessed(failed), assessed(ok)}},

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -49,9 +50,7 @@ func (c *counter) wants(lines ...string) {
 	var b strings.Builder
 	c.metrics.Print(&b)
 	for _, want := range lines {
-		if !strings.Contains(b.String(), want+"\n") {
-			c.t.Errorf("no %s in\n%s", want, b.String())
-		}
+		wants(c.t, "/metrics", b.String(), want+"\n")
 	}
 }
 
@@ -75,21 +74,23 @@ func TestCountersOutliveTheHistory(t *testing.T) {
 
 // A crash counts as a takeover when another has the key, and a correction of its record shows.
 func TestMetricsFollowACrash(t *testing.T) {
-	c := newCounter(t, 1000)
-	l := c.acquire(false)
-	for range 3 {
-		c.acquire(true) // is refused
-	}
-	c.wants(`lockrun_held{key="k"} 1`, `lockrun_waiters{key="k"} 0`, `lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_wait_duration_seconds_sum{key="k"} 6`)
-	c.now = c.now.Add(2 * time.Hour)
-	c.wants(`lockrun_held{key="k"} 0`, `lockrun_takeovers_total{key="k"} 0`, `lockrun_runs_total{key="k",outcome="crashed"} 1`)
-	c.acquire(false)
-	c.wants(`lockrun_takeovers_total{key="k"} 1`, `lockrun_runs_total{key="k",outcome="crashed"} 1`)
-	if err := c.b.Record(t.Context(), backends.Record{Key: "k", Token: l.Grant().Token, Outcome: backends.Lost}); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		c.wants(`lockrun_takeovers_total{key="k"} 1`, `lockrun_runs_total{key="k",outcome="lost"} 1`, `lockrun_runs_total{key="k",outcome="crashed"} 1`,
-			`lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_hold_duration_seconds_count{key="k"} 1`)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCounter(t, 1000)
+		l := c.acquire(false)
+		for range 3 {
+			c.acquire(true) // is refused
+		}
+		c.wants(`lockrun_held{key="k"} 1`, `lockrun_waiters{key="k"} 0`, `lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_wait_duration_seconds_sum{key="k"} 6`)
+		c.now = c.now.Add(2 * time.Hour)
+		c.wants(`lockrun_held{key="k"} 0`, `lockrun_takeovers_total{key="k"} 0`, `lockrun_runs_total{key="k",outcome="crashed"} 1`)
+		c.acquire(false)
+		c.wants(`lockrun_takeovers_total{key="k"} 1`, `lockrun_runs_total{key="k",outcome="crashed"} 1`)
+		if err := c.b.Record(t.Context(), backends.Record{Key: "k", Token: l.Grant().Token, Outcome: backends.Lost}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			c.wants(`lockrun_takeovers_total{key="k"} 1`, `lockrun_runs_total{key="k",outcome="lost"} 1`, `lockrun_runs_total{key="k",outcome="crashed"} 1`,
+				`lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_hold_duration_seconds_count{key="k"} 1`)
+		}
+	})
 }

@@ -95,8 +95,7 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 
 func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
+		ctx := t.Context()
 		m, o := newFlaky()
 		run(t, m.Backend, "k", backends.Succeeded)
 		h := New(ctx, o)

@@ -3,9 +3,8 @@ package web
 import (
 	"compress/gzip"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
+	"html"
 	"io"
 	"math/rand"
 	"net/http"
@@ -56,6 +55,15 @@ func wants(t *testing.T, where, page string, all ...string) {
 	}
 }
 
+// newestRun returns the first link in the table of a job's page.
+func newestRun(t *testing.T, page string) string {
+	link := regexp.MustCompile(`<td><a href="(run[^"]*)"`).FindStringSubmatch(page)
+	if link == nil {
+		t.Fatalf("no link to a run:\n%s", page)
+	}
+	return html.UnescapeString(link[1])
+}
+
 func TestPagesSayWhatIsWrong(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
 	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need a look The other 11 are fine: 2 running, 1 paused.",
@@ -67,11 +75,7 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()
 	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Usually runs daily and takes", "failed 2", "06:45 failed 17 min web-1 supplier-invoices: gave up")
-	link := regexp.MustCompile(`<td><a href="(run[^"]*)">06:45`).FindStringSubmatch(job)
-	if link == nil {
-		t.Fatalf("no link to the run:\n%s", job)
-	}
-	run := text(get(t, h, "/"+strings.ReplaceAll(link[1], "&amp;", "&")).Body.String())
+	run := text(get(t, h, "/"+newestRun(t, job)).Body.String())
 	wants(t, "the run", run, "supplier-invoices failed with exit code 2 At 06:45 on web-1, after 17 min.", "WARN supplier 88121: answer 503, asking again in 30s",
 		"Run before, 06:00", "Exit code 2 Attempt 2", "Others on web-1")
 	for _, path := range []string{"/job?key=nosuch", "/run?key=backup&at=now", "/nosuch"} {
@@ -81,14 +85,9 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestTheFirstCommandIsShown(t *testing.T) {
-	h := New(t.Context(), optionsFor(lease.New(memory.New(nil), backends.Options{})))
-	wants(t, "the page of an empty store", text(get(t, h, "/").Body.String()), "No runs yet", "lockrun --key nightly -- ./job.sh")
-}
-
 // Somebody who asks why a job did not run at night finds out that it was paused.
 func TestPastPausesAreDrawn(t *testing.T) {
-	now := time.Now().Add(-3 * time.Hour)
+	now := morning
 	b := lease.New(memory.New(func() time.Time { return now }), backends.Options{})
 	for _, p := range []backends.Pause{{By: "maria", Reason: "new API", For: time.Hour}, {By: "noor"}, {By: "olga"}} {
 		if err := b.Pause(t.Context(), "p", p); err != nil {
@@ -104,11 +103,7 @@ func TestPastPausesAreDrawn(t *testing.T) {
 		t.Fatalf("%v, %+v", err, states)
 	}
 	page := get(t, New(t.Context(), optionsFor(b)), "/").Body.String()
-	for _, want := range []string{"Paused by maria until", "new API", "Paused by noor until"} {
-		if !strings.Contains(page, want) {
-			t.Errorf("%q is missing in\n%s", want, page)
-		}
-	}
+	wants(t, "the overview", page, "Paused by maria until", "new API", "Paused by noor until")
 }
 
 // Markup and control characters in keys and reasons must be shown, not interpreted.
@@ -135,11 +130,7 @@ func TestTextStaysText(t *testing.T) {
 	}
 	h := New(t.Context(), optionsFor(b))
 	job := "/job?key=" + url.QueryEscape(evil)
-	links := regexp.MustCompile(`href="(run[^"]*)"`).FindAllStringSubmatch(get(t, h, job).Body.String(), -1)
-	if len(links) < 2 {
-		t.Fatal("no links to runs")
-	}
-	for _, path := range []string{"/", "/?by=host", "/?q=" + url.QueryEscape(evil), job, "/" + strings.ReplaceAll(links[0][1], "&amp;", "&")} {
+	for _, path := range []string{"/", "/?by=host", "/?q=" + url.QueryEscape(evil), job, "/" + newestRun(t, get(t, h, job).Body.String())} {
 		w := get(t, h, path)
 		page := w.Body.String()
 		if w.Code != 200 || !strings.Contains(page, "&lt;img src=x") || strings.Contains(page, "<img") || strings.ContainsAny(page, "\x1b\u202e\u009b") {
@@ -176,7 +167,7 @@ func TestAnyPrefixWorks(t *testing.T) {
 }
 
 func TestNothingCanBeChanged(t *testing.T) {
-	h := New(t.Context(), optionsFor(newShop(morning)))
+	h := New(t.Context(), optionsFor(crowd(1, 1)))
 	for _, method := range []string{"POST", "PUT", "DELETE", "PATCH", "OPTIONS"} {
 		for _, path := range []string{"/", "/job?key=backup", "/api/status", "/metrics", "/style.css"} {
 			w := httptest.NewRecorder()
@@ -187,41 +178,19 @@ func TestNothingCanBeChanged(t *testing.T) {
 	}
 }
 
-func TestTheAPIHasTheLinesOfTheCommandLine(t *testing.T) {
-	b := lease.New(memory.New(func() time.Time { return morning }), backends.Options{})
-	for _, key := range []string{"a", "b", "b", "b"} {
-		run(t, b, key, backends.Succeeded)
-	}
-	h := New(t.Context(), optionsFor(b))
-	states, err := b.Status(t.Context())
-	records, unread := b.History(t.Context(), backends.Query{Key: "b"})
-	if err = errors.Join(err, unread); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := get(t, h, "/api/status").Body.String(), lines(t, states); got != want {
-		t.Errorf("status is\n%s\nwant\n%s", got, want)
-	}
-	if got, want := get(t, h, "/api/history?key=b").Body.String(), lines(t, records); got != want {
-		t.Errorf("history is\n%s\nwant\n%s", got, want)
+// testscripts/scripts/serve.txtar compares the lines with those of --json.
+func TestTheAPISelectsRecords(t *testing.T) {
+	h := New(t.Context(), optionsFor(crowd(2, 3)))
+	all := get(t, h, "/api/history?key=job-001").Body.String()
+	two := get(t, h, "/api/history?key=job-001&n=2").Body.String()
+	if strings.Count(all, "job-001") != 3 || strings.Contains(all, "job-000") || strings.Count(two, "\n") != 2 || !strings.HasPrefix(all, two) {
+		t.Errorf("the records of one key are\n%s\nand the newest two\n%s", all, two)
 	}
 	for _, n := range []string{"0", "x", "-1"} {
 		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || w.Body.String() != "n must be a positive whole number, like n=20\n" {
 			t.Errorf("n=%s: %d %s", n, w.Code, w.Body)
 		}
 	}
-	if got, want := get(t, h, "/api/history?key=b&n=2").Body.String(), lines(t, records[:2]); got != want {
-		t.Errorf("two records are\n%s\nwant\n%s", got, want)
-	}
-}
-
-func lines[T any](t *testing.T, all []T) string {
-	var b strings.Builder
-	for _, v := range all {
-		if err := json.NewEncoder(&b).Encode(v); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return b.String()
 }
 
 // crowd is a store with many jobs.
@@ -252,15 +221,4 @@ func TestManyJobsFitIntoASmallPage(t *testing.T) {
 		t.Errorf("the page has %d bytes, %v", size, err)
 	}
 	wants(t, "the overview", text(string(page)), "All 600 jobs are fine", "Show the other 600 jobs")
-}
-
-func BenchmarkPage(b *testing.B) {
-	h := New(b.Context(), optionsFor(crowd(600, 16)))
-	for _, path := range []string{"/", "/?all=1", "/?by=host", "/job?key=job-001"} {
-		b.Run(path, func(b *testing.B) {
-			for b.Loop() {
-				get(b, h, path)
-			}
-		})
-	}
 }

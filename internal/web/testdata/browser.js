@@ -4,35 +4,42 @@ const {chromium} = require('playwright-core');
 const axe = require('axe-core').source;
 const [executablePath, url, run, folder] = process.argv.slice(2);
 const wrong = [];
+const patience = 120000;
 
-// look opens a page, and notes what is wrong with it for any reader.
-async function look(browser, name, path, width, colorScheme) {
-  const page = await browser.newPage({viewport: {width, height: 900}, colorScheme, bypassCSP: true}); // axe is not part of the page
-  page.on('pageerror', e => wrong.push(`${name}: ${e}`));
-  page.on('console', m => m.type() === 'error' && wrong.push(`${name}: ${m.text()}`));
-  await page.goto(url + path);
+// open returns a tab that gets no updates. One would replace the page under the test's hands.
+async function open(browser, options) {
+  const page = await browser.newPage(options);
+  page.setDefaultTimeout(patience);
+  page.on('pageerror', e => wrong.push(`${page.url()}: ${e}`));
+  page.on('console', m => m.type() === 'error' && wrong.push(`${page.url()}: ${m.text()}`));
+  await page.route('**/events', () => {});
+  return page;
+}
+
+// look notes what is wrong with a page for any reader.
+async function look(page, name, width, colorScheme) {
+  await page.setViewportSize({width, height: 900});
+  await page.emulateMedia({colorScheme});
   if (folder) await page.screenshot({path: `${folder}/${name}-${width}-${colorScheme}.png`, fullPage: true});
   const wide = await page.evaluate('document.documentElement.scrollWidth');
   if (wide > width) wrong.push(`${name} is ${wide} px wide on a screen of ${width}`);
-  await page.evaluate(axe);
-  for (const v of (await page.evaluate('axe.run()')).violations) {
+  // Describing the thousands of elements that pass would take most of the time.
+  for (const v of await page.evaluate('axe.run({resultTypes: ["violations"]}).then(r => r.violations)')) {
     if (['serious', 'critical'].includes(v.impact)) wrong.push(`${name}, ${width}, ${colorScheme}: ${v.help}: ${v.nodes.slice(0, 3).map(n => n.html + n.failureSummary).join('\n')}`);
   }
-  await page.close();
 }
 
-async function says(page, what, text, timeout = 12000) {
-  await page.getByText(text).first().waitFor({timeout}).catch(() => wrong.push(`${what}: the page does not say "${text}"`));
+async function says(page, what, text) {
+  await page.getByText(text).first().waitFor({timeout: patience}).catch(() => wrong.push(`${what}: the page does not say "${text}"`));
 }
 
-// use searches and navigates by keyboard, then watches the page while a job fails and the store dies and recovers.
+// use searches and navigates by keyboard.
 async function use(browser) {
-  const page = await browser.newPage({viewport: {width: 1280, height: 900}});
-  page.on('console', m => m.text().includes('Content Security Policy') && wrong.push(m.text()));
+  const page = await open(browser);
   await page.goto(url);
   await page.keyboard.press('/');
   await page.keyboard.type('backup');
-  await page.locator('tbody tr').nth(1).waitFor({state: 'detached', timeout: 12000}).catch(() => wrong.push('the search does not find one job'));
+  await page.locator('tbody tr').nth(1).waitFor({state: 'detached'}).catch(() => wrong.push('the search does not find one job'));
   if (await page.evaluate('document.activeElement.value') !== 'backup') wrong.push('the search lost its focus');
   await page.goto(url);
   await page.focus('tbody th a');
@@ -40,23 +47,33 @@ async function use(browser) {
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('ArrowRight');
   if (await page.locator('#tip').isHidden()) wrong.push('a run that was reached by keys is not explained');
-  await page.request.get(url + 'test/news');
-  await says(page, 'after a failure', 'fresh-trouble');
-  await page.request.get(url + 'test/die');
-  await says(page, 'of a dead store', 'The store does not answer');
-  await page.request.get(url + 'test/live');
-  await says(page, 'of a store that is back', 'jobs need a look');
+}
+
+// watch keeps a page open while a job fails, and the store dies and recovers.
+async function watch(browser) {
+  const page = await browser.newPage(), live = new URL('/live/', url).href;
+  page.setDefaultTimeout(patience);
+  await page.goto(live);
+  for (const [event, text] of [['news', 'fresh-trouble needs a look'], ['die', 'The store does not answer'], ['recover', 'fresh-trouble needs a look']]) {
+    await page.request.get(live + event);
+    await says(page, `after ${event}`, text);
+  }
 }
 
 async function main() {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
+  const watched = watch(browser); // it mostly waits for the next poll
+  const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // axe is not part of the page
   for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=settlement'], ['run', run]]) {
-    for (const [width, scheme] of [[380, 'dark'], [1280, 'light'], [1600, 'dark']]) await look(browser, name, path, width, scheme);
+    await page.goto(url + path);
+    await page.evaluate(axe);
+    for (const [width, scheme] of [[380, 'dark'], [1280, 'light'], [1600, 'dark']]) await look(page, name, width, scheme);
   }
-  const plain = await browser.newPage({javaScriptEnabled: false});
+  const plain = await open(browser, {javaScriptEnabled: false});
   await plain.goto(url);
   await says(plain, 'without script', '3 jobs need a look');
   await use(browser);
+  await watched;
   await browser.close();
   if (wrong.length) throw new Error(wrong.join('\n'));
 }

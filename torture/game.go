@@ -31,7 +31,6 @@ type config struct {
 	skew    time.Duration // a third of the hosts have a clock that is this far ahead, and a third one that is behind
 	rules   []string      // the game ends when one of them is found broken; none: it goes on
 	only    string        // faults of the store whose name holds this; "": all
-	small   bool          // one server where there would be three
 	crowded bool          // more of the runs contend for the first few keys
 }
 

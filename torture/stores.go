@@ -39,13 +39,13 @@ var stores = []store{
 	}},
 	{"kafka", kafkaArena},
 	{"zookeeper", func(t testserver.TB, g *game) *arena {
-		e := testserver.StartEnsemble(t, g.servers(), testserver.ZooKeeperConfig{})
+		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
 		// A server that crashes while it follows a new leader may lose what was committed: ZOOKEEPER-4646.
 		return behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
 	}},
 	{"etcd", func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()
-		servers := testserver.StartEtcds(t, g.servers(), nil)
+		servers := testserver.StartEtcds(t, voters, nil)
 		return behind(&arena{url: "etcd://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
 	{"firestore", func(t testserver.TB, g *game) *arena {
@@ -58,21 +58,14 @@ var stores = []store{
 	{"dynamodb", cloudArena("dynamodb://torture?endpoint=http://$ADDR")},
 	{"kubernetes", kubernetesArena},
 	{"nats", func(t testserver.TB, g *game) *arena {
-		if g.servers() > 1 { // a cluster needs up to nine seconds to find a new leader
-			g.ttls = []time.Duration{5 * time.Second, 12 * time.Second}
-		}
-		servers := testserver.StartNATSCluster(t, g.servers())
+		g.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // a cluster needs up to nine seconds to find a new leader
+		servers := testserver.StartNATSCluster(t, voters)
 		return behind(&arena{url: "nats://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
 }
 
-// servers is how many there are of what decides by majority.
-func (g *game) servers() int {
-	if g.small {
-		return 1
-	}
-	return 3
-}
+// voters is how many servers a store has that decides by majority.
+const voters = 3
 
 // wholeSeconds makes leases longer for a store whose clock has no fractions.
 func (g *game) wholeSeconds() { g.ttls = []time.Duration{5 * time.Second, 8 * time.Second} }
@@ -99,7 +92,7 @@ func cloudArena(url string) func(t testserver.TB, g *game) *arena {
 }
 
 func kafkaArena(t testserver.TB, g *game) *arena {
-	c := testserver.StartKafkaCluster(t, g.servers(), testserver.KafkaConfig{Proxied: true}) // clients are sent on to its proxies
+	c := testserver.StartKafkaCluster(t, voters, testserver.KafkaConfig{Proxied: true}) // clients are sent on to its proxies
 	a := &arena{url: c.URL("torture")}
 	for _, b := range c.Nodes {
 		a.attack(b.Proxy, b, false, len(c.Nodes))

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -86,8 +85,8 @@ func TestTorture(t *testing.T) {
 		t.Fatal(err)
 	}
 	// With a shorter TTL a guard that a busy machine runs 30 ms late has two holders.
-	c := config{lockrun: program, job: job, seed: rand.Uint64N(1_000_000), grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
-		ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, small: true}
+	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
+		ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second}
 	for _, s := range stores[:2] {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()

@@ -3,92 +3,66 @@ package supervise
 import (
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// withoutProc wraps cmd in a mount namespace whose /proc is empty.
-func withoutProc(t *testing.T, cmd *exec.Cmd) *exec.Cmd {
-	if exec.Command("unshare", "-m", "mount", "-t", "tmpfs", "none", "/proc").Run() != nil {
-		t.Skip("no mount namespace may be made here")
+// unshare returns the words that run a command in new namespaces, or skips the test.
+func unshare(t *testing.T, args string) string {
+	t.Helper()
+	if out, err := exec.Command("sh", "-c", "unshare "+args+" true").CombinedOutput(); err != nil {
+		t.Skipf("no namespace may be made here: %s", out)
 	}
-	in := exec.Command("unshare", append([]string{"-m", "sh", "-c", `mount -t tmpfs none /proc && exec "$@"`, "sh"}, cmd.Args...)...)
-	in.Env = cmd.Env
-	return in
+	return "exec unshare " + args
 }
 
 func TestWithoutProc(t *testing.T) {
 	t.Parallel()
-	p := plan{Argv: []string{"sh", "-c", "sleep 0.1; exit 5"}}
-	withoutProc(t, runner(t, &p)).Run()
-	rep := readReport(t, p.Report)
-	rep.want(t, 5, CauseNone)
-	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "; mount a /proc") {
+	via := unshare(t, `-m sh -c 'mount -t tmpfs none /proc && exec "$@"' sh`)
+	rep := beginVia(t, via, plan{Script: "sleep 0.1; exit 5"}).want(5, CauseNone)
+	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "mount a /proc") {
 		t.Errorf("%+v", rep)
 	}
 
-	p = plan{Argv: []string{"sh", "-c", "trap '' TERM; sleep 60; sleep 60"}, Term: time.Second, Kill: 1200 * time.Millisecond}
-	withoutProc(t, runner(t, &p)).Run()
-	readReport(t, p.Report).want(t, 137, CauseDeadline)
+	beginVia(t, via, plan{Script: "trap '' TERM; sleep 600 & echo >cue; wait", Kill: soon}).want(137, CauseDeadline)
 
-	dir := t.TempDir()
-	p = plan{Argv: []string{"sh", "-c", "sh -c 'echo $$ >" + dir + "/near; sleep 60; true' & echo $$ >" + dir + "/pid; wait"}}
-	s := start(t, withoutProc(t, runner(t, &p)), p.Report)
-	all := pids(t, dir, []string{"pid", "near"})
-	awaitGuard(t, s.Process.Pid)
-	s.Process.Kill()
-	awaitDead(t, all)
-}
-
-// elsewhere runs cmd in a PID namespace that has its parent's /proc. Then PID 1 runs the script then, whose end kills the
-// namespace.
-func elsewhere(t *testing.T, cmd *exec.Cmd, then string) *exec.Cmd {
-	t.Helper()
-	ns := []string{"-p", "-f", "--kill-child"}
-	if exec.Command("unshare", append(ns, "true")...).Run() != nil {
-		t.Skip("no PID namespace may be made here")
-	}
-	in := exec.Command("unshare", append(append(ns, "sh", "-c", `"$@"; `+then, "sh"), cmd.Args...)...)
-	in.Env = cmd.Env
-	return in
+	needsGuard(t)
+	beginVia(t, via, plan{Script: "sleep 600 & echo $! >group; kill -9 $PPID; wait"}).awaitDead("command", "group")
 }
 
 func TestProcOfAnotherNamespace(t *testing.T) {
 	t.Parallel()
+	via := unshare(t, "--pid --fork --kill-child") + ` sh -c '"$@"; sleep 600' sh` // the end of PID 1 would kill the others
 	t.Run("what was not seen dead is not gone", func(t *testing.T) {
-		p := plan{Argv: []string{"sh", "-c", "setsid sleep 60 & sleep 60"}, Term: time.Second, Kill: 1200 * time.Millisecond}
-		elsewhere(t, runner(t, &p), "exit").Run()
-		rep := readReport(t, p.Report)
-		if rep.Cause != CauseDeadline || rep.Gone || rep.Left != 1 {
+		rep := beginVia(t, via, plan{Script: "setsid sh -c 'echo >cue; sleep 600' & wait", Kill: soon}).report()
+		if rep.Cause != CauseDeadline || rep.Gone || rep.Left != 1 || !strings.Contains(fmt.Sprint(rep.Unprotected), "another PID namespace") {
 			t.Errorf("%+v", rep)
-		}
-		if !strings.Contains(strings.Join(rep.Unprotected, "\n"), "belongs to another PID namespace") {
-			t.Errorf("%q", rep.Unprotected)
 		}
 	})
 	t.Run("the guard leaves", func(t *testing.T) {
-		needsGuard(t)
-		dir := t.TempDir()
-		p := plan{Argv: []string{"sh", "-c", "setsid sleep 60 & echo $$ >" + dir + "/pid; sleep 60; true"}}
-		in := elsewhere(t, runner(t, &p), "sleep 60")
-		start(t, in, p.Report)
-		awaitPID(t, dir+"/pid")
-		time.Sleep(100 * time.Millisecond) // until it is a program of its own
-		var lockrun, guard int
-		eventually(t, "there is a guard", func() bool {
-			for _, lockrun = range named(in.Args[len(in.Args)-1]) {
-				if guard = guardOf(lockrun); guard != 0 {
-					return true
-				}
-			}
-			return false
-		})
-		unix.Kill(lockrun, unix.SIGKILL)
-		eventually(t, "the guard has left", func() bool { return !alive(guard) })
+		s := beginVia(t, via, plan{Script: "setsid sleep 600 & read x x x ppid x </proc/self/stat; echo $ppid >parent; wait"})
+		s.awaitScan("parent")
+		s.signal("parent", unix.SIGKILL)
+		s.awaitDead("guard")
 	})
+}
+
+// As PID 1, lockrun reaps all orphans.
+func TestPIDOneReaps(t *testing.T) {
+	if delegated(t, unshare(t, `--pid --fork --mount-proc sh -c 'trap "" CHLD; exec "$@"' sh`)) {
+		return
+	}
+	signals, j := must(Listen()), shell(`for i in $(seq 30); do (sleep 0.0$((i % 9)) &); done; exit 5`)
+	j.Descendants = Wait
+	for range 4 {
+		wantExit(t, must(Start(j, signals, nil)), 5)
+		if all := must(filepath.Glob("/proc/[0-9]*")); len(all) != 1 {
+			t.Errorf("there are zombies among %v", all)
+		}
+	}
 }
 
 // On an ordinary Linux host, only a build without cgo lacks a protection.

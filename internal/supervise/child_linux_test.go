@@ -4,46 +4,38 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-func TestEveryExitCodeAndSignal(t *testing.T) {
-	t.Parallel()
-	out, err := role(t, "codes").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := 0
-	for line := range strings.Lines(string(out)) {
-		var how string
-		var number, got int
-		fmt.Sscan(line, &how, &number, &got)
-		want := number
-		if how == "kill" {
-			want += 128
-		}
-		if got != want {
-			t.Errorf("%s %d: code %d, want %d", how, number, got, want)
-		}
-		n++
-	}
-	if n != 256+54 {
-		t.Errorf("%d cases were run", n)
+// wantExit waits for a tree of this process, which has to end by itself.
+func wantExit(t *testing.T, tree *Tree, code int) {
+	t.Helper()
+	defer tree.Close()
+	if r := tree.Wait(); r != (Result{Code: code, Ended: true, Gone: true}) {
+		t.Errorf("%q: %+v, want code %d", tree.job.Argv, r, code)
 	}
 }
 
-// wrap executes the runner through a shell that first does something to itself.
-func wrap(t *testing.T, cmd *exec.Cmd, before string) *exec.Cmd {
-	t.Helper()
-	sh := exec.Command("sh", append([]string{"-c", before + `; exec "$@"`, "sh"}, cmd.Args...)...)
-	sh.Env, sh.Stderr = cmd.Env, os.Stderr
-	return sh
+func TestEveryExitCodeAndSignal(t *testing.T) {
+	if delegated(t, "exec") {
+		return
+	}
+	signals := must(Listen())
+	for n := range 256 {
+		wantExit(t, must(Start(shell(fmt.Sprint("exit ", n)), signals, nil)), n)
+	}
+	for n := 1; n <= 64; n++ {
+		switch syscall.Signal(n) {
+		case unix.SIGCHLD, unix.SIGCONT, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG,
+			unix.SIGWINCH, 32, 33: // do not kill, or belong to the C library
+		default:
+			wantExit(t, must(Start(shell(fmt.Sprintf("kill -%d $$", n)), signals, nil)), 128+n)
+		}
+	}
 }
 
 // The command sees the same process state as it would without lockrun.
@@ -57,7 +49,7 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	descriptors := `; (exec ls -l /proc/self/fd | sed "s/.* \([0-9]* -> .*\)/\1/" | grep -v /fd$ | grep -v pipe:)`
 	befores := map[string]string{
 		"plain":     `:`,
-		"limits":    `ulimit -Sn 777; umask 027; cd /usr`,
+		"limits":    `ulimit -Sn 777; umask 027`,
 		"inherited": `exec 7</dev/null 9</etc/passwd`,
 		"no stdin":  `exec <&-`,
 		"ignored":   `trap "" HUP INT TTIN TTOU TSTP`,
@@ -72,11 +64,12 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 			if guarded || name != "no stdin" {
 				look += descriptors
 			}
-			direct, through := filepath.Join(t.TempDir(), "direct"), filepath.Join(t.TempDir(), "through")
-			cmd := runner(t, &plan{Argv: []string{"bash", "-c", look}})
-			want := output(t, wrap(t, exec.Command("bash", "-c", look), before), direct)
-			got := output(t, wrap(t, cmd, before), through)
-			if got = strings.ReplaceAll(got, through, direct); got != want {
+			line := `via() (` + before + `; exec "$@" >seen); via bash look && mv seen direct && via ` + lockrun
+			s := newStage(t, line, plan{Argv: []string{"bash", "look"}})
+			s.write("look", look)
+			s.start().want(0, CauseNone)
+			got, want := s.read("seen"), s.read("direct")
+			if got != want {
 				t.Errorf("through lockrun:\n%s\ndirectly:\n%s", got, want)
 			}
 			if strings.Count(want, "\n") < 8 {
@@ -86,28 +79,12 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	}
 }
 
-func output(t *testing.T, cmd *exec.Cmd, path string) string {
-	t.Helper()
-	f := must(os.Create(path))
-	defer f.Close()
-	cmd.Stdout = f
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("%v: %v", cmd.Args, err)
-	}
-	return contents(path)
-}
-
 func TestChildGetsTheSignalMask(t *testing.T) {
 	t.Parallel()
-	log := filepath.Join(t.TempDir(), "log")
-	cmd := runner(t, &plan{Argv: []string{"cp", "/proc/self/status", log}})
-	block := role(t, "block", cmd.Args...)
-	if err := block.Run(); err != nil {
-		t.Fatal(err)
-	}
-	want := fmt.Sprintf("%016x", blockedMask())
-	if got := statusLine(contents(log), "SigBlk"); got != want {
-		t.Errorf("blocked in the command: %s, in lockrun's parent: %s", got, want)
+	s := beginVia(t, `exec >mask "$EXE" block`, plan{Argv: []string{"grep", "SigBlk", "/proc/self/status"}})
+	s.want(0, CauseNone)
+	if got, want := s.read("mask"), fmt.Sprintf("SigBlk:\t%016x\n", blockedMask()); got != want {
+		t.Errorf("the command has %q, lockrun's parent %q", got, want)
 	}
 }
 
@@ -115,91 +92,71 @@ func TestChildGetsTheSignalMask(t *testing.T) {
 func TestIgnoredCHLDLosesNoStatus(t *testing.T) {
 	t.Parallel()
 	for range 5 {
-		p := plan{Argv: []string{"sh", "-c", "exit 5"}}
-		cmd := wrap(t, runner(t, &p), `trap "" CHLD`)
-		cmd.Run()
-		if rep := readReport(t, p.Report); rep.Code != 5 || !rep.Gone {
-			t.Fatalf("%+v", rep)
-		}
+		beginVia(t, `trap "" CHLD; exec`, plan{Script: "exit 5"}).want(5, CauseNone)
 	}
 }
 
-// nohup(1): the terminal is hung up, the job runs on to its end.
-func TestNohup(t *testing.T) {
-	t.Parallel()
-	log := filepath.Join(t.TempDir(), "log")
-	p := plan{Argv: []string{"sh", "-c", `echo ready >` + log + `; while [ ! -e ` + log + `.end ]; do sleep 0.02; done`}}
-	cmd := wrap(t, runner(t, &p), `trap "" HUP`)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	awaitFile(t, log, "ready")
-	for range 3 {
-		syscall.Kill(cmd.Process.Pid, syscall.SIGHUP)
-	}
-	// WINCH is caught after it, so that HUP had its chance.
-	syscall.Kill(cmd.Process.Pid, syscall.SIGWINCH)
-	time.Sleep(50 * time.Millisecond)
-	os.WriteFile(log+".end", nil, 0o600)
-	cmd.Wait()
-	readReport(t, p.Report).want(t, 0, CauseNone)
-}
-
-// As PID 1, lockrun reaps all orphans.
-func TestPIDOneReaps(t *testing.T) {
-	t.Parallel()
-	const many, orphans = 4, 30
-	script := fmt.Sprintf(`i=0; while [ $i -lt %d ]; do (sleep 0.0$((i %% 9)) &); i=$((i+1)); done; exit 5`, orphans)
-	inner := role(t, "rounds", fmt.Sprint(many), script)
-	cmd := exec.Command("unshare", append([]string{"--pid", "--fork", "--mount-proc", "sh", "-c",
-		`trap "" CHLD; exec "$@"`, "sh"}, inner.Args...)...)
-	cmd.Env = inner.Env
-	out, err := cmd.CombinedOutput()
-	if err != nil && strings.Contains(string(out), "unshare") {
-		t.Skipf("no pid namespace may be made here: %s", out)
-	}
-	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-	for _, line := range lines {
-		if line != "5 true 0" {
-			t.Fatalf("code, gone, zombies: %q", line)
-		}
-	}
-	if len(lines) != many {
-		t.Errorf("%d rounds: %s", len(lines), out)
-	}
-}
-
+// Processes that os/exec starts beside the job, as for hooks, are neither reaped nor killed with it.
 func TestStatusOfOthersIsNotStolen(t *testing.T) {
-	t.Parallel()
-	out, err := role(t, "osexec").Output()
-	if err != nil {
-		t.Fatal(err)
+	if delegated(t, "exec") {
+		return
 	}
-	if got := strings.TrimSpace(string(out)); got != "6 true 0 all <nil>" {
-		t.Errorf("code, gone, left, of fifty, of the last: %q", got)
+	j := shell("until test -e done; do (setsid true &); sleep 0.02; done; sleep 600 & exit 6")
+	j.Descendants = Kill
+	tree := must(Start(j, must(Listen()), nil))
+	go func() {
+		for range 50 {
+			if err := exec.Command("sh", "-c", "exit 3").Run(); fmt.Sprint(err) != "exit status 3" {
+				t.Errorf("a short process: %v", err)
+			}
+		}
+		os.WriteFile("done", nil, 0o600)
+	}()
+	hook := exec.Command("cat")
+	input := must(hook.StdinPipe())
+	hook.Start()
+	wantExit(t, tree, 6)
+	input.Close()
+	if err := hook.Wait(); err != nil {
+		t.Errorf("a process that outlives the job: %v", err)
+	}
+}
+
+// If unrelated processes counted as descendants, a stop would kill the whole host.
+func TestStrangersAreNotDescendants(t *testing.T) {
+	if delegated(t, "exec") {
+		return
+	}
+	for _, g := range []guard{{}, {pid: 1 << 30}} {
+		tree := Tree{self: os.Getpid(), ownGroup: syscall.Getpgrp(), guard: g}
+		if found := tree.descendants(); len(found) > 0 {
+			t.Errorf("with guard %d, a process without children has the descendants %v", g.pid, found)
+		}
 	}
 }
 
 // A guard that has died by then does not take the command with it.
 func TestSpawnBesideADeadGuard(t *testing.T) {
-	t.Parallel()
 	var p [2]int
 	if err := pipe(&p); err != nil {
 		t.Fatal(err)
 	}
 	unix.Close(p[0])
 	defer unix.Close(p[1])
-	pid, _, err := spawn(&Job{Path: "/bin/sh", Argv: []string{"sh", "-c", "exit 5"}}, -1, p[1], never)
+	pid, _, err := spawn(new(shell("exit 5")), -1, p[1], never)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var ws unix.WaitStatus
-	for {
-		if _, err = unix.Wait4(pid, &ws, 0, nil); err != unix.EINTR {
-			break
-		}
+	var ws syscall.WaitStatus
+	if _, err := wait4(pid, &ws, 0); err != nil || exitCode(ws) != 5 {
+		t.Errorf("the command exited with %d, %v", exitCode(ws), err)
 	}
-	if err != nil || ws.ExitStatus() != 5 {
-		t.Errorf("the command exited with %v (signal %v), %v", ws.ExitStatus(), ws.Signal(), err)
+}
+
+// The kernel kills the command when the thread that started it ends; so that thread must not end.
+func TestThreadsComeAndGo(t *testing.T) {
+	t.Parallel()
+	for _, procs := range []string{"1", "2", "8"} {
+		beginVia(t, "exec env GOMAXPROCS="+procs, plan{Script: "sleep 1; exit 3", Churn: true}).want(3, CauseNone)
 	}
 }

@@ -10,14 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func write(t *testing.T, path, text string, mode os.FileMode) string {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), mode); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func TestCannotBeExecuted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -53,15 +45,18 @@ func TestCannotBeExecuted(t *testing.T) {
 			if early := errors.As(err, &se); early != c.early {
 				t.Errorf("Find: %v", err)
 			}
-			rep := run(t, plan{Argv: []string{c.path}})
-			if rep.ExitCode != c.code || !strings.Contains(rep.Error, c.phrase) || strings.Contains(rep.Error, "\n") {
-				t.Errorf("code %d, %q", rep.ExitCode, rep.Error)
+			rep := begin(t, plan{Argv: []string{c.path}}).report()
+			if rep.Code != c.code || !strings.Contains(rep.Error, c.phrase) || strings.Contains(rep.Error, "\n") {
+				t.Errorf("code %d, %q", rep.Code, rep.Error)
 			}
 		})
 	}
 }
 
 func TestImpossibleArguments(t *testing.T) {
+	if delegated(t, "exec") {
+		return
+	}
 	s := must(Listen())
 	for arg, want := range map[string]error{strings.Repeat("x", 4<<20): unix.E2BIG, "a\x00b": unix.EINVAL} {
 		_, err := Start(Job{Path: "/bin/true", Argv: []string{"true", arg}}, s, nil)

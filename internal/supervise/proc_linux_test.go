@@ -1,137 +1,118 @@
 package supervise
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"syscall"
-	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
-// marked are the living processes whose environment has this owner; a zombie is not alive.
-func marked(owner string) (pids []int) {
-	for _, p := range lookAround() {
-		env, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/environ")
-		if strings.Contains(string(env), "LOCKRUN_OWNER="+owner+"\x00") {
-			pids = append(pids, p.pid)
-		}
-	}
-	return pids
-}
-
-// named are the living processes with this as one of their arguments.
-func named(argument string) (pids []int) {
-	for _, p := range lookAround() {
-		line, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/cmdline")
-		for a := range strings.SplitSeq(string(line), "\x00") {
-			if a == argument {
-				pids = append(pids, p.pid)
-			}
-		}
-	}
-	return pids
-}
+func procFile(pid int, name string) string { return fmt.Sprintf("/proc/%d/%s", pid, name) }
 
 func alive(pid int) bool {
 	_, ok := look(pid)
 	return ok
 }
 
-// guardOf finds the guard of a runner; 0 while there is none.
-func guardOf(pid int) int {
+// killAllIn kills the processes that work in dir, and counts them.
+func killAllIn(dir string) (n int) {
 	for _, p := range lookAround() {
-		comm, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/comm")
-		if p.ppid == pid && strings.TrimSpace(string(comm)) == guardName {
-			return p.pid
+		if cwd, _ := os.Readlink(procFile(p.pid, "cwd")); cwd == dir {
+			p.signal(unix.SIGKILL)
+			n++
 		}
 	}
-	return 0
-}
-
-func awaitGuard(t *testing.T, pid int) (guard int) {
-	t.Helper()
-	needsGuard(t)
-	eventually(t, "there is a guard", func() bool {
-		guard = guardOf(pid)
-		return guard != 0
-	})
-	return guard
-}
-
-// replaceGuard kills the guard of a runner, and waits for the next one.
-func replaceGuard(t *testing.T, pid int) {
-	t.Helper()
-	old := awaitGuard(t, pid)
-	syscall.Kill(old, syscall.SIGKILL)
-	eventually(t, "there is another guard", func() bool { return !alive(old) && guardOf(pid) != 0 })
-}
-
-func awaitDead(t *testing.T, pids map[string]int) {
-	t.Helper()
-	for name, pid := range pids {
-		eventually(t, name+" is dead", func() bool { return !alive(pid) })
-	}
+	return n
 }
 
 // statFields returns the fields of /proc/PID/stat that follow the name.
 func statFields(pid int) []string {
-	text := contents("/proc/" + strconv.Itoa(pid) + "/stat")
+	text := contents(procFile(pid, "stat"))
 	return strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
 }
 
-// statusLine is one line of /proc/PID/status or of a copy of it.
-func statusLine(text, name string) string {
-	for line := range strings.Lines(text) {
-		if v, ok := strings.CutPrefix(line, name+":"); ok {
-			return strings.TrimSpace(v)
+// statusOf returns the first word of a line of /proc/PID/status.
+func statusOf(pid int, name string) (word string) {
+	_, rest, _ := strings.Cut("\n"+contents(procFile(pid, "status")), "\n"+name+":")
+	fmt.Sscan(rest, &word)
+	return word
+}
+
+func stateOf(pid int) string { return statusOf(pid, "State") }
+
+// pid waits for a file to hold a pid. The methods below know a process by the name of that file.
+func (s *stage) pid(name string) int {
+	s.t.Helper()
+	s.awaitFile(name, "\n")
+	return must(strconv.Atoi(strings.TrimSpace(s.read(name))))
+}
+
+func (s *stage) signal(name string, sig syscall.Signal) { syscall.Kill(s.pid(name), sig) }
+
+func (s *stage) awaitState(name, state string) {
+	s.t.Helper()
+	s.eventually(name+" is in state "+state, func() bool { return stateOf(s.pid(name)) == state })
+}
+
+// awaitSleep waits until each process has become "sleep 600". By then it has its final session, environment and signal handlers.
+func (s *stage) awaitSleep(names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		s.eventually(name+" sleeps", func() bool {
+			_, args, _ := strings.Cut(contents(procFile(s.pid(name), "cmdline")), "\x00")
+			return args == "600\x00"
+		})
+	}
+}
+
+func (s *stage) awaitDead(names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		s.eventually(name+" is dead", func() bool { return !alive(s.pid(name)) })
+	}
+}
+
+func (s *stage) wantDead(names ...string) {
+	s.t.Helper()
+	for _, name := range names {
+		if alive(s.pid(name)) {
+			s.t.Errorf("%s lives", name)
 		}
 	}
-	return ""
 }
 
-func statusOf(pid int, name string) string {
-	return statusLine(contents("/proc/"+strconv.Itoa(pid)+"/status"), name)
-}
-
-// awaitChild finds the command, by its parent.
-func awaitChild(t *testing.T, parent int) (child int) {
-	t.Helper()
-	eventually(t, "the command runs", func() bool {
+// findGuard waits for the guard of a lockrun, and names it "guard".
+func (s *stage) findGuard(of string) int {
+	s.t.Helper()
+	needsGuard(s.t)
+	parent := s.pid(of)
+	s.eventually("there is a guard", func() bool {
 		for _, p := range lookAround() {
-			if p.ppid == parent && p.pid != guardOf(parent) {
-				child = p.pid
+			if p.ppid == parent && statusOf(p.pid, "Name") == guardName {
+				s.write("guard", fmt.Sprintln(p.pid))
+				return true
 			}
 		}
-		return child != 0
+		return false
 	})
-	return child
+	return s.pid("guard")
 }
 
-func needsGuard(t *testing.T) {
-	t.Helper()
-	if !guarded {
-		t.Skip("this build has no guard")
-	}
+func (s *stage) killGuard() {
+	s.t.Helper()
+	syscall.Kill(s.findGuard("lockrun"), syscall.SIGKILL)
+	s.awaitDead("guard")
 }
 
-// If unrelated processes counted as descendants, a stop would kill the whole host.
-func TestStrangersAreNotDescendants(t *testing.T) {
-	for name, tree := range map[string]*Tree{
-		"no guard": {self: os.Getpid(), ownGroup: syscall.Getpgrp()},
-		"a guard":  {self: os.Getpid(), ownGroup: syscall.Getpgrp(), guard: guard{pid: 1 << 30}},
-	} {
-		parents := map[int]int{}
-		for _, p := range lookAround() {
-			parents[p.pid] = p.ppid
-		}
-		for _, p := range tree.descendants() {
-			pid := p.pid
-			for pid > 1 && pid != os.Getpid() {
-				pid = parents[pid]
-			}
-			if pid != os.Getpid() {
-				t.Fatalf("%s: process %d, whose parent is %d, is none of ours", name, p.pid, p.ppid)
-			}
-		}
-	}
+// awaitScan waits until the guard of a lockrun has woken up, looked at the tree, and gone to sleep again.
+func (s *stage) awaitScan(of string) {
+	s.t.Helper()
+	guard := s.findGuard(of)
+	s.awaitState("guard", "S")
+	sleeps := statusOf(guard, "voluntary_ctxt_switches")
+	s.eventually("the guard wakes up", func() bool { return statusOf(guard, "voluntary_ctxt_switches") != sleeps })
+	s.awaitState("guard", "S")
 }

@@ -1,18 +1,121 @@
 package supervise
 
 import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime"
-	"strconv"
-	"strings"
+	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/boottime"
 )
+
+// The tests watch real processes: this test binary, executed again as "$EXE ROLE".
+var roles = map[string]func(args []string){
+	"run":      roleRun,
+	"signals":  roleSignals,
+	"block":    roleBlock,
+	"headless": roleHeadless,
+}
+
+// plan is what the role run, a lockrun without leases, is asked to do.
+type plan struct {
+	Script      string   // for a shell, which first writes its pid to the file "command" and its parent's to "lockrun"
+	Argv        []string // instead of a script
+	Descendants Policy
+	Grace       time.Duration // an hour by default
+	Deadline    time.Duration // from the start; an hour by default
+	Keep        bool          // lock the file "lock", and hand it to the guard
+	Churn       bool          // threads come and go all the time
+
+	// The rest waits for a line in the file "cue", so that no timer races the start of the job.
+	Timeout    time.Duration
+	Stop       bool          // call Stop(CauseLost)
+	Term, Kill time.Duration // the new deadline, from the cue
+	Freeze     bool          // get SIGSTOP, so that only the guard can act on that deadline
+}
+
+func (p plan) json() string { return string(must(json.Marshal(p))) }
+
+type report struct {
+	Result
+	Warnings, Notices []string
+	Error             string // of the start
+	Unprotected       []Gap
+}
+
+func roleRun(args []string) {
+	var p plan
+	if err := json.Unmarshal([]byte(contents(args[0])), &p); err != nil {
+		panic(err)
+	}
+	rep, owner := report{Unprotected: Unprotected()}, rand.Text()
+	os.Setenv("LOCKRUN_OWNER", owner)
+	j := shell("echo $PPID >lockrun; echo $$ >command; " + p.Script)
+	j.Owner, j.Descendants, j.Grace, j.Timeout = owner, p.Descendants, cmp.Or(p.Grace, time.Hour), p.Timeout
+	j.Warn = func(s string) { rep.Warnings = append(rep.Warnings, s) }
+	j.Notice = func(s string) { rep.Notices = append(rep.Notices, s) }
+	if p.Argv != nil {
+		j.Argv = p.Argv
+	}
+	if p.Keep {
+		j.Keep = []*os.File{must(os.Create("lock"))}
+		unix.Flock(int(j.Keep[0].Fd()), unix.LOCK_EX)
+	}
+	var err error
+	if rep.Result, err = p.run(j); err != nil {
+		rep.Error, rep.Code = err.Error(), err.(*StartError).Code
+	}
+	os.WriteFile("report", must(json.Marshal(rep)), 0o600)
+}
+
+func shell(script string) Job {
+	return Job{Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ()}
+}
+
+func (p plan) run(j Job) (_ Result, err error) {
+	if j.Path, err = Find(j.Argv[0], j.Env); err != nil {
+		return Result{}, err
+	}
+	d := new(Deadline)
+	d.Set(never, boottime.Now()+cmp.Or(p.Deadline, time.Hour))
+	t, err := Start(j, must(Listen()), d)
+	if err != nil {
+		return Result{}, err
+	}
+	defer t.Close()
+	switch {
+	case p.Churn:
+		churn(t.signals)
+	case p.Freeze || p.Timeout > 0: // Wait must not act before the cue
+		p.onCue(t)
+	case p.Stop || p.Kill > 0:
+		go p.onCue(t)
+	}
+	return t.Wait(), nil
+}
+
+func (p plan) onCue(t *Tree) {
+	for contents("cue") == "" {
+		time.Sleep(3 * time.Millisecond)
+	}
+	if p.Stop {
+		t.Stop(CauseLost)
+	}
+	if now := boottime.Now(); p.Kill > 0 {
+		t.deadline.Set(now+p.Term, now+p.Kill)
+	}
+	if p.Freeze {
+		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // after kill(2), this thread could run on for a moment
+	}
+}
 
 // churn makes threads come and go (a goroutine that ends on a locked thread takes it along) and keeps the processors so
 // busy that the loop, woken all the time, is moved from thread to thread. A command whose thread ended would be killed.
@@ -35,72 +138,16 @@ func churn(s *Signals) {
 	}
 }
 
-// roleSignals writes down each signal it gets, one a line.
-func roleSignals(args []string) {
-	log := must(os.OpenFile(args[0], os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600))
+// roleSignals prints each signal it gets, one a line.
+func roleSignals([]string) {
 	c := make(chan os.Signal, 100)
 	signal.Notify(c)
-	fmt.Fprintln(log, "ready")
+	fmt.Println("ready")
 	for sig := range c {
 		if sig != unix.SIGURG { // the Go runtime's own
-			fmt.Fprintln(log, unix.SignalName(sig.(syscall.Signal)))
+			fmt.Println(unix.SignalName(sig.(syscall.Signal)))
 		}
 	}
-}
-
-// roleCodes runs a shell for each number and prints what came of it.
-func roleCodes(args []string) {
-	s := must(Listen())
-	for n := range 256 {
-		fmt.Println("exit", n, inShell(s, fmt.Sprint("exit ", n)))
-	}
-	for n := 1; n <= 64; n++ {
-		switch syscall.Signal(n) {
-		case unix.SIGCHLD, unix.SIGCONT, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG,
-			unix.SIGWINCH, 32, 33: // do not kill, or belong to the C library
-		default:
-			fmt.Println("kill", n, inShell(s, fmt.Sprintf("kill -%d $$", n)))
-		}
-	}
-}
-
-func inShell(s *Signals, script string) int {
-	t := must(Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", script}, Env: os.Environ()}, s, nil))
-	if r := t.Wait(); r.Gone && r.Ended {
-		return r.Code
-	}
-	return -1
-}
-
-// roleRounds runs a script again and again, and looks for zombies after each round.
-func roleRounds(args []string) {
-	rounds := must(strconv.Atoi(args[0]))
-	s := must(Listen())
-	for range rounds {
-		t := must(Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", args[1]}, Env: os.Environ(),
-			Descendants: Wait}, s, nil))
-		r := t.Wait()
-		t.Close()
-		fmt.Println(r.Code, r.Gone, zombies())
-	}
-}
-
-// zombies counts the dead children of this process.
-func zombies() (n int) {
-	for _, e := range must(os.ReadDir("/proc")) {
-		f := strings.Fields(contents("/proc/" + e.Name() + "/stat"))
-		if len(f) > 3 && f[2] == "Z" && f[3] == strconv.Itoa(os.Getpid()) {
-			n++
-		}
-	}
-	return n
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // blockedMask has USR1 in it, and PROF, which Go keeps unblocked for itself, where the build can pass that on.
@@ -119,59 +166,25 @@ func roleBlock(args []string) {
 	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &set, nil); err != nil {
 		panic(err)
 	}
-	panic(syscall.Exec(args[0], args, append(os.Environ(), roleVariable+"=run")))
+	panic(syscall.Exec(args[0], args, os.Environ()))
 }
 
-// rolePending receives signals before it starts anything: one of two is consumed, the other is for the command.
-func rolePending(args []string) {
-	s := must(Listen())
-	syscall.Kill(os.Getpid(), syscall.SIGUSR1)
-	if sig := <-s.C(); sig != syscall.SIGUSR1 {
-		panic(sig)
+func init() {
+	if slices.Contains(os.Args, "headless") {
+		runtime.LockOSThread() // main is to have the main thread, which it will end
 	}
-	syscall.Kill(os.Getpid(), syscall.SIGUSR2)
-	if args[0] == "in the channel" {
-		for len(s.C()) == 0 {
+}
+
+// roleHeadless ends its main thread and lives on in others. It prints its pid and ignores TERM.
+func roleHeadless([]string) {
+	signal.Ignore(unix.SIGTERM)
+	go func() {
+		for stateOf(os.Getpid()) != "Z" {
 			time.Sleep(time.Millisecond)
 		}
-	}
-	t := must(Start(Job{Path: "/bin/sleep", Argv: []string{"sleep", "30"}, Env: os.Environ()}, s, nil))
-	r := t.Wait()
-	syscall.Kill(os.Getpid(), syscall.SIGHUP)
-	after := <-s.C()
-	fmt.Println(r.Code, after)
-}
-
-// roleOSExec starts other processes by os/exec while a tree is being supervised, and wants their status.
-func roleOSExec(args []string) {
-	s := must(Listen())
-	t := must(Start(Job{Path: "/bin/sh", Argv: []string{"sh", "-c", "(setsid sleep 0.3 &); sleep 1; exit 6"},
-		Env: os.Environ(), Descendants: Kill}, s, nil))
-	done := make(chan string)
-	go func() {
-		for range 50 {
-			err := exec.Command("sh", "-c", "exit 3").Run()
-			if e, ok := err.(*exec.ExitError); !ok || e.ExitCode() != 3 {
-				done <- fmt.Sprint(err)
-				return
-			}
-		}
-		done <- "all"
+		fmt.Println(os.Getpid())
+		time.Sleep(10 * time.Minute)
+		os.Exit(0)
 	}()
-	hook := exec.Command("sleep", "3")
-	if err := hook.Start(); err != nil {
-		panic(err)
-	}
-	r := t.Wait()
-	fmt.Println(r.Code, r.Gone, r.Left, <-done, hook.Wait())
-}
-
-// roleFewFiles may open no descriptor any more.
-func roleFewFiles([]string) {
-	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: 3}); err != nil {
-		fmt.Println(err)
-		return
-	}
-	_, err := Listen()
-	fmt.Println(err)
+	syscall.Syscall(unix.SYS_EXIT, 0, 0, 0) // this thread; exit_group(2) would be the process
 }

@@ -1,10 +1,12 @@
 package supervise
 
 import (
-	"path/filepath"
+	"fmt"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -18,103 +20,93 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 		"own session":  {Setsid: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			log := filepath.Join(t.TempDir(), "log")
-			p := plan{Argv: []string{role(t, "signals").Path, log}}
-			cmd := runner(t, &p)
-			cmd.Env = append(cmd.Env, childRole+"=signals")
-			cmd.SysProcAttr = attr
-			s := start(t, cmd, p.Report)
-			awaitFile(t, log, "ready\n")
-
-			want := "ready\n"
-			for _, sig := range append(forwarded[:], unix.SIGINT, unix.SIGINT) {
-				if name == "own group" { // as a terminal sends them
-					syscall.Kill(-s.Process.Pid, sig)
-				} else {
-					s.Process.Signal(sig)
-				}
-				want += unix.SignalName(sig) + "\n"
-				awaitFile(t, log, want) // the next signal might otherwise overtake
+			s := newStage(t, "exec "+lockrun, plan{Script: `exec "$EXE" signals >log`})
+			s.SysProcAttr = attr
+			target, want := s.start().pid("lockrun"), "ready\n"
+			if name == "own group" { // as a terminal sends them
+				target = -target
 			}
-			syscall.Kill(awaitChild(t, s.Process.Pid), syscall.SIGKILL)
-			s.end().want(t, 137, CauseSignal)
-			if got := contents(log); got != want {
-				t.Errorf("the command got %q, want %q", strings.Fields(got), strings.Fields(want))
+			s.awaitFile("log", want)
+			for _, sig := range append(forwarded[:], unix.SIGINT, unix.SIGINT) {
+				syscall.Kill(target, sig)
+				want += unix.SignalName(sig) + "\n"
+				s.awaitFile("log", want) // the next signal might otherwise overtake
+			}
+			s.signal("command", unix.SIGKILL)
+			s.want(137, CauseSignal)
+			if got := s.read("log"); got != want {
+				t.Errorf("the command got %q, want %q", got, want)
 			}
 		})
 	}
 }
 
-// A signal that is still queued at the start goes to the command.
+// A signal that is still queued at the start goes to the command. Those before and after go to the channel.
 func TestSignalBeforeTheStart(t *testing.T) {
-	t.Parallel()
-	for _, where := range []string{"in the channel", "in the pipe"} {
-		out, err := role(t, "pending", where).Output()
-		if err != nil {
-			t.Fatal(err)
+	if delegated(t, "exec") {
+		return
+	}
+	signals := must(Listen())
+	for _, where := range []string{"in the pipe", "in the channel"} {
+		syscall.Kill(os.Getpid(), unix.SIGUSR2)
+		for where == "in the channel" && len(signals.C()) == 0 {
+			time.Sleep(time.Millisecond)
 		}
-		if got := strings.TrimSpace(string(out)); got != "140 hangup" {
-			t.Errorf("%s: code of the command, and the signal after Wait: %q", where, got)
+		wantExit(t, must(Start(shell("exec sleep 60"), signals, nil)), 128+int(unix.SIGUSR2))
+		syscall.Kill(os.Getpid(), unix.SIGHUP)
+		if sig := <-signals.C(); sig != unix.SIGHUP {
+			t.Errorf("%s: the signal after Wait is %v", where, sig)
 		}
 	}
+}
+
+// nohup(1): the terminal is hung up, the job runs on to its end.
+func TestNohup(t *testing.T) {
+	t.Parallel()
+	s := beginVia(t, `trap "" HUP; exec`, plan{Script: `trap "exit 4" WINCH; echo >ready` + idle})
+	s.awaitFile("ready", "\n")
+	s.signal("lockrun", unix.SIGHUP)
+	s.signal("lockrun", unix.SIGWINCH)
+	s.want(4, CauseNone)
 }
 
 // After TERM or HUP, processes that outlive the command are stopped, whatever the policy says.
 func TestAfterTermNothingIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGHUP} {
-		dir := t.TempDir()
-		p := plan{Grace: 200 * 1e6, Argv: []string{"sh", "-c", `
-			(trap "" TERM INT QUIT HUP; echo $$; exec setsid sh -c 'echo $$ >` + dir + `/far; sleep 99; sleep 99') &
-			(trap "" INT QUIT; sh -c 'echo $$ >` + dir + `/near; exec sleep 99') &
-			trap "exit 7" ` + strings.TrimPrefix(unix.SignalName(sig), "SIG") + `
-			echo >` + dir + `/ready
-			while :; do sleep 0.02; done`}}
-		s := begin(t, p)
-		awaitFile(t, dir+"/ready", "\n")
-		far, near := awaitPID(t, dir+"/far"), awaitPID(t, dir+"/near")
-		s.Process.Signal(sig)
-		rep := s.end()
-		if rep.Code != 7 || rep.Cause != CauseSignal || !rep.Gone || rep.Left != 0 {
-			t.Errorf("%v: %+v", sig, rep)
-		}
-		if alive(far) || alive(near) {
-			t.Errorf("%v: something outlived it: setsid %v, group %v", sig, alive(far), alive(near))
-		}
+		s := beginFamily(t, plan{Grace: soon, Script: `trap "" TERM HUP; setsid sleep 600 & echo $! >deaf; trap "exit 7" TERM HUP`})
+		s.signal("lockrun", sig)
+		s.want(7, CauseSignal)
+		s.wantDead(append(members, "deaf")...)
 	}
 }
 
 // A command that keeps running after a forwarded TERM is not killed.
 func TestTermLeavesTheRestToCommand(t *testing.T) {
 	t.Parallel()
-	log := filepath.Join(t.TempDir(), "log")
-	s := begin(t, plan{Grace: 50 * 1e6, Argv: []string{"sh", "-c",
-		`trap "echo got >` + log + `" TERM; echo >` + log + `.ready; sleep 0.1; while [ ! -s ` + log + ` ]; do sleep 0.02; done; sleep 0.5; exit 3`}})
-	awaitFile(t, log+".ready", "\n")
-	s.Process.Signal(unix.SIGTERM)
-	s.end().want(t, 3, CauseSignal)
+	begin(t, plan{Grace: time.Millisecond, Script: `trap "sleep 0.5; exit 3" TERM; kill $PPID` + idle}).want(3, CauseSignal)
 }
 
 // A job that was stopped by SIGSTOP could not obey.
 func TestTermContinuesAStoppedTree(t *testing.T) {
 	t.Parallel()
-	log := filepath.Join(t.TempDir(), "log")
-	s := begin(t, plan{Argv: []string{"sh", "-c",
-		`trap "exit 7" TERM; sleep 60 & echo $$ >` + log + `; wait`}})
-	pid := awaitPID(t, log)
-	syscall.Kill(-pid, syscall.SIGSTOP)
-	eventually(t, "it is stopped", func() bool { return statusOf(pid, "State")[0] == 'T' })
-	s.Process.Signal(unix.SIGTERM)
-	s.end().want(t, 7, CauseSignal)
+	p := plan{Script: `trap "exit 7" TERM; kill -STOP $$` + idle, Stop: true}
+	signalled, lost := begin(t, p), begin(t, p)
+	signalled.awaitState("command", "T")
+	signalled.signal("lockrun", unix.SIGTERM)
+	signalled.want(7, CauseSignal)
+	lost.awaitState("command", "T")
+	lost.cue()
+	lost.want(7, CauseLost)
 }
 
 func TestNoDescriptorsForSignals(t *testing.T) {
-	t.Parallel()
-	out, err := role(t, "few").Output()
-	if err != nil {
-		t.Fatal(err)
+	if delegated(t, "exec") {
+		return
 	}
-	if got := string(out); !strings.HasPrefix(got, "signals cannot be caught: ") || !strings.Contains(got, "too many open files; raise ulimit -n") {
-		t.Errorf("told %q", got)
+	contents(os.DevNull) // Go opens descriptors of its own with the first file
+	unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: 3})
+	if _, err := Listen(); !strings.HasPrefix(fmt.Sprint(err), "signals cannot be caught: pipe: too many open files; raise ulimit -n") {
+		t.Errorf("it said %v", err)
 	}
 }

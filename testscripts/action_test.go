@@ -58,14 +58,10 @@ func (h *host) release(version string) string {
 	folder := h.file("www/lockrun/lockrun/releases/download/v" + version)
 	changelog := "# Changelog\n\n## [Unreleased]\n\n## [" + version + "] - 2027-01-02\n\n## [1.2.2] - 2027-01-01\n"
 	for _, dir := range []string{folder, h.file("action")} {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			h.t.Fatal(err)
-		}
+		check(h.t, os.MkdirAll(dir, 0o755))
 	}
 	write(h.t, h.file("action/CHANGELOG.md"), []byte(changelog), 0o644)
-	if err := os.Symlink(filepath.Join(repo, "packaging"), h.file("action/packaging")); err != nil {
-		h.t.Fatal(err)
-	}
+	check(h.t, os.Symlink(filepath.Join(repo, "packaging"), h.file("action/packaging")))
 	var releaser struct {
 		Archives []struct {
 			Name string `yaml:"name_template"`
@@ -82,9 +78,7 @@ func (h *host) release(version string) string {
 	server := httptest.NewServer(http.FileServer(http.Dir(h.file("www"))))
 	h.t.Cleanup(server.Close)
 	curl, err := exec.LookPath("curl")
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	check(h.t, err)
 	h.program("curl", `for a; do shift; case $a in https://github.com/*) a=`+server.URL+`/${a#https://github.com/};; esac; set -- "$@" "$a"; done
 exec `+curl+` "$@"`)
 	return folder

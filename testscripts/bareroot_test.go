@@ -45,9 +45,7 @@ func TestBareRoot(t *testing.T) {
 	words := strings.NewReplacer("JOB", "-- /lockrun version", "REDIS", testserver.StartRedis(t, testserver.RedisConfig{}).URL())
 	for _, how := range []string{"static-pure", "CC=musl-gcc"} {
 		root := t.TempDir()
-		if err := build(root+"/lockrun", how); err != nil {
-			t.Fatal(err)
-		}
+		check(t, build(root+"/lockrun", how))
 		for _, asPID1 := range []uintptr{0, syscall.CLONE_NEWPID} {
 			os.RemoveAll(root + "/var")
 			for _, s := range bareSteps {

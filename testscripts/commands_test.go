@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,12 +17,20 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
+// holdsWithin polls cond until it holds, or the time is over.
+func holdsWithin(limit time.Duration, cond func() bool) bool {
+	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
+		if time.Since(start) > limit {
+			return false
+		}
+	}
+	return true
+}
+
 // poll waits until cond holds, or fails with the message what.
 func poll(ts *testscript.TestScript, within time.Duration, what string, cond func() bool) {
-	for start := time.Now(); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(start) > within {
-			ts.Fatalf("after %v: %s", within, what)
-		}
+	if !holdsWithin(within, cond) {
+		ts.Fatalf("after %v: %s", within, what)
 	}
 }
 
@@ -88,17 +95,7 @@ func together(ts *testscript.TestScript, n int, args []string) (map[int]int, str
 }
 
 func cmdUntil(ts *testscript.TestScript, args []string) {
-	env := environ(ts)
-	var last []byte
-	poll(ts, duration(ts, args[0]), strings.Join(args[1:], " ")+" does not succeed", func() bool {
-		var err error
-		last, err = command(ts, env, args[1:]).CombinedOutput()
-		if _, ok := err.(*exec.ExitError); err != nil && !ok {
-			ts.Fatalf("%v", err)
-		}
-		return err == nil
-	})
-	ts.Logf("%s", last)
+	poll(ts, patience, "it does not succeed", func() bool { return codeOf(ts, ts.Exec(args[0], args[1:]...)) == 0 })
 }
 
 func cmdWaitfor(ts *testscript.TestScript, args []string) {

@@ -29,17 +29,14 @@ func TestCrontabExample(t *testing.T) {
 	h := example(t)
 	h.backend = "sqlite://" + h.file("lib/lockrun/lockrun.db")
 	h.program("order-reconcile", `echo "$LOCKRUN_KEY $LOCKRUN_RUN_ID" >>`+h.file("ran")+"; sleep 1")
+	log := h.stream()
 	cmd := exec.Command("unshare", "--mount", "--propagation", "private", "sh", "-c", inCron, "sh", repo, binDir)
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = h.dir, h.stream("cron.log"), &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = h.dir, log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	check(t, cmd.Start())
 	defer func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL); _ = cmd.Wait() }()
 	h.touch("ran")
-	for start := time.Now(); h.read(h.file("ran")) == ""; time.Sleep(200 * time.Millisecond) {
-		if time.Since(start) > 3*time.Minute {
-			t.Fatalf("cron did not run the job; it said: %s", h.read(h.file("cron.log")))
-		}
+	if !holdsWithin(3*time.Minute, func() bool { return h.read(h.file("ran")) != "" }) {
+		t.Fatalf("cron did not run the job; it said: %s", h.read(log.Name()))
 	}
 	for _, outcome := range []string{"succeeded", "skipped,done"} {
 		h.await("one line is "+outcome, func() bool { return h.lockrun(0, "history", "--json", "--outcome", outcome).stdout() != "" })

@@ -6,9 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -49,9 +47,7 @@ func TestReadmeAndDocs(t *testing.T) {
 	names := []string{"README.md", "CONTRIBUTING.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(repo, pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
+		check(t, err)
 		for _, path := range found {
 			names = append(names, strings.TrimPrefix(path, repo+"/"))
 		}
@@ -60,6 +56,7 @@ func TestReadmeAndDocs(t *testing.T) {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
+			t.Cleanup(func() { killAllIn(dir) })
 			d := &document{t: t, name: name, dir: dir, env: readmeEnv(t, dir)}
 			if run := documents[name]; run != nil {
 				run(d)
@@ -124,7 +121,7 @@ func (d *document) shell(block string) string {
 }
 
 // varies is what a transcript shows and what differs each time.
-var varies = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\b[0-9.]+m?s\b|\b\d{16}\b| +`)
+var varies = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b| +`)
 
 // console compares a transcript with what a terminal shows. Each command follows a dollar sign.
 func (d *document) console(block string) {
@@ -138,7 +135,7 @@ func (d *document) console(block string) {
 		}
 		commands.WriteString(command)
 		if strings.HasSuffix(command, "&\n") {
-			commands.WriteString("sleep 1\n")
+			commands.WriteString("timeout 60 sh -c 'until test -e started; do sleep 0.02; done'\n")
 		}
 	}
 	file := filepath.Join(d.dir, "commands")
@@ -165,9 +162,7 @@ func (d *document) crontab(block string) {
 // config is the user's configuration from here on.
 func (d *document) config(block string) {
 	folder := filepath.Join(d.dir, "home", ".config", "lockrun")
-	if err := os.MkdirAll(folder, 0o755); err != nil {
-		d.t.Fatal(err)
-	}
+	check(d.t, os.MkdirAll(folder, 0o755))
 	write(d.t, filepath.Join(folder, "config.toml"), []byte(block), 0o600)
 	d.shell("lockrun status -b sqlite://" + filepath.Join(d.dir, "lockrun.db"))
 	if strings.Contains(block, "backend = ") {
@@ -179,13 +174,11 @@ func (d *document) config(block string) {
 func readmeEnv(t *testing.T, dir string) []string {
 	shims := filepath.Join(dir, "shims")
 	for _, d := range []string{shims, filepath.Join(dir, "work"), filepath.Join(dir, "home")} {
-		if err := os.Mkdir(d, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		check(t, os.Mkdir(d, 0o755))
 	}
 	for file, text := range map[string]string{
 		"shims/make": "PATH=${PATH#*:}\nexec make -n \"$@\"", "shims/sudo": "exec \"$@\"", "shims/go": "test \"$1 $2\" = 'run .' && shift 2 && exec lockrun \"$@\"",
-		"work/job": "echo the job ran", "work/backup.sh": "sleep 5",
+		"work/job": "echo the job ran", "work/backup.sh": "touch started; exec sleep 600",
 	} {
 		write(t, filepath.Join(dir, file), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
 	}
@@ -292,15 +285,12 @@ func (d *document) operating() {
 	}
 	d.unlock()
 	testserver.Need(d.t, "prometheus")
-	address := d.serve()
+	h := example(d.t).with(d.env...).with("LOCKRUN_VERBOSE=true", "LOCKRUN_LISTEN=127.0.0.1:0")
+	h.binary = "bash"
+	address := h.start("-euc", "exec "+d.block("shell serve")).address()
 	config := strings.NewReplacer(append(d.instead, "127.0.0.1:9170", address)...).Replace(d.block("yaml"))
 	p := testserver.StartPrometheus(d.t, testserver.PrometheusConfig{Text: config})
-	for start := time.Now(); time.Since(start) < 2*patience; time.Sleep(100 * time.Millisecond) {
-		if s, err := p.Query(`ALERTS{alertname="LockrunFailed",key="nightly"}`); err == nil && len(s) > 0 {
-			return
-		}
-	}
-	d.t.Error("there is no alert")
+	h.answered(p, `ALERTS{alertname="LockrunFailed",key="nightly"}`)
 }
 
 // block is the text of the first block of this kind.
@@ -319,36 +309,10 @@ func (d *document) block(kind string) string {
 func (d *document) unlock() {
 	token := regexp.MustCompile(`\d{16}`)
 	stop := token.ReplaceAllString(d.block("shell unlock"), `"$$token"`)
-	d.shell(`lockrun --key nightly --ttl 3s -- sleep 60 &
+	d.shell(`lockrun --key nightly --heartbeat 200ms -- sleep 60 &
 until lockrun status nightly; do sleep 0.1; done
 token=$(lockrun status --json nightly | grep -o '"token":[0-9]*')
 token=${token#*:}
 ` + stop + `
 wait $! || test $? = 79`)
-}
-
-// serve starts the page, and returns where it is.
-func (d *document) serve() string {
-	d.t.Helper()
-	said := filepath.Join(d.dir, "serve.log")
-	log, err := os.Create(said)
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command("bash", "-euo", "pipefail", "-c", "exec "+d.block("shell serve"))
-	cmd.Env, cmd.Stderr = append(d.env, "LOCKRUN_VERBOSE=true", "LOCKRUN_LISTEN=127.0.0.1:0"), log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		d.t.Fatal(err)
-	}
-	d.t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	address := regexp.MustCompile(`http://([0-9.:]+)/`)
-	for start := time.Now(); time.Since(start) < patience; time.Sleep(20 * time.Millisecond) {
-		if text, err := os.ReadFile(said); err == nil && address.Match(text) {
-			return string(address.FindSubmatch(text)[1])
-		}
-	}
-	d.t.Fatal("it does not listen")
-	return ""
 }

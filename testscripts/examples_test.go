@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -23,14 +22,10 @@ func example(t *testing.T) *host {
 	return h.at("sqlite://" + h.file("lockrun.db"))
 }
 
-// sh runs a script of examples/ in the host's folder, with lockrun in PATH, and returns all that it says.
-func (h *host) sh(env []string, argv ...string) (string, error) {
-	h.t.Helper()
-	cmd := exec.Command(filepath.Join(repo, "examples", argv[0]), argv[1:]...)
-	cmd.Dir = h.dir
-	cmd.WaitDelay = 10 * time.Second // for what a script leaves behind with its stdout
-	cmd.Env = append([]string{"PATH=" + h.dir + ":" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
-		"LOCKRUN_BACKEND=" + h.backend}, env...)
+// drill runs examples/drill.sh, and returns all that it says.
+func (h *host) drill(parts ...string) (string, error) {
+	cmd := h.command(filepath.Join(repo, "examples/drill.sh"), parts...)
+	cmd.WaitDelay = 10 * time.Second // for what it leaves behind with its stdout
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -62,9 +57,7 @@ func TestHookExamples(t *testing.T) {
 	sendmail := h.program("sendmail", "cat >"+h.file("mail"))
 	socket := filepath.Join(t.TempDir(), "log")
 	l, err := net.ListenPacket("unixgram", socket)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	defer l.Close()
 	hooks := "failed=" + filepath.Join(repo, "examples/hooks")
 	r := h.with("SENDMAIL="+sendmail).lockrun(3, "--key", "a\"b\\c\nTo: you@example.com <!channel> $(touch pwned) ü", "--holder", "web-1", "--hook-timeout", "50s",
@@ -86,9 +79,7 @@ func TestHookExamples(t *testing.T) {
 		t.Error("nothing was posted")
 	}
 	buf := make([]byte, 4096)
-	if err := l.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
+	check(t, l.SetReadDeadline(time.Now().Add(patience)))
 	// cron is facility 9: 9*8 + 3 for an error.
 	if n, _, err := l.ReadFrom(buf); err != nil || !regexp.MustCompile(`^<75>.* lockrun: lockrun: a.* failed on web-1, exit code 3\s*$`).Match(buf[:n]) {
 		t.Errorf("logged %q, %v", buf[:n], err)
@@ -102,12 +93,15 @@ func TestHookExamples(t *testing.T) {
 func TestDrillExample(t *testing.T) {
 	t.Parallel()
 	testserver.Need(t, "redis-server", "redis-cli")
-	h := example(t)
-	if out, err := h.sh([]string{"TTL=4s"}, "drill.sh", "kill", "server", "unlock"); err != nil || strings.Contains(out, "BROKEN") || !strings.HasSuffix(out, "all as promised\n") {
+	placeholder := testserver.StartRedis(t, testserver.RedisConfig{}) // its port stays reserved for this test
+	placeholder.Kill()
+	_, port, _ := net.SplitHostPort(placeholder.Addr())
+	h := example(t).with("PORT=" + port)
+	if out, err := h.with("LOCKRUN_HEARTBEAT=200ms").drill("kill", "server", "unlock"); err != nil || strings.Contains(out, "BROKEN") || !strings.HasSuffix(out, "all as promised\n") {
 		t.Errorf("%v: %s", err, out)
 	}
 	h.program("lockrun", `case " $* " in *" -- sh -c echo "*) shift $(($# - 1)); setsid sh -c "$1" & wait;; *) exec `+filepath.Join(binDir, "lockrun")+` "$@";; esac`)
-	if out, err := h.sh([]string{"TTL=3s"}, "drill.sh", "kill"); err == nil || !strings.Contains(out, "BROKEN") {
+	if out, err := h.drill("kill"); err == nil || !strings.Contains(out, "BROKEN") {
 		t.Errorf("a lockrun that protects nothing passes the drill: %v\n%s", err, out)
 	}
 }

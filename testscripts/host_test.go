@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -17,13 +16,12 @@ import (
 
 // slack is added to each time limit, because an overloaded machine can take over a second to start a process. A run that waits
 // for the wrong timeout takes longer than that.
-const slack = 3 * time.Second
+const slack = 5 * time.Second
 
 // job runs under the lease until its file NAME.go appears, and then ends with CODE. Each round touches NAME.tick, whose
 // time is the job's last sign of life: the kernel writes it, so nothing is measured late.
 const job = `name=$1 code=$2
 test "$3" != stubborn || trap "" TERM
-: >"$name.first"
 echo $$ >"$name.part" && mv "$name.part" "$name.pid"
 while ! test -e "$name.go"; do : >"$name.tick"; sleep 0.03; done
 exit $code`
@@ -37,14 +35,11 @@ type host struct {
 	backend string
 	secret  string
 	env     []string // more variables for lockrun
-	runs    *atomic.Int64
 }
 
 func newHost(t *testing.T, backend, secret string) *host {
-	h := &host{t: t, binary: filepath.Join(binDir, "lockrun"), dir: t.TempDir(), backend: backend, secret: secret, runs: new(atomic.Int64)}
-	t.Cleanup(func() { // the background process of a script may still write when the script is over
-		h.await("nobody writes into the folder", func() bool { return os.RemoveAll(h.dir) == nil })
-	})
+	h := &host{t: t, binary: filepath.Join(binDir, "lockrun"), dir: t.TempDir(), backend: backend, secret: secret}
+	t.Cleanup(func() { killAllIn(h.dir) })
 	return h
 }
 
@@ -81,52 +76,43 @@ func (h *host) touch(name string) {
 // await waits for what has to happen.
 func (h *host) await(what string, cond func() bool) {
 	h.t.Helper()
-	for start := time.Now(); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(start) > patience {
-			h.t.Fatalf("not within %v: %s", patience, what)
-		}
+	if !holdsWithin(patience, cond) {
+		h.t.Fatalf("not within %v: %s", patience, what)
 	}
 }
 
 // run is one invocation of lockrun.
 type run struct {
+	*proc
 	h        *host
 	name     string
-	cmd      *exec.Cmd
 	out, err *os.File
-	started  time.Time
-	done     chan struct{} // closed when it has ended
-	failure  error
-	ended    time.Time
 }
 
-// start starts lockrun in a session of its own, as cron does.
+// start starts lockrun in the background.
 func (h *host) start(args ...string) *run {
 	h.t.Helper()
-	r := &run{h: h, name: "lockrun " + strings.Join(args[:min(len(args), 3)], " "), done: make(chan struct{})}
-	n := strconv.FormatInt(h.runs.Add(1), 10)
-	r.cmd = exec.Command(h.binary, args...)
-	r.cmd.Dir, r.cmd.SysProcAttr = h.dir, &syscall.SysProcAttr{Setsid: true}
-	r.cmd.Env = []string{"PATH=" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
-		"LOCKRUN_BACKEND=" + h.backend, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
-	r.cmd.Env = append(r.cmd.Env, h.env...)
-	r.out, r.err = h.stream(n+".out"), h.stream(n+".err")
-	r.cmd.Stdout, r.cmd.Stderr = r.out, r.err
-	r.started = time.Now()
-	if err := r.cmd.Start(); err != nil {
-		h.t.Fatal(err)
-	}
-	go func() { r.failure, r.ended = r.cmd.Wait(), time.Now(); close(r.done) }()
-	h.t.Cleanup(func() { _ = r.cmd.Process.Kill(); <-r.done })
-	return r
+	cmd, out, errs := h.command(h.binary, args...), h.stream(), h.stream()
+	cmd.Stdout, cmd.Stderr = out, errs
+	p, err := startProc(cmd)
+	check(h.t, err)
+	h.t.Cleanup(p.kill)
+	return &run{p, h, "lockrun " + strings.Join(args[:min(len(args), 3)], " "), out, errs}
 }
 
-func (h *host) stream(name string) *os.File {
+// command prepares a command in the host's folder and environment.
+func (h *host) command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Dir = h.dir
+	cmd.Env = append([]string{"PATH=" + h.dir + ":" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
+		"LOCKRUN_BACKEND=" + h.backend, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}, h.env...)
+	return cmd
+}
+
+func (h *host) stream() *os.File {
 	h.t.Helper()
-	f, err := os.Create(h.file(name))
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	f, err := os.CreateTemp(h.dir, "stream")
+	check(h.t, err)
 	h.t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -140,12 +126,10 @@ func (h *host) lockrun(code int, args ...string) *run {
 // wants waits for the exit, and checks the code and that the password was not printed.
 func (r *run) wants(code int) *run {
 	r.h.t.Helper()
-	select {
-	case <-r.done:
-	case <-time.After(patience):
+	if !holdsWithin(patience, r.over) {
 		r.h.t.Fatalf("%s is still running after %v: %s", r.name, patience, r.stderr())
 	}
-	if got := r.code(); got != code {
+	if got := r.code; got != code {
 		r.h.t.Fatalf("%s ended with %d, want %d: %s", r.name, got, code, r.stderr())
 	}
 	if r.h.secret != "" && strings.Contains(r.stdout()+r.stderr(), r.h.secret) {
@@ -154,34 +138,13 @@ func (r *run) wants(code int) *run {
 	return r
 }
 
-// code returns the exit code as a shell reports it. The run must have ended.
-func (r *run) code() int {
-	ws := r.cmd.ProcessState.Sys().(syscall.WaitStatus)
-	if ws.Signaled() {
-		return 128 + int(ws.Signal())
-	}
-	return ws.ExitStatus()
-}
-
-// over reports whether the run has ended.
-func (r *run) over() bool {
-	select {
-	case <-r.done:
-		return true
-	default:
-		return false
-	}
-}
-
 func (r *run) stdout() string { return r.h.read(r.out.Name()) }
 func (r *run) stderr() string { return r.h.read(r.err.Name()) }
 
 func (h *host) read(name string) string {
 	h.t.Helper()
 	text, err := os.ReadFile(name)
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	check(h.t, err)
 	return string(text)
 }
 
@@ -220,9 +183,7 @@ func (r *run) within(bound time.Duration, since time.Time) *run {
 
 func (r *run) signal(s syscall.Signal) {
 	r.h.t.Helper()
-	if err := r.cmd.Process.Signal(s); err != nil {
-		r.h.t.Fatal(err)
-	}
+	check(r.h.t, r.cmd.Process.Signal(s))
 }
 
 // asking waits until the run has opened a connection, and so is in the middle of asking a server that does not answer.
@@ -231,7 +192,7 @@ func (r *run) asking() *run {
 	folder := fmt.Sprintf("/proc/%d/fd/", r.cmd.Process.Pid)
 	r.h.await(r.name+" connects", func() bool {
 		if r.over() {
-			r.h.t.Fatalf("%s ended with %d before it asked: %s", r.name, r.code(), r.stderr())
+			r.h.t.Fatalf("%s ended with %d before it asked: %s", r.name, r.code, r.stderr())
 		}
 		open, _ := os.ReadDir(folder)
 		for _, e := range open {
@@ -264,13 +225,12 @@ type holding struct {
 	pid int
 }
 
-// awaitJob waits for a job that is started later, by a run that waits.
 func (c *holding) awaitJob() {
 	h := c.h
 	h.t.Helper()
 	h.await("the job of "+c.key+" runs", func() bool {
 		if c.over() {
-			h.t.Fatalf("%s ended with %d instead of running its job: %s", c.name, c.code(), c.stderr())
+			h.t.Fatalf("%s ended with %d instead of running its job: %s", c.name, c.code, c.stderr())
 		}
 		text, err := os.ReadFile(h.file(c.key + ".pid"))
 		if err != nil {
@@ -300,9 +260,7 @@ func (c *holding) last() time.Time { return c.h.touched(c.key + ".tick") }
 func (h *host) touched(name string) time.Time {
 	h.t.Helper()
 	info, err := os.Stat(h.file(name))
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	check(h.t, err)
 	return info.ModTime()
 }
 
@@ -324,7 +282,7 @@ func (c *holding) awaitBeat() {
 	var from any
 	c.h.await("the lease of "+c.key+" is renewed", func() bool {
 		if c.over() {
-			c.h.t.Fatalf("%s ended with %d: %s", c.name, c.code(), c.stderr())
+			c.h.t.Fatalf("%s ended with %d: %s", c.name, c.code, c.stderr())
 		}
 		now := c.h.status(c.key)["renewed_at"]
 		if from == nil {
@@ -334,9 +292,10 @@ func (c *holding) awaitBeat() {
 	})
 }
 
+// write holds off forks, because a file cannot be executed while some child still has it open for writing.
 func write(t *testing.T, name string, text []byte, mode os.FileMode) {
 	t.Helper()
-	if err := os.WriteFile(name, text, mode); err != nil {
-		t.Fatal(err)
-	}
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	check(t, os.WriteFile(name, text, mode))
 }

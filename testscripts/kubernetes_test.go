@@ -18,19 +18,15 @@ func TestKubernetesExample(t *testing.T) {
 	folder := filepath.Join(repo, "examples/kubernetes")
 	k.Kubectl("apply", "-f", filepath.Join(folder, "role.yaml"), "-f", filepath.Join(folder, "cronjob.yaml"), "-f", filepath.Join(folder, "serve.yaml"))
 	var o cronJob
-	if err := json.Unmarshal([]byte(k.Kubectl("get", "cronjob", "order-reconcile", "-o", "json")), &o); err != nil {
-		t.Fatal(err)
-	}
+	check(t, json.Unmarshal([]byte(k.Kubectl("get", "cronjob", "order-reconcile", "-o", "json")), &o))
 	o.check(t)
 	pod := o.Spec.JobTemplate.Spec.Template.Spec
 	c := pod.Containers[0]
 	h := newHost(t, c.Env[0].Value, "").with("KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Config(k.URL(), k.Account(pod.ServiceAccountName)), "LOCKRUN_HOLDER=a-pod")
-	args := append(slices.Clone(c.Args[:len(c.Args)-1]), h.program("order-reconcile", "echo reconciled"))
-	if out := h.lockrun(0, args...).stdout(); out != "reconciled\n" {
-		t.Errorf("it said %q", out)
-	}
-	if out := h.lockrun(0, args...).stdout(); out != "" { // by hand, once more: the tick is done
-		t.Errorf("the second one said %q", out)
+	args := append(slices.Clone(c.Args[:len(c.Args)-1]), h.program("order-reconcile", "echo reconciled $LOCKRUN_RUN_ID"))
+	first, second := h.lockrun(0, args...).stdout(), h.lockrun(0, args...).stdout()
+	if !strings.HasPrefix(first, "reconciled 20") || second == first { // the tick is done, but the next one may just have come
+		t.Errorf("it said %q, and then %q", first, second)
 	}
 	if out := h.lockrun(0, "history", "--json", "order-reconcile").stdout(); !strings.Contains(out, "a-pod") {
 		t.Errorf("the history does not name the pod: %s", out)

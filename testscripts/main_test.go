@@ -63,3 +63,11 @@ func build(to string, how ...string) error {
 	}
 	return nil
 }
+
+// check ends the test if its setup has failed.
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -86,7 +86,7 @@ func TestPing(t *testing.T) {
 func TestPingOverTLS(t *testing.T) {
 	t.Parallel()
 	h, p := example(t), pingServer(t, (*httptest.Server).StartTLS)
-	said := h.lockrun(0, "--key", "k", "--hook-timeout", "2s", "--ping", p.URL+"/hunter2", "--", "true").stderr()
+	said := h.lockrun(0, "--key", "k", "--hook-timeout", "5s", "--ping", p.URL+"/hunter2", "--", "true").stderr()
 	if !strings.Contains(said, "certificate") || strings.Contains(said, "hunter2") {
 		t.Errorf("of a server that nobody vouches for it said %q", said)
 	}

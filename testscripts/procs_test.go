@@ -2,6 +2,7 @@ package testscripts
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,11 +21,57 @@ const patience = 60 * time.Second
 
 type procsKey struct{}
 
-// proc is a background process of a script.
+// proc is a background process.
 type proc struct {
-	cmd  *exec.Cmd
-	done chan struct{} // closed when it has ended
-	err  error
+	cmd            *exec.Cmd
+	done           chan struct{} // closed when it has ended
+	started, ended time.Time
+	code           int
+}
+
+// startProc starts cmd in a session of its own, as cron does.
+func startProc(cmd *exec.Cmd) (*proc, error) {
+	p := &proc{cmd: cmd, done: make(chan struct{}), started: time.Now()}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	go func() {
+		defer close(p.done)
+		_ = cmd.Wait()
+		p.ended, p.code = time.Now(), shellCode(cmd.ProcessState)
+	}()
+	return p, nil
+}
+
+func (p *proc) over() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *proc) kill() {
+	_ = p.cmd.Process.Kill() // harmless if it has ended
+	<-p.done
+}
+
+// killAllIn kills the processes that work in dir or below it, and waits until they are gone.
+func killAllIn(dir string) {
+	holdsWithin(patience, func() bool {
+		none := true
+		links, _ := filepath.Glob("/proc/[0-9]*/cwd")
+		for _, link := range links {
+			if cwd, _ := os.Readlink(link); strings.HasPrefix(cwd+"/", dir+"/") {
+				pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+				none = false
+			}
+		}
+		return none
+	})
 }
 
 func procs(ts *testscript.TestScript) map[string]*proc {
@@ -54,7 +101,6 @@ func command(ts *testscript.TestScript, env, args []string) *exec.Cmd {
 	return cmd
 }
 
-// codeOf returns the exit code as a shell reports it.
 func codeOf(ts *testscript.TestScript, err error) int {
 	var exit *exec.ExitError
 	switch {
@@ -63,7 +109,12 @@ func codeOf(ts *testscript.TestScript, err error) int {
 	case !errors.As(err, &exit):
 		ts.Fatalf("cannot run: %v", err)
 	}
-	ws := exit.Sys().(syscall.WaitStatus)
+	return shellCode(exit.ProcessState)
+}
+
+// shellCode returns the exit code as a shell reports it.
+func shellCode(state *os.ProcessState) int {
+	ws := state.Sys().(syscall.WaitStatus)
 	if ws.Signaled() {
 		return 128 + int(ws.Signal())
 	}
@@ -73,18 +124,12 @@ func codeOf(ts *testscript.TestScript, err error) int {
 func cmdSpawn(ts *testscript.TestScript, args []string) {
 	name := args[0]
 	cmd := command(ts, environ(ts), args[1:])
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Stdout, cmd.Stderr = create(ts, name+".out"), create(ts, name+".err")
-	ts.Check(cmd.Start())
-	p := &proc{cmd: cmd, done: make(chan struct{})}
-	go func() { p.err = cmd.Wait(); close(p.done) }()
+	p, err := startProc(cmd)
+	ts.Check(err)
+	ts.Defer(p.kill)
 	procs(ts)[name] = p
 	ts.Setenv(name+"_pid", strconv.Itoa(cmd.Process.Pid))
-	ts.Defer(func() {
-		_ = cmd.Process.Signal(syscall.SIGCONT)
-		_ = cmd.Process.Kill() // harmless if it has ended
-		<-p.done
-	})
 }
 
 func create(ts *testscript.TestScript, name string) *os.File {
@@ -104,22 +149,17 @@ func lookup(ts *testscript.TestScript, name string) *proc {
 
 func cmdEnded(ts *testscript.TestScript, args []string) {
 	p := lookup(ts, args[0])
-	select {
-	case <-p.done:
-	case <-time.After(patience):
+	if !holdsWithin(patience, p.over) {
 		ts.Fatalf("%s is still running after %v; its messages: %s", args[0], patience, ts.ReadFile(args[0]+".err"))
 	}
-	if got := strconv.Itoa(codeOf(ts, p.err)); got != args[1] {
+	if got := strconv.Itoa(p.code); got != args[1] {
 		ts.Fatalf("%s ended with %s, want %s; its messages: %s", args[0], got, args[1], ts.ReadFile(args[0]+".err"))
 	}
 }
 
 func cmdRunning(ts *testscript.TestScript, args []string) {
-	p := lookup(ts, args[0])
-	select {
-	case <-p.done:
-		ts.Fatalf("%s has ended with %d: %s", args[0], codeOf(ts, p.err), ts.ReadFile(args[0]+".err"))
-	default:
+	if p := lookup(ts, args[0]); p.over() {
+		ts.Fatalf("%s has ended with %d: %s", args[0], p.code, ts.ReadFile(args[0]+".err"))
 	}
 }
 
@@ -141,13 +181,15 @@ func cmdSignal(ts *testscript.TestScript, args []string) {
 	ts.Check(syscall.Kill(pidOf(ts, args[0]), sig))
 }
 
+// procFile reads a file of /proc/PID. It is empty if the process is gone.
+func procFile(pid int, name string) string {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name))
+	return string(text)
+}
+
 // alive reports whether a process exists and is not a zombie.
 func alive(pid int) bool {
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if err != nil {
-		return false
-	}
-	_, after, _ := strings.Cut(string(stat), ") ")
+	_, after, _ := strings.Cut(procFile(pid, "stat"), ") ")
 	return after != "" && after[0] != 'Z' && after[0] != 'X'
 }
 

@@ -2,12 +2,14 @@ package testscripts
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/internal/testserver"
@@ -41,9 +43,7 @@ func TestPrometheusRules(t *testing.T) {
 func readRepo(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(repo, name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	return string(text)
 }
 
@@ -78,36 +78,45 @@ func TestDashboard(t *testing.T) {
 	t.Parallel()
 	testserver.Need(t, "prometheus")
 	h := example(t)
-	page := h.start("serve", "--listen", "127.0.0.1:0", "-v")
-	address := regexp.MustCompile(`http://([0-9.:]+)/`)
-	h.await("lockrun serve listens", func() bool { return address.MatchString(page.stderr()) })
 	p := testserver.StartPrometheus(t, testserver.PrometheusConfig{Rules: []string{filepath.Join(repo, rulesFile)}, Targets: map[string]string{
-		"lockrun": address.FindStringSubmatch(page.stderr())[1],
+		"lockrun": h.start("serve", "--listen", "127.0.0.1:0", "-v").address(),
 	}})
-	answered := func(expr string) {
-		t.Helper()
-		h.await(expr+" is answered", func() bool {
-			found, err := p.Query(expr)
-			if err != nil && strings.Contains(err.Error(), "bad_data") {
-				t.Fatal(err)
-			}
-			return len(found) > 0
-		})
-	}
 	h.lockrun(3, "--key", "k", "--", "sh", "-c", "exit 3")
 	h.hold("k", 0) // held, and waited for, while the queries are asked
 	h.lockrun(75, "--key", "k", "--", "true")
 	h.start("--key", "k", "--wait", "forever", "--", "true")
 	for range 2 { // counters rise while Prometheus looks
 		h.lockrun(0, "--key", "other", "--", "true")
-		answered(`lockrun_runs_total{key="other"}`)
+		h.answered(p, `lockrun_runs_total{key="other"}`)
 	}
 	queries := dashboardQueries(t)
 	if len(queries) < 15 {
 		t.Errorf("only %d queries were found", len(queries))
 	}
 	for _, q := range queries {
-		answered(q)
+		h.answered(p, q)
+	}
+}
+
+// address waits until lockrun serve listens, and returns where.
+func (r *run) address() string {
+	r.h.t.Helper()
+	url := regexp.MustCompile(`http://([0-9.:]+)/`)
+	r.h.await("lockrun serve listens", func() bool { return url.MatchString(r.stderr()) })
+	return url.FindStringSubmatch(r.stderr())[1]
+}
+
+// answered waits until a query has a result.
+func (h *host) answered(p *testserver.Prometheus, query string) {
+	h.t.Helper()
+	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		found, err := p.Query(query)
+		if len(found) > 0 {
+			return
+		}
+		if time.Since(start) > 2*patience || strings.Contains(fmt.Sprint(err), "bad_data") {
+			h.t.Fatalf("%s has no result: %v", query, err)
+		}
 	}
 }
 
@@ -125,9 +134,7 @@ func dashboardQueries(t *testing.T) []string {
 			Targets []struct{ Expr string }
 		}
 	}
-	if err := json.Unmarshal([]byte(readRepo(t, "examples/prometheus/grafana-dashboard.json")), &dashboard); err != nil {
-		t.Fatal(err)
-	}
+	check(t, json.Unmarshal([]byte(readRepo(t, "examples/prometheus/grafana-dashboard.json")), &dashboard))
 	all := strings.NewReplacer("$job", ".*", "$key", ".*", "$__rate_interval", "1m", "$__range", "5m")
 	var queries []string
 	for _, v := range dashboard.Templating.List {

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -21,7 +22,7 @@ import (
 //	running NAME                  it has not ended
 //	signal NAME|FILE SIG          sends a signal to it, or to the process whose pid is in FILE
 //	many N CODE=COUNT... -- CMD   starts CMD, with {} replaced by 1 to N, N times at one instant, and counts the codes
-//	until D CMD...                repeats CMD until it ends with 0
+//	until CMD...                  repeats CMD until it ends with 0
 //	waitfor FILE [REGEXP]         waits until FILE is there, and matches
 //	[!] dead NAME|FILE [D]        the process is gone, or a zombie, within D; negated: it is alive
 //	stamp NAME                    remembers this moment
@@ -44,6 +45,9 @@ func TestScripts(t *testing.T) {
 
 // setup gives each script a store, a home and nothing of the caller's lockrun.
 func setup(env *testscript.Env) error {
+	syscall.ForkLock.RLock() // waits for children that were forked while the script's files were open; see write
+	defer syscall.ForkLock.RUnlock()
+	env.Defer(func() { killAllIn(env.WorkDir) })
 	db := filepath.Join(env.WorkDir, "store.db")
 	home := filepath.Join(env.WorkDir, "home")
 	if err := os.Mkdir(home, 0o755); err != nil {

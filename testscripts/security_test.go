@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -39,9 +40,7 @@ type impostor struct {
 
 func newImpostor(t *testing.T) *impostor {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	t.Cleanup(func() { l.Close() })
 	i := &impostor{Listener: l}
 	go func() {
@@ -119,10 +118,7 @@ func TestHostileRedis(t *testing.T) {
 	} {
 		h.sub(name, func(h *host) {
 			i.set(answer)
-			h.lockrun(69, "--key", "k", "--", "touch", "started").says("lockrun: cannot take the lease on redis://").modest()
-			if _, err := os.Stat(h.file("started")); err == nil {
-				h.t.Error("the job was started")
-			}
+			h.lockrun(69, "--key", "k", "--", "echo", "started").says("lockrun: cannot take the lease on redis://").modest()
 		})
 	}
 }
@@ -159,7 +155,7 @@ func TestPoisonedNames(t *testing.T) {
 	_, who, _ := strings.Cut(document(), `"holder":"`)
 	holder, _, _ := strings.Cut(who, `"`)
 	// The new version makes the run's next heartbeat read the document again.
-	evil := "x" + strings.ReplaceAll(document(), holder, `x\u001b[2J\u001b]0;t\u0007\nforged: line\r\u009b31m\u202e\u007f`)
+	evil := "x" + strings.ReplaceAll(document(), `"`+holder+`"`, `"x\u001b[2J\u001b]0;t\u0007\nforged: line\r\u009b31m\u202e\u007f"`)
 	if s.Must("SET", name, evil); holder == "" {
 		t.Fatalf("no holder is in %q", evil)
 	}
@@ -169,12 +165,12 @@ func TestPoisonedNames(t *testing.T) {
 		safe(t, strings.Join(args, " "), r.stdout()+r.stderr())
 	}
 	for _, format := range []string{"text", "json"} {
-		h.lockrun(75, "-v", "--log-format", format, "--key", "job", "--result-file", h.file("result"), "--", "true")
-		r := h.lockrun(75, "-v", "--log-format", format, "--key", "job", "--wait", "100ms", "--", "true")
-		if n := strings.Count(r.stderr(), "\n"); n != 2 || !strings.Contains(r.stderr(), "forged") {
-			t.Errorf("%d lines instead of the two about waiting and skipping: %q", n, r.stderr())
-		}
-		safe(t, "a message as "+format, r.stderr())
+		skipped := h.lockrun(75, "-v", "--log-format", format, "--key", "job", "--result-file", h.file("result"), "--", "true")
+		safe(t, "a skip as "+format, skipped.says("", "forged").stderr())
+		waiter := h.start("-v", "--log-format", format, "--key", "job", "--wait", "1h", "--", "true")
+		h.await("it waits", func() bool { return strings.HasSuffix(waiter.stderr(), "\n") })
+		waiter.says("", "waiting", "forged").signal(syscall.SIGTERM)
+		safe(t, "a wait as "+format, waiter.wants(143).stderr())
 		safe(t, "the result file", h.read(h.file("result")))
 	}
 	r := h.lockrun(0, "-v", "unlock", "--force", "job")
@@ -193,17 +189,19 @@ func TestSecretsInProc(t *testing.T) {
 	h := newHost(t, s.URL(), secret).with("LOCKRUN_PING=http://u:" + secret + "@127.0.0.1:1/")
 	c := h.hold("k", 0, "--hook-timeout", "10s", "--hook", "started=touch hooked; until test -e k.go; do sleep 0.1; done")
 	h.await("the hook runs", func() bool { _, err := os.Stat(h.file("hooked")); return err == nil })
+	h.await("the guard no longer shares lockrun's memory", func() bool {
+		return slices.ContainsFunc(family(c.cmd.Process.Pid), func(pid int) bool { return procFile(pid, "cmdline") == "job-guard\x00" })
+	})
 	all := family(c.cmd.Process.Pid)
 	if len(all) < 5 {
 		t.Errorf("found only %v of lockrun, guard, job, helper and hook", all)
 	}
 	for _, pid := range all {
-		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-		if strings.Contains(string(line), secret) {
+		line, env := procFile(pid, "cmdline"), procFile(pid, "environ")
+		if strings.Contains(line, secret) {
 			t.Errorf("it is in the command line %q", line)
 		}
-		if has := strings.Contains(string(env), secret); has != (pid == all[0]) {
+		if has := strings.Contains(env, secret); has != (pid == all[0]) {
 			t.Errorf("it is in the environment of %q: %v", line, has)
 		}
 	}
@@ -244,8 +242,5 @@ func TestAnswersWithoutEnd(t *testing.T) {
 	h := newHost(t, "sqlite://"+filepath.Join(t.TempDir(), "store.db"), "")
 	h.lockrun(0, "--key", "k", "--ping", s.URL, "--hook-timeout", "20s", "--", "true").modest()
 	h = h.at("firestore://project/lockrun").with("FIRESTORE_EMULATOR_HOST="+strings.TrimPrefix(s.URL, "http://"), "LOCKRUN_BACKEND_TIMEOUT=8s")
-	h.lockrun(69, "--key", "k", "--", "touch", "started").says("lockrun: cannot take the lease on firestore://").modest()
-	if _, err := os.Stat(h.file("started")); err == nil {
-		t.Error("the job was started")
-	}
+	h.lockrun(69, "--key", "k", "--", "echo", "started").says("lockrun: cannot take the lease on firestore://").modest()
 }

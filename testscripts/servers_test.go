@@ -90,9 +90,7 @@ var stores = map[string]func(t *testing.T) *store{
 func TestServers(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "lockrun")
-	if err := build(program, "OVERLAY=testdata/wrongclock/overlay.json"); err != nil {
-		t.Fatal(err)
-	}
+	check(t, build(program, "OVERLAY=testdata/wrongclock/overlay.json"))
 	t.Run("sqlite", func(t *testing.T) { newHost(t, "sqlite://"+t.TempDir()+"/db", "").checkTick("tick") })
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {
@@ -176,12 +174,12 @@ func (h *host) checkLostData(s server) {
 // not listen to TERM is dead before its lease could have run out.
 func (h *host) checkFrozen(s server) {
 	const ttl = 8 * time.Second
-	dying := h.hold("dying", 0, "stubborn", "--ttl", ttl.String(), "--heartbeat", "1s", "--grace", "500ms")
-	ending := h.hold("ending", 6, "--backend-timeout", "3s")
+	ending := h.hold("ending", 6, "--backend-timeout", "5s")
 	hurried := h.hold("hurried", 7, "--backend-timeout", "5m")
-	frozen := time.Now()
+	dying := h.hold("dying", 0, "stubborn", "--ttl", ttl.String(), "--heartbeat", "1s", "--grace", "500ms")
 	s.Freeze()
-	ending.release().wants(6).says("lockrun: warning: cannot release the lock").within(4*time.Second, frozen)
+	frozen := time.Now() // no later renewal can have been answered
+	ending.release().wants(6).says("lockrun: warning: cannot release the lock").within(6*time.Second, frozen)
 	h.refused("frozen")
 	h.interrupted()
 	hurried.release().awaitReaped()

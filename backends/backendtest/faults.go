@@ -3,8 +3,6 @@ package backendtest
 import (
 	"context"
 	"errors"
-	"io"
-	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -12,41 +10,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // Helpers for the faults that each store has to provoke in its own way.
-
-// Within returns a context that ends after d.
-func Within(t *testing.T, d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), d)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// Request returns the request of a new run.
-func Request(key string) backends.Request { return leaseRequest(key) }
-
-// Try asks once for a lease.
-func Try(ctx context.Context, s backends.Store, key string) error {
-	_, err := lease.New(s, backends.Options{}).Acquire(ctx, Request(key))
-	return err
-}
-
-// Acquire takes a lease. It asks again while the answer is unknown, as a run does.
-func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
-	t.Helper()
-	ctx, b, r := Within(t, patience), lease.New(s, backends.Options{}), Request(key)
-	if err := backends.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-// Beat renews a lease until the store answers, as a heartbeat does.
-func Beat(t *testing.T, l backends.Lease) error {
-	return backends.UntilAnswered(Within(t, 2*patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
-}
 
 // Whether an error lasts until somebody acts.
 const (
@@ -71,25 +37,6 @@ func Refuses(t *testing.T, s backends.Store, permanent bool, pattern string) {
 	Fails(t, Try(Within(t, patience), s, "refused"), permanent, pattern)
 }
 
-// Answering starts a server that sends this text on each connection, and returns its address.
-func Answering(t *testing.T, text string) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			go func() {
-				defer c.Close()
-				_, _ = io.WriteString(c, text)
-				_, _ = io.Copy(io.Discard, c)
-			}()
-		}
-	}()
-	return l.Addr().String()
-}
-
 // WrongAddresses checks the errors for a wrong host and a wrong port. at opens the store at an address.
 func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
 	t.Helper()
@@ -100,7 +47,7 @@ func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
 	Fails(t, err, backends.IsPermanent(err), "; .*(port|address)")
 }
 
-// WrongURLs checks that open refuses each URL with these words.
+// WrongURLs checks that open refuses each URL with these words. A URL without words must be accepted.
 func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backends.Store, error), words map[string]string) {
 	t.Helper()
 	for raw, want := range words {
@@ -108,7 +55,10 @@ func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backend
 		if err == nil {
 			_, err = open(u, backends.Options{})
 		}
-		if !errors.As(err, new(*backends.UsageError)) || !strings.Contains(err.Error(), want) {
+		if want == "" && err == nil {
+			continue
+		}
+		if want == "" || !errors.As(err, new(*backends.UsageError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", raw, err, want)
 		}
 	}
@@ -133,12 +83,10 @@ func LosesData(t *testing.T, open Opener, lose func()) {
 	if second.Grant().Token <= first.Grant().Token {
 		t.Errorf("token %d came after %d", second.Grant().Token, first.Grant().Token)
 	}
-	if err := Beat(t, first); !errors.Is(err, backends.ErrLost) {
+	if err := beat(t, first); !errors.Is(err, backends.ErrLost) {
 		t.Errorf("the first holder got %v", err)
 	}
-	if err := second.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Errorf("the second holder got %v", err)
-	}
+	Release(t, second)
 }
 
 // Freezer is a server that can stop answering without closing its connections.
@@ -182,9 +130,7 @@ func Frozen(t *testing.T, open Opener, server Freezer) {
 	}
 	all.Wait()
 	server.Thaw()
-	if err := Beat(t, held); err != nil {
-		t.Errorf("after the freeze: %v", err)
-	}
+	Renew(t, held)
 }
 
 // methods returns a call of each method of s that uses the server.

@@ -44,7 +44,7 @@ func granted(t *testing.T, b backends.Backend, r backends.Request) backends.Leas
 func testLateRepetition(t *testing.T, open Opener) {
 	s := &future{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{})
-	first := leaseRequest("k")
+	first := Request("k")
 	first.RunID, first.Slots = "night", 2
 	granted(t, b, first)
 	s.after = 2 * first.TTL
@@ -61,7 +61,7 @@ func testLateRepetition(t *testing.T, open Opener) {
 func testLongRun(t *testing.T, open Opener) {
 	s := &future{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{Keep: backends.Keep{DoneAge: time.Hour}})
-	r := leaseRequest("k")
+	r := Request("k")
 	r.RunID, r.TTL = "night", 3*time.Hour
 	l := granted(t, b, r)
 	s.after = 2 * time.Hour
@@ -77,12 +77,12 @@ func testLongRun(t *testing.T, open Opener) {
 
 // testLostDocument checks that the next token is higher, and that the earlier holder finds out at its next renewal.
 func testLostDocument(t *testing.T, open Opener) {
-	earlier := granted(t, lease.New(opened(t, open), backends.Options{}), leaseRequest("k"))
+	earlier := granted(t, lease.New(opened(t, open), backends.Options{}), Request("k"))
 	s := opened(t, open)
 	if err := s.Delete(t.Context(), lease.KeyName("k")); err != nil {
 		t.Fatal(err)
 	}
-	later := granted(t, lease.New(s, backends.Options{}), leaseRequest("k"))
+	later := granted(t, lease.New(s, backends.Options{}), Request("k"))
 	if a, b := earlier.Grant().Token, later.Grant().Token; b <= a {
 		t.Errorf("token %d came after %d", b, a)
 	}
@@ -118,7 +118,7 @@ func testInterrupted(t *testing.T, open Opener) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s := &interrupted{Store: opened(t, open), interrupt: cancel, late: late}
 		b := lease.New(s, backends.Options{})
-		r := leaseRequest(key)
+		r := Request(key)
 		if _, err := b.Acquire(ctx, r); !errors.Is(err, context.Canceled) {
 			t.Fatalf("Acquire = %v", err)
 		}
@@ -126,6 +126,6 @@ func testInterrupted(t *testing.T, open Opener) {
 			t.Fatal(err)
 		}
 		s.arrive()
-		granted(t, b, leaseRequest(key))
+		granted(t, b, Request(key))
 	}
 }

@@ -28,6 +28,12 @@ func RunNetwork(t *testing.T, p *testserver.Proxy, write string, fresh func(t *t
 	}
 }
 
+// Reconnects is the part of RunNetwork that also fits a store with a protocol of its own.
+func Reconnects(t *testing.T, p *testserver.Proxy, write string, open Opener) {
+	testLostAnswer(t, p, write, open)
+	testIdle(t, p, write, open)
+}
+
 // testHanging is CON-01: the server accepts connections and says nothing.
 func testHanging(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	used, unused := opened(t, open), opened(t, open)
@@ -61,15 +67,11 @@ func testGone(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	}
 }
 
-func leaseRequest(key string) backends.Request {
-	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
-}
-
 // testLostAnswer is CON-02.
 func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener) {
 	b := lease.New(open(), backends.Options{})
 	defer b.Close()
-	r := leaseRequest("k")
+	r := Request("k")
 	if _, err := b.Status(t.Context(), "k"); err != nil {
 		t.Fatal(err)
 	}
@@ -83,10 +85,8 @@ func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener
 		if err != nil || !lost() {
 			t.Fatalf("Acquire = %v; the answer was lost: %v", err, lost())
 		}
-		if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-			t.Fatal(err)
-		}
-		r = leaseRequest("k")
+		Release(t, l)
+		r = Request("k")
 	}
 	if all, err := b.History(t.Context(), backends.Query{Key: "k"}); err != nil || len(all) != 2 {
 		t.Errorf("the history of two runs is %v, %v", all, err)
@@ -95,12 +95,7 @@ func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener
 
 // testIdle is CON-07.
 func testIdle(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
-	b := lease.New(open(), backends.Options{})
-	defer b.Close()
-	l, err := b.Acquire(t.Context(), leaseRequest("k"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := Acquire(t, opened(t, open), "idle")
 	for range 10 {
 		p.HangUp()
 		if err := l.Renew(t.Context(), time.Minute); err != nil {
@@ -125,7 +120,7 @@ func testExchanges(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	}
 	var l backends.Lease
 	take := func(from backends.Backend) func() error {
-		return func() (err error) { l, err = from.Acquire(t.Context(), leaseRequest("k")); return err }
+		return func() (err error) { l, err = from.Acquire(t.Context(), Request("k")); return err }
 	}
 	if err := take(a)(); err != nil { // a store may test its server before the first lease of all
 		t.Fatal(err)

@@ -4,24 +4,12 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/dynamo"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-func open(t *testing.T, url string) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := dynamo.Open(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
+var driver = backendtest.Driver[*dynamo.Store](dynamo.Open)
 
 func TestStore(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
@@ -30,10 +18,8 @@ func TestStore(t *testing.T) {
 	at := func(addr string) func(t *testing.T) backendtest.Opener {
 		return func(t *testing.T) backendtest.Opener {
 			url := "dynamodb://" + rand.Text() + "?endpoint=http://" + addr
-			if err := open(t, url).(backends.Initer).Init(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			return func() backends.Store { return open(t, url) }
+			driver.Init(t, url)
+			return driver.Opener(t, url)
 		}
 	}
 	backendtest.RunStore(t, at(server.Addr()))

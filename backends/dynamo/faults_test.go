@@ -1,9 +1,6 @@
 package dynamo_test
 
 import (
-	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
@@ -13,7 +10,7 @@ import (
 )
 
 func testFaults(t *testing.T, server *testserver.Cloud) {
-	at := func(addr string) backends.Store { return open(t, "dynamodb://faults?endpoint=http://"+addr) }
+	at := func(addr string) backends.Store { return driver.Open(t, "dynamodb://faults?endpoint=http://"+addr) }
 	reopen := func() backends.Store { return at(server.Addr()) }
 	s := reopen().(*dynamo.Store)
 	create := func() {
@@ -34,8 +31,8 @@ func testFaults(t *testing.T, server *testserver.Cloud) {
 	post("CreateTable", `{"TableName": "users", "BillingMode": "PAY_PER_REQUEST",
 		"AttributeDefinitions": [{"AttributeName": "id", "AttributeType": "S"}], "KeySchema": [{"AttributeName": "id", "KeyType": "HASH"}]}`)
 	backendtest.WrongAddresses(t, at)
-	backendtest.Refuses(t, open(t, "dynamodb://faults?endpoint=https://"+server.Addr()), backendtest.Permanent, "does not speak TLS")
-	users := open(t, "dynamodb://users?endpoint=http://"+server.Addr()).(*dynamo.Store)
+	backendtest.Refuses(t, driver.Open(t, "dynamodb://faults?endpoint=https://"+server.Addr()), backendtest.Permanent, "does not speak TLS")
+	users := driver.Open(t, "dynamodb://users?endpoint=http://"+server.Addr())
 	backendtest.Fails(t, users.Init(t.Context()), backendtest.Permanent, "not lockrun's")
 	backendtest.Refuses(t, users, backendtest.Permanent, "not lockrun's")
 	for _, attribute := range []string{"owner", "version"} {
@@ -50,11 +47,8 @@ func testFaults(t *testing.T, server *testserver.Cloud) {
 func TestRefusals(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	for code, want := range map[string]string{"AccessDenied": "allow dynamodb:", "UnrecognizedClient": "check the credentials", "InvalidSignature": "check the secret key"} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, `{"__type":"com.amazon.coral.service#`+code+`Exception"}`, http.StatusBadRequest)
-		}))
-		defer server.Close()
-		backendtest.Refuses(t, open(t, "dynamodb://locks?endpoint="+server.URL), backendtest.Permanent, want)
+		addr := backendtest.AnsweringHTTP(t, 400, `{"__type":"com.amazon.coral.service#`+code+`Exception"}`)
+		backendtest.Refuses(t, driver.Open(t, "dynamodb://locks?endpoint=http://"+addr), backendtest.Permanent, want)
 	}
 }
 
@@ -63,19 +57,11 @@ func TestWrongURLs(t *testing.T) {
 		t.Setenv(name, "")
 	}
 	t.Setenv("AWS_CONFIG_FILE", "/none")
-	for url, want := range map[string]string{
+	backendtest.WrongURLs(t, dynamo.Open, map[string]string{
 		"dynamodb://table":                         "AWS_REGION",
 		"dynamodb://table/x?region=eu-west-1":      "one table",
 		"dynamodb://table?endpoint=localhost:8000": "endpoint=http://host:port",
 		"dynamodb://table?region=eu-west-1&x=y":    "it takes region, endpoint",
 		"dynamodb://table?region=eu-west-1":        "",
-	} {
-		u, err := backends.ParseURL(url)
-		if err == nil {
-			_, err = dynamo.Open(u, backends.Options{})
-		}
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v", url, err)
-		}
-	}
+	})
 }

@@ -1,15 +1,12 @@
 package etcd
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // enableLogins makes the user root, and the user reader who may only read.
@@ -37,19 +34,17 @@ func TestErrors(t *testing.T) {
 	certs := testserver.NewCerts(t)
 	plain, closed, secure := testserver.StartEtcd(t), testserver.StartEtcd(t), testserver.StartEtcds(t, 1, certs)[0]
 	enableLogins(t, closed)
-	root := open(t, "etcd://root:right@"+closed.Addr())
+	root := driver.Open(t, "etcd://root:right@"+closed.Addr())
 	l := backendtest.Acquire(t, root, "k")
 	root.token.Store("forgotten.1")
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("after the server has forgotten the login: %v", err)
 	}
-	reader := open(t, "etcd://reader:right@"+closed.Addr())
-	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 1 {
-		t.Errorf("a reader sees %+v, %v", all, err)
-	}
+	reader := driver.Open(t, "etcd://reader:right@"+closed.Addr())
+	backendtest.Sees(t, reader, 1)
 	files := "/lockrun?" + certs.Query()
-	backendtest.Acquire(t, open(t, "etcd://"+secure.Addr()+files), "k")
-	at := func(rest string) backends.Store { return open(t, "etcd://"+rest) }
+	backendtest.Acquire(t, driver.Open(t, "etcd://"+secure.Addr()+files), "k")
+	at := func(rest string) backends.Store { return driver.Open(t, "etcd://"+rest) }
 	backendtest.WrongAddresses(t, at)
 	err := backendtest.Try(t.Context(), at(secure.Addr()), "k")
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // some versions answer, others hang up
@@ -63,7 +58,7 @@ func TestErrors(t *testing.T) {
 }
 
 func testServerFaults(t *testing.T, server *testserver.Etcd) {
-	reopen := func() backends.Store { return open(t, "etcd://"+server.Addr()) }
+	reopen := driver.Opener(t, "etcd://"+server.Addr())
 	backendtest.Frozen(t, reopen, server)
 	backendtest.LosesData(t, reopen, server.RestartEmpty)
 	post(t, server, "kv/put", object{"key": []byte("/lockrun/k/foreign"), "value": []byte("42")})
@@ -81,9 +76,7 @@ func post(t *testing.T, server *testserver.Etcd, path string, body object) {
 
 func TestOtherHTTPServers(t *testing.T) {
 	for status, want := range map[int]string{200: "cannot parse its answer", 401: "does not accept the login", 404: "etcd 3.4 or later", 408: "most of the servers"} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
-		defer server.Close()
-		backendtest.Refuses(t, open(t, "etcd://"+server.Listener.Addr().String()), status > 401, want)
+		backendtest.Refuses(t, driver.Open(t, "etcd://"+backendtest.AnsweringHTTP(t, status, "")), status > 401, want)
 	}
 }
 
@@ -91,17 +84,13 @@ func TestOtherHTTPServers(t *testing.T) {
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	servers := testserver.StartEtcds(t, 3, nil)
-	s := open(t, "etcd://"+servers[0].Addr()+","+servers[1].Addr()+","+servers[2].Addr())
+	s := driver.Open(t, "etcd://"+servers[0].Addr()+","+servers[1].Addr()+","+servers[2].Addr())
 	l := backendtest.Acquire(t, s, "k")
 	servers[0].Freeze()
-	if err := backendtest.Beat(t, l); err != nil {
-		t.Errorf("with a frozen member: %v", err)
-	}
+	backendtest.Renew(t, l)
 	servers[0].Thaw()
 	servers[1].Kill()
-	if err := backendtest.Beat(t, l); err != nil {
-		t.Errorf("without one member: %v", err)
-	}
+	backendtest.Renew(t, l)
 	backendtest.Findings(t, s, `(?m)^advice servers: .*connection refused; .*$`)
 	servers[2].Kill()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {

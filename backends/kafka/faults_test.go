@@ -23,9 +23,7 @@ func put(t *testing.T, s backends.Store, name, version string) string {
 
 func refuses(t *testing.T, url string, permanent bool, pattern string) {
 	t.Helper()
-	s := opener(t, url, backends.Options{})()
-	defer s.Close()
-	backendtest.Refuses(t, s, permanent, pattern)
+	backendtest.Refuses(t, driver.Open(t, url), permanent, pattern)
 }
 
 func testWrongTopics(t *testing.T, k *testserver.Kafka) {
@@ -47,7 +45,7 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	refuses(t, k.URL("small"), backendtest.Permanent, "max.message.bytes")
 	refuses(t, k.URL("good")+"?tls=true", backendtest.Permanent, "does not speak TLS")
 	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "takes no logins on this port; leave")
-	backendtest.WrongAddresses(t, func(addr string) backends.Store { return opener(t, "kafka://"+addr+"/good", backends.Options{})() })
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, "kafka://"+addr+"/good") })
 }
 
 func TestLogins(t *testing.T) {
@@ -59,35 +57,29 @@ func TestLogins(t *testing.T) {
 	c.Allow("bob", "locks", testserver.AllowRead)
 	ann := k.URL("locks")
 	bob := strings.Replace(ann, "ann:1%20%25%2F@", "bob:2@", 1)
-	s := opener(t, ann, backends.Options{})()
-	defer s.Close()
-	if err := s.(backends.Initer).Init(backendtest.Within(t, 30*time.Second)); err != nil {
-		t.Fatal(err)
-	}
+	s := driver.Init(t, ann)
 	version := put(t, s, "k/x", "")
-	s.(*Store).clock = time.Now().Add(-time.Hour) // either nothing has run for an hour, or the readers' clocks are ahead
+	s.clock = time.Now().Add(-time.Hour) // either nothing has run for an hour, or the readers' clocks are ahead
 	version = put(t, s, "k/x", version)
 	for _, m := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
-		r := opener(t, bob+"&sasl="+m, backends.Options{ReadOnly: true})()
+		r := driver.OpenWith(t, bob+"&sasl="+m, backends.Options{ReadOnly: true})
 		items, now, err := r.Load(backendtest.Within(t, 20*time.Second), "k/x")
-		if err != nil || items[0].Version != version || time.Since(now) > time.Minute || r.(*Store).Blur().Round(time.Hour) != time.Hour {
+		if err != nil || items[0].Version != version || time.Since(now) > time.Minute || r.Blur().Round(time.Hour) != time.Hour {
 			t.Errorf("%s: %+v at %v, %v", m, items, now, err)
 		}
-		r.Close()
 	}
 	refuses(t, bob, backendtest.Permanent, "may not.*Write")
 	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backendtest.Permanent, "login was refused.*check user, password")
 	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backendtest.Permanent, "may not")
 	refuses(t, strings.Replace(bob, "bob:2@", "", 1), backendtest.Temporary, "a user with a password")
 	plain, _, _ := strings.Cut(ann, "?")
-	err := backendtest.Try(t.Context(), opener(t, plain, backends.Options{})(), "k")
+	err := backendtest.Try(t.Context(), driver.Open(t, plain), "k")
 	backendtest.Fails(t, err, backends.IsPermanent(err), "tls=true") // the broker sends an alert, or just hangs up
 }
 
 func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	open := topic(t, k.Cluster())
-	s := open()
-	defer s.Close()
+	s := open().(*Store)
 	version := put(t, s, "k/x", "")
 	lost := k.Proxy.LoseReply("k/x", testserver.CloseIt)
 	if version = put(t, s, "k/x", version); !lost() {
@@ -96,7 +88,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	k.Proxy.HangUp()
 	version = put(t, s, "k/x", version)
 
-	s.(*Store).clock = time.Now().AddDate(0, 0, -300) // so this is written in winter, and read in autumn
+	s.clock = time.Now().AddDate(0, 0, -300) // so this is written in winter, and read in autumn
 	version = put(t, s, "k/x", version)
 	for range 2 {
 		items, _, err := s.Load(t.Context(), "k/x")
@@ -108,19 +100,19 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 			break
 		}
 	}
-	if r := s.(*Store).view.last("k/x"); time.Since(r.time) > time.Hour {
+	if r := s.view.last("k/x"); time.Since(r.time) > time.Hour {
 		t.Error("the topic will forget a document that is used")
 	}
 
-	k.Cluster().Cut(s.(*Store).topic, 0, -1)
-	s.(*Store).looked = time.Time{} // as if some time had passed
+	k.Cluster().Cut(s.topic, 0, -1)
+	s.looked = time.Time{} // as if some time had passed
 	if is, _, err := s.Swap(t.Context(), "k/x", version, nil); !errors.Is(err, backends.ErrConflict) || is.Version != "" {
 		t.Errorf("after all records were deleted, Swap = %+v, %v", is, err)
 	}
 	put(t, s, "k/x", "")
 
 	backendtest.Frozen(t, open, k)
-	backendtest.LosesData(t, open, func() { k.Cluster().Cut(s.(*Store).topic, 0, -1) })
+	backendtest.LosesData(t, open, func() { k.Cluster().Cut(s.topic, 0, -1) })
 	put(t, s, "k/foreign", "")
 	backendtest.Foreign(t, s)
 }
@@ -144,9 +136,8 @@ func TestErrorCodes(t *testing.T) {
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartKafkaCluster(t, 3, testserver.KafkaConfig{})
-	s := topic(t, c)()
-	defer s.Close()
-	name := s.(*Store).topic
+	s := topic(t, c)().(*Store)
+	name := s.topic
 	version := put(t, s, "k/x", "")
 	held := backendtest.Acquire(t, s, "k")
 	old := c.Leader(name, 0)
@@ -159,9 +150,7 @@ func TestFailover(t *testing.T) {
 	old = c.Leader(name, 0)
 	old.Kill()
 	version = put(t, s, "k/x", version)
-	if err := backendtest.Beat(t, held); err != nil {
-		t.Errorf("after two failovers: %v", err)
-	}
+	backendtest.Renew(t, held)
 	c.SetTopic(name, "min.insync.replicas", "3")
 	for try := 1; ; try++ { // the store asks again until its time is up, which may be in the middle of an answer
 		_, _, err := s.Swap(backendtest.Within(t, 3*time.Second), "k/x", version, nil)
@@ -172,7 +161,7 @@ func TestFailover(t *testing.T) {
 			t.Fatalf("with too few replicas: %v", err)
 		}
 	}
-	for _, check := range s.(backends.Doctor).Doctor(backendtest.Within(t, 10*time.Second)) {
+	for _, check := range s.Doctor(backendtest.Within(t, 10*time.Second)) {
 		if check.OK == (check.Check == "topic") || !strings.Contains(check.Cause, "2 of 3") && !strings.Contains(check.Cause, old.Addr()) {
 			t.Errorf("%+v", check)
 		}

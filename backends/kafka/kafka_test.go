@@ -1,40 +1,20 @@
 package kafka
 
 import (
-	"fmt"
-	"sync/atomic"
+	"crypto/rand"
 	"testing"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-var topics atomic.Int32
+var driver = backendtest.Driver[*Store](Open)
 
 // topic makes one, and returns how to open it.
 func topic(t *testing.T, c *testserver.KafkaCluster) backendtest.Opener {
-	open := opener(t, c.URL(fmt.Sprintf("t%d", topics.Add(1))), backends.Options{})
-	s := open()
-	defer s.Close()
-	if err := s.(backends.Initer).Init(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return open
-}
-
-func opener(t *testing.T, url string, o backends.Options) backendtest.Opener {
-	return func() backends.Store {
-		u, err := backends.ParseURL(url)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s, err := Open(u, o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
-	}
+	url := c.URL(rand.Text())
+	driver.Init(t, url)
+	return driver.Opener(t, url)
 }
 
 func TestStore(t *testing.T) {

@@ -16,7 +16,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // The network is tested without TLS, where a proxy can tell requests apart.
@@ -26,7 +25,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 		t.Fatal(err)
 	}
 	through := httputil.NewSingleHostReverseProxy(u)
-	through.Transport = &http.Transport{TLSClientConfig: open(t, "kubernetes://default").TLS}
+	through.Transport = &http.Transport{TLSClientConfig: driver.Open(t, "kubernetes://default").TLS}
 	plain := httptest.NewServer(through)
 	defer plain.Close()
 	p := testserver.StartProxy(t, plain.Listener.Addr().String())
@@ -38,15 +37,13 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
 	outside(t, server.Config(server.URL(), server.Account("order-reconcile")))
-	s := open(t, "kubernetes://default")
+	s := driver.Open(t, "kubernetes://default")
 	l := backendtest.Acquire(t, s, "k.1")
 	backendtest.Findings(t, s, `^$`)
 	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 3 || !strings.HasPrefix(shown[0], "lockrun.k-k-1.") || shown[1] != backendtest.Request("").Holder {
 		t.Errorf("kubectl shows %q", shown)
 	}
-	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Error(err)
-	}
+	backendtest.Release(t, l)
 	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 2 {
 		t.Errorf("after the release, kubectl shows %q", shown)
 	}
@@ -57,20 +54,19 @@ func testLargest(t *testing.T) {
 	noise := make([]byte, 64<<10)
 	_, _ = rand.Read(noise)
 	text := strconv.Quote(string(noise))
-	if is, _, err := open(t, "kubernetes://default").Swap(t.Context(), "o/k/1", "", []byte(text)); err != nil || string(is.Data) != text {
+	if is, _, err := driver.Open(t, "kubernetes://default").Swap(t.Context(), "o/k/1", "", []byte(text)); err != nil || string(is.Data) != text {
 		t.Errorf("%d bytes came back as %d, %v", len(text), len(is.Data), err)
 	}
 }
 
 // Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
-func TestFaults(t *testing.T) {
-	server := testserver.StartKubernetes(t, "nobody", "reader")
+func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	t.Run("role", func(t *testing.T) { testRole(t, server); testLargest(t) })
 	server.Kubectl("create", "role", "reader", "--verb=get,list", "--resource=leases")
 	server.Kubectl("create", "rolebinding", "reader", "--role=reader", "--user=reader")
 	server.Kubectl("create", "rolebinding", "client", "--role=lockrun", "--user=client")
 	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
-	backendtest.Acquire(t, open(t, "kubernetes://default"), "k")
+	backendtest.Acquire(t, driver.Open(t, "kubernetes://default"), "k")
 
 	stranger := server.Admin() + "-stranger"
 	text, err := os.ReadFile(server.Admin())
@@ -82,7 +78,7 @@ func TestFaults(t *testing.T) {
 	}
 	at := func(config, namespace string) backends.Store {
 		outside(t, config)
-		return open(t, "kubernetes://"+namespace)
+		return driver.Open(t, "kubernetes://"+namespace)
 	}
 	backendtest.WrongAddresses(t, func(addr string) backends.Store {
 		return at(server.Config("https://"+addr, testserver.AdminUser), "default")
@@ -93,29 +89,23 @@ func TestFaults(t *testing.T) {
 	backendtest.Refuses(t, at(server.Admin(), "nowhere"), backendtest.Permanent, "kubectl create namespace nowhere")
 	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "nobody"}`), "other"), backendtest.Permanent, `cannot get resource "leases".*create role lockrun -n other`)
 	outside(t, server.Config(server.URL(), `{"token": "reader"}`))
-	reader := open(t, "kubernetes://default")
+	reader := driver.Open(t, "kubernetes://default")
 	backendtest.Refuses(t, reader, backendtest.Permanent, `cannot create resource "leases"`)
-	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 2 {
-		t.Errorf("a reader sees %+v, %v", all, err)
-	}
+	backendtest.Sees(t, reader, 2)
 	backendtest.Findings(t, reader, `failed write: .*\nfailed rights: the account may not watch leases.*create role`)
 	testServerFaults(t, server)
 }
 
 func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 	outside(t, server.Admin())
-	s := open(t, "kubernetes://default")
+	s := driver.Open(t, "kubernetes://default")
 	if _, err := s.ask(t.Context(), "POST", "", object{"metadata": object{"name": "lockrun.k.foreign"}}, new(any)); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Foreign(t, s)
-	reopen := func() backends.Store { return open(t, "kubernetes://default") }
+	reopen := driver.Opener(t, "kubernetes://default")
 	backendtest.Frozen(t, reopen, server)
-	backendtest.LosesData(t, reopen, func() {
-		server.Kill()
-		server.Etcd.RestartEmpty()
-		server.Restart()
-	})
+	backendtest.LosesData(t, reopen, server.RestartEmpty)
 
 	full := object{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
 	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.Etcd.URL()+"/v3/maintenance/alarm", nil, full, new(any)); err != nil {

@@ -1,11 +1,10 @@
 package kubernetes
 
 import (
-	"fmt"
-	"sync/atomic"
+	"crypto/rand"
+	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -16,44 +15,23 @@ func outside(t *testing.T, config string) {
 	t.Setenv("KUBECONFIG", config)
 }
 
-// open opens a store, and ends it with the test.
-func open(t *testing.T, url string) *Store {
-	t.Helper()
-	u, err := backends.ParseURL(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := Open(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	return s.(*Store)
-}
+var driver = backendtest.Driver[*Store](Open)
 
-var namespaces atomic.Int32
-
-// namespace creates one, and returns its URL.
-func namespace(t *testing.T) string {
-	t.Helper()
-	s, name := open(t, "kubernetes://default"), fmt.Sprint("test-", namespaces.Add(1))
+// fresh makes an empty namespace for each test.
+func fresh(t *testing.T) backendtest.Opener {
+	s, name := driver.Open(t, "kubernetes://default"), strings.ToLower(rand.Text())
 	if _, err := s.Ask(t.Context(), "POST", s.cluster.Server+"/api/v1/namespaces", nil, object{"metadata": object{"name": name}}, new(any)); err != nil {
 		t.Fatal(err)
 	}
-	return "kubernetes://" + name
-}
-
-// fresh makes an empty store for each test.
-func fresh(t *testing.T) backendtest.Opener {
-	url := namespace(t)
-	return func() backends.Store { return open(t, url) }
+	return driver.Opener(t, "kubernetes://"+name)
 }
 
 func TestStore(t *testing.T) {
-	server := testserver.StartKubernetes(t)
+	server := testserver.StartKubernetes(t, "nobody", "reader")
 	outside(t, server.Admin())
 	backendtest.RunStore(t, fresh)
 	testNetwork(t, server)
+	t.Run("faults", func(t *testing.T) { testFaults(t, server) })
 }
 
 func TestForgedDocumentTakesNoMemory(t *testing.T) {

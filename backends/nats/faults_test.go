@@ -12,13 +12,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // initialised opens a store whose bucket exists. A cluster may need some seconds for that.
 func initialised(t *testing.T, url string) *Store {
 	t.Helper()
-	s := open(t, url)
+	s := driver.Open(t, url)
 	ctx := backendtest.Within(t, time.Minute)
 	if err := backends.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
 		t.Fatal(err)
@@ -54,7 +53,7 @@ func TestErrors(t *testing.T) {
 		":secret@" + token.Addr() + "/b", secure.Addr() + "/b" + files, plain.Addr() + "/b"} {
 		backendtest.Acquire(t, initialised(t, "nats://"+url), "k")
 	}
-	job := open(t, "nats://job:right@"+closed.Addr()+"/b")
+	job := driver.Open(t, "nats://job:right@"+closed.Addr()+"/b")
 	woken := make(chan error)
 	go func() { woken <- job.Watch(backendtest.Within(t, 30*time.Second), "k/job", "") }()
 	if _, _, err := job.Swap(t.Context(), "k/job", "", nil); err != nil {
@@ -63,11 +62,9 @@ func TestErrors(t *testing.T) {
 	if err := errors.Join(<-woken, job.Delete(t.Context(), "k/job")); err != nil {
 		t.Error(err)
 	}
-	reader := open(t, "nats://reader:right@"+closed.Addr()+"/b")
-	if all, err := lease.New(reader, backends.Options{}).Status(t.Context()); err != nil || len(all) != 1 {
-		t.Errorf("a reader sees %+v, %v", all, err)
-	}
-	at := func(rest string) backends.Store { return open(t, "nats://"+rest) }
+	reader := driver.Open(t, "nats://reader:right@"+closed.Addr()+"/b")
+	backendtest.Sees(t, reader, 1)
+	at := func(rest string) backends.Store { return driver.Open(t, "nats://"+rest) }
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at(addr + "/b") })
 	backendtest.Refuses(t, at(plain.Addr()+"/b"+files), backendtest.Permanent, "does not speak TLS")
 	err = backendtest.Try(t.Context(), at(secure.Addr()+"/b?ca="+certs.File), "k")
@@ -83,7 +80,7 @@ func TestErrors(t *testing.T) {
 }
 
 func testServerFaults(t *testing.T, server *testserver.NATS) {
-	at := func(bucket string) *Store { return open(t, "nats://"+server.Addr()+"/"+bucket) }
+	at := func(bucket string) *Store { return driver.Open(t, "nats://"+server.Addr()+"/"+bucket) }
 	send := func(subject, text string) {
 		l, err := at("b").connect(t.Context())
 		if err == nil {
@@ -109,7 +106,7 @@ func testServerFaults(t *testing.T, server *testserver.NATS) {
 
 // testOldServer answers in the place of JetStream, without the time, as servers before 2.10 do.
 func testOldServer(t *testing.T, server *testserver.NATS) {
-	s := open(t, "nats://"+server.Addr()+"/b")
+	s := driver.Open(t, "nats://"+server.Addr()+"/b")
 	l, err := s.connect(t.Context())
 	if err == nil {
 		_, err = l.Subscribe("$JS.API.>", func(m *nats.Msg) { _ = m.Respond([]byte("{}")) })
@@ -124,22 +121,7 @@ func testOldServer(t *testing.T, server *testserver.NATS) {
 func TestNetwork(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartProxy(t, testserver.StartNATS(t).Addr())
-	s := initialised(t, "nats://"+p.Addr()+"/b")
-	l := backendtest.Acquire(t, s, "k")
-	for range 10 {
-		p.HangUp()
-		if err := l.Renew(t.Context(), time.Minute); err != nil {
-			t.Error(err)
-		}
-	}
-	lost := p.LoseReply("PUB $KV", testserver.KeepOpen)
-	b, r := lease.New(s, backends.Options{}), backends.Request{Key: "other", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
-	if _, err := b.Acquire(backendtest.Within(t, 300*time.Millisecond), r); err == nil || backends.Positive(err) || !lost() {
-		t.Errorf("without an answer: %v", err)
-	}
-	if _, err := b.Acquire(t.Context(), r); err != nil {
-		t.Errorf("the second time: %v", err)
-	}
+	backendtest.Reconnects(t, p, "PUB $KV", func() backends.Store { return initialised(t, "nats://"+p.Addr()+"/b") })
 }
 
 // A cluster goes on when the leader of the stream dies or freezes, and stops without most of its servers.
@@ -164,14 +146,10 @@ func TestCluster(t *testing.T) {
 	}
 	frozen := leader()
 	frozen.Freeze()
-	if err := backendtest.Beat(t, l); err != nil {
-		t.Errorf("with a frozen leader: %v", err)
-	}
+	backendtest.Renew(t, l)
 	frozen.Thaw()
 	leader().Kill()
-	if err := backendtest.Beat(t, l); err != nil {
-		t.Errorf("without one server: %v", err)
-	}
+	backendtest.Renew(t, l)
 	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	leader().Kill()
 	began := time.Now()

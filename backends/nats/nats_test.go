@@ -1,39 +1,21 @@
 package nats
 
 import (
-	"fmt"
+	"crypto/rand"
 	"testing"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// open opens a store, and ends it with the test.
-func open(t *testing.T, raw string) *Store {
-	t.Helper()
-	u, err := backends.ParseURL(raw)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := Open(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	return s.(*Store)
-}
+var driver = backendtest.Driver[*Store](Open)
 
 func TestStore(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartNATS(t)
-	n := 0
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
-		n++
-		url := fmt.Sprintf("nats://%s/test%d", server.Addr(), n)
-		if err := open(t, url).Init(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		return func() backends.Store { return open(t, url) }
+		url := "nats://" + server.Addr() + "/" + rand.Text()
+		driver.Init(t, url)
+		return driver.Opener(t, url)
 	})
 }

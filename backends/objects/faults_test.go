@@ -1,7 +1,6 @@
 package objects_test
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -18,7 +17,6 @@ import (
 // testBucket checks that a run never creates a bucket, and that init does.
 func testBucket(t *testing.T, s backends.Store) {
 	t.Helper()
-	defer s.Close()
 	for method, f := range map[string]func() error{
 		"Swap": func() error { _, _, err := s.Swap(t.Context(), "k/x", "", nil); return err },
 		"List": func() error { _, err := s.List(t.Context(), "k/"); return err },
@@ -34,22 +32,20 @@ func testBucket(t *testing.T, s backends.Store) {
 			t.Fatal(err)
 		}
 	}
-	if c := s.(backends.Doctor).Doctor(t.Context()); len(c) != 1 || !c[0].OK {
-		t.Errorf("Doctor = %+v", c)
-	}
+	backendtest.Findings(t, s, "^$")
 }
 
 // testFaults gets the URL of a store on the server. It ends by wiping the server.
 func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
-	reopen := func() backends.Store { return open(t, raw) }
-	backendtest.WrongAddresses(t, func(addr string) backends.Store { return open(t, strings.Replace(raw, server.Addr(), addr, 1)) })
+	reopen := driver.Opener(t, raw)
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, strings.Replace(raw, server.Addr(), addr, 1)) })
 	if err := objects.Put(t.Context(), reopen(), "k/foreign", "42"); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Foreign(t, reopen())
 	backendtest.Frozen(t, reopen, server)
 	if strings.HasPrefix(raw, "azblob:") { // the only stand-in that checks signatures
-		backendtest.Refuses(t, open(t, strings.Replace(raw, "http:", "https:", 1)), backendtest.Permanent, "does not speak TLS")
+		backendtest.Refuses(t, driver.Open(t, strings.Replace(raw, "http:", "https:", 1)), backendtest.Permanent, "does not speak TLS")
 		t.Setenv("AZURE_STORAGE_KEY", "d3Jvbmc=")
 		backendtest.Refuses(t, reopen(), backendtest.Permanent, "check the credentials.*Storage Blob Data Contributor")
 		return // it takes seconds to restart
@@ -73,9 +69,8 @@ func TestRefusals(t *testing.T) {
 		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser"},
 		{"gs", 404, "The specified bucket does not exist.", "lockrun init"},
 	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, c.body, c.status) }))
-		defer server.Close()
-		backendtest.Refuses(t, open(t, c.scheme+"://jobs?endpoint="+server.URL), backendtest.Permanent, c.want)
+		addr := backendtest.AnsweringHTTP(t, c.status, c.body)
+		backendtest.Refuses(t, driver.Open(t, c.scheme+"://jobs?endpoint=http://"+addr), backendtest.Permanent, c.want)
 	}
 }
 
@@ -89,21 +84,13 @@ func TestServerThatIgnoresConditions(t *testing.T) {
 			r.Header.Del(header)
 			to.ServeHTTP(w, r)
 		}))
-		s := open(t, "s3://careless/"+header+"?endpoint="+p.URL)
-		if err := s.(backends.Initer).Init(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		s := driver.Init(t, "s3://careless/"+header+"?endpoint="+p.URL)
 		for range 2 { // the first one must leave nothing behind that looks like a proof
-			s = open(t, s.Name()+"?endpoint="+p.URL)
+			s = driver.Open(t, s.Name()+"?endpoint="+p.URL)
 			_, _, err := s.Swap(t.Context(), "k/x", "", nil)
-			var e *backends.Error
-			if !errors.As(err, &e) || !e.Permanent || !strings.Contains(err.Error(), "would grant one lease to many") {
-				t.Errorf("without %s: %v", header, err)
-			}
+			backendtest.Fails(t, err, backendtest.Permanent, "would grant one lease to many")
 		}
-		if c := s.(backends.Doctor).Doctor(t.Context()); len(c) != 1 || c[0].OK {
-			t.Errorf("Doctor = %+v", c)
-		}
+		backendtest.Findings(t, s, "^failed .*$")
 		p.Close()
 	}
 }
@@ -114,7 +101,7 @@ func TestWrongURLs(t *testing.T) {
 	}
 	t.Setenv("AWS_CONFIG_FILE", "/none")
 	t.Setenv("AZURE_STORAGE_CONNECTION_STRING", "AccountName=other;AccountKey=c2VjcmV0")
-	for url, want := range map[string]string{
+	backendtest.WrongURLs(t, objects.Open, map[string]string{
 		"s3://bucket/prefix":                      "region=eu-west-1",
 		"s3://bucket?region=x&secret=y":           "unknown parameter",
 		"s3://a,b/prefix?region=x":                "s3://bucket/prefix",
@@ -122,15 +109,10 @@ func TestWrongURLs(t *testing.T) {
 		"gs://":                                   "gs://bucket/prefix",
 		"gs://bucket/" + strings.Repeat("x", 200): "longer than 150 bytes",
 		"azblob://account":                        "azblob://account/container",
-		"azblob://account/container":              "is for the account other",
 		"s3://bucket/a/b?region=eu-west-1":        "",
-	} {
-		u, err := backends.ParseURL(url)
-		if err == nil {
-			_, err = objects.Open(u, backends.Options{})
-		}
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v", url, err)
-		}
+	})
+	u, _ := backends.ParseURL("azblob://account/container")
+	if _, err := objects.Open(u, backends.Options{}); err == nil || !strings.Contains(err.Error(), "is for the account other") {
+		t.Errorf("%s: %v", u, err)
 	}
 }

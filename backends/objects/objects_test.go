@@ -10,18 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-func open(t *testing.T, url string) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := objects.Open(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
+var driver = backendtest.Driver[backends.Store](objects.Open)
 
 // clouds has the URL of each store, without its prefix; what its endpoint has after the address; and what a write of key k has.
 var clouds = map[string]struct{ url, path, write string }{
@@ -39,19 +28,17 @@ func TestStore(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			server := testserver.StartCloud(t, scheme)
 			at := func(addr, prefix string) string { return c.url + prefix + "?endpoint=http://" + addr + c.path }
-			testBucket(t, open(t, at(server.Addr(), "none")))
+			testBucket(t, driver.Open(t, at(server.Addr(), "none")))
 			run := backendtest.RunDocuments
 			if scheme == "s3" {
 				run = backendtest.RunStore
 			}
 			run(t, func(t *testing.T) backendtest.Opener {
-				url := at(server.Addr(), rand.Text())
-				return func() backends.Store { return open(t, url) }
+				return driver.Opener(t, at(server.Addr(), rand.Text()))
 			})
 			p := testserver.StartProxy(t, server.Addr())
 			backendtest.RunNetwork(t, p, c.write, func(t *testing.T) backendtest.Opener {
-				url := at(p.Addr(), "n="+rand.Text())
-				return func() backends.Store { return open(t, url) }
+				return driver.Opener(t, at(p.Addr(), "n="+rand.Text()))
 			})
 			testFaults(t, server, at(server.Addr(), "faults"))
 		})

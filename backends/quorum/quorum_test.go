@@ -13,24 +13,16 @@ import (
 	"github.com/lockrun/lockrun/backends/quorum"
 )
 
-// of opens three stores as one.
-func of(t testing.TB, stores map[string]backends.Store) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL("mem+quorum://a,b,c")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := quorum.Of(func(u *backends.URL, _ backends.Options) (backends.Store, error) { return stores[u.Hosts[0]], nil })(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+// of opens the stores of the hosts a, b and c as one.
+func of(t *testing.T, stores map[string]backends.Store) backendtest.Opener {
+	open := quorum.Of(func(u *backends.URL, _ backends.Options) (backends.Store, error) { return stores[u.Hosts[0]], nil })
+	return backendtest.Driver[backends.Store](open).Opener(t, "mem+quorum://a,b,c")
 }
 
 func TestQuorum(t *testing.T) {
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
 		stores := map[string]backends.Store{"a": memory.New(nil), "b": memory.New(nil), "c": memory.New(nil)}
-		return func() backends.Store { return of(t, stores) }
+		return of(t, stores)
 	})
 }
 
@@ -61,20 +53,12 @@ func TestClocksDiffer(t *testing.T) {
 			for i, host := range []string{"a", "b", "c"} {
 				stores[host] = sick{memory.New(ahead(offsets[i]))}
 			}
-			backendtest.Contend(t, func() backends.Store { return of(t, stores) }, backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
+			backendtest.Contend(t, of(t, stores), backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
 		})
 	}
 }
 
 func TestWrongURLs(t *testing.T) {
-	for _, raw := range []string{"mem+quorum://a,b", "mem+quorum://a,b,a"} {
-		u, err := backends.ParseURL(raw)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = quorum.Of(func(*backends.URL, backends.Options) (backends.Store, error) { return memory.New(nil), nil })(u, backends.Options{})
-		if usage := (*backends.UsageError)(nil); !errors.As(err, &usage) {
-			t.Errorf("%s: %v", raw, err)
-		}
-	}
+	open := quorum.Of(func(*backends.URL, backends.Options) (backends.Store, error) { return memory.New(nil), nil })
+	backendtest.WrongURLs(t, open, map[string]string{"mem+quorum://a,b": "three different", "mem+quorum://a,b,a": "three different"})
 }

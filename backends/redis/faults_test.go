@@ -31,18 +31,18 @@ func TestErrors(t *testing.T) {
 	plain.Must("HSET", "lockrun:k/hash", "a", "b")
 	plain.Must("SET", "lockrun:k/foreign", "x")
 	plain.Must("ACL", "SETUSER", "weak", "on", ">pw", "~*", "&*", "+@all", "-zadd")
-	at := func(rest string) backends.Store { return open(t, "redis://"+rest) }
+	at := func(rest string) backends.Store { return driver.Open(t, "redis://"+rest) }
 	backendtest.WrongAddresses(t, at)
 	backendtest.Refuses(t, at("/?socket=/none/redis.sock"), backendtest.Temporary, "/none/redis.sock.*no such file")
-	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 300*time.Millisecond), open(t, "rediss://"+plain.Addr()), "k"), backendtest.Temporary, "TLS")
+	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 300*time.Millisecond), driver.Open(t, "rediss://"+plain.Addr()), "k"), backendtest.Temporary, "TLS")
 	backendtest.Refuses(t, at(secured.Addr()), backendtest.Temporary, "TLS")
-	backendtest.Refuses(t, open(t, "rediss://"+secured.Addr()), backendtest.Permanent, "ca=FILE")
+	backendtest.Refuses(t, driver.Open(t, "rediss://"+secured.Addr()), backendtest.Permanent, "ca=FILE")
 	backendtest.Refuses(t, at(locked.Addr()), backendtest.Permanent, "NOAUTH.*password_file")
 	backendtest.Refuses(t, at(":wr0ng@"+locked.Addr()), backendtest.Permanent, "WRONGPASS.*check user and password")
 	backendtest.Refuses(t, at(plain.Addr()+"/99"), backendtest.Permanent, "DB index is out of range; correct the")
 	backendtest.Refuses(t, at("weak:pw@"+plain.Addr()), backendtest.Permanent, "docs/backends/redis.md")
 	backendtest.Refuses(t, at(replica.Addr()), backendtest.Temporary, "READONLY.*name the master")
-	backendtest.Refuses(t, open(t, "redis+sentinel://"+plain.Addr()+"/lk"), backendtest.Permanent, "unknown command.*check host and port")
+	backendtest.Refuses(t, driver.Open(t, "redis+sentinel://"+plain.Addr()+"/lk"), backendtest.Permanent, "unknown command.*check host and port")
 	backendtest.Refuses(t, at(plain.Addr()+"?wait_replicas=1"), backendtest.Temporary, "only 0 of 1 replicas.*wait_replicas")
 	backendtest.Findings(t, at(plain.Addr()+"?wait_replicas=1"), "advice persistence: .*appendonly yes.*\nfailed replicas: ")
 	backendtest.Fails(t, backendtest.Try(t.Context(), at(plain.Addr()), "hash"), backendtest.Permanent, "another program.*prefix")
@@ -59,7 +59,7 @@ func answering(t *testing.T, answer string) string {
 
 // These states of a server are too brief to catch, or need another host.
 func TestRareAnswers(t *testing.T) {
-	at := func(answer string) backends.Store { return open(t, "redis://"+answering(t, answer)) }
+	at := func(answer string) backends.Store { return driver.Open(t, "redis://"+answering(t, answer)) }
 	backendtest.Refuses(t, at("+OK"), backendtest.Permanent, "not a Redis server")
 	backendtest.Refuses(t, at("-DENIED Redis is running in protected mode"), backendtest.Permanent, "set a password")
 	backendtest.Refuses(t, at("-MOVED 1 h:1"), backendtest.Permanent, "use redis.cluster://")
@@ -67,7 +67,7 @@ func TestRareAnswers(t *testing.T) {
 	backendtest.Refuses(t, at("-LOADING Redis is loading"), backendtest.Temporary, "wait until")
 	backendtest.Refuses(t, at("-ERR max number of clients reached"), backendtest.Temporary, "raise maxclients")
 	split := "redis+sentinel://" + answering(t, "*2\r\n+a\r\n+1") + "," + answering(t, "*2\r\n+b\r\n+1") + "/lk"
-	backendtest.Refuses(t, open(t, split), backendtest.Temporary, "different masters")
+	backendtest.Refuses(t, driver.Open(t, split), backendtest.Temporary, "different masters")
 }
 
 func TestWrongURLs(t *testing.T) {
@@ -78,8 +78,8 @@ func TestWrongURLs(t *testing.T) {
 // A signal also ends the phases that come before the first command.
 func TestInterrupted(t *testing.T) {
 	silent := backendtest.Answering(t, "")
-	for _, s := range []backends.Store{open(t, "redis://:pw@"+silent), open(t, "rediss://"+silent), open(t, "redis+sentinel://"+silent+"/lk"),
-		open(t, "redis+cluster://"+silent), openQuorum(t, silent, backendtest.Answering(t, ""), backendtest.Answering(t, ""))} {
+	for _, s := range []backends.Store{driver.Open(t, "redis://:pw@"+silent), driver.Open(t, "rediss://"+silent), driver.Open(t, "redis+sentinel://"+silent+"/lk"),
+		driver.Open(t, "redis+cluster://"+silent), openQuorum(t, silent, backendtest.Answering(t, ""), backendtest.Answering(t, ""))} {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(50*time.Millisecond, cancel)
 		began := time.Now()
@@ -89,18 +89,8 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-func openQuorum(t testing.TB, hosts ...string) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL("redis+quorum://" + strings.Join(hosts, ","))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := quorum.Of(redis.Open)(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	return s
+func openQuorum(t *testing.T, hosts ...string) backends.Store {
+	return backendtest.Driver[backends.Store](quorum.Of(redis.Open)).Open(t, "redis+quorum://"+strings.Join(hosts, ","))
 }
 
 // CON-02 and CON-07: a lost answer, and connections that were closed while they idled.
@@ -108,24 +98,16 @@ func TestBadNetwork(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	proxy := testserver.StartProxy(t, server.Addr())
-	s := open(t, "redis://"+proxy.Addr())
-	lost := proxy.LoseReply("EVAL", testserver.CloseIt)
-	l := backendtest.Acquire(t, s, "k")
-	if !lost() {
-		t.Error("no answer was lost")
-	}
-	proxy.HangUp()
-	if err := l.Renew(t.Context(), time.Minute); err != nil {
-		t.Error(err)
-	}
-	backendtest.LosesData(t, func() backends.Store { return s }, server.RestartEmpty)
+	open := driver.Opener(t, "redis://"+proxy.Addr())
+	backendtest.Reconnects(t, proxy, "EVAL", open)
+	backendtest.LosesData(t, open, server.RestartEmpty)
 }
 
 // FOV-05: a server that is full, or cannot save.
 func TestFullServer(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	s := open(t, server.URL())
+	s := driver.Open(t, server.URL())
 	server.Must("CONFIG", "SET", "maxmemory", "500kb") // less than an empty server takes
 	backendtest.Refuses(t, s, backendtest.Temporary, "OOM.*raise maxmemory")
 	server.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
@@ -147,11 +129,11 @@ func TestFullServer(t *testing.T) {
 func TestWaitersReuseConnections(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	holder := lease.New(open(t, server.URL()), backends.Options{})
-	l := backendtest.Acquire(t, open(t, server.URL()), "k")
+	holder := lease.New(driver.Open(t, server.URL()), backends.Options{})
+	l := backendtest.Acquire(t, driver.Open(t, server.URL()), "k")
 	var all sync.WaitGroup
 	for range 50 {
-		b := lease.New(open(t, server.URL()), backends.Options{})
+		b := lease.New(driver.Open(t, server.URL()), backends.Options{})
 		all.Go(func() {
 			r := backendtest.Request("k")
 			for {
@@ -160,9 +142,7 @@ func TestWaitersReuseConnections(t *testing.T) {
 					return
 				}
 				if l, err := b.Acquire(t.Context(), r); err == nil {
-					if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-						t.Error(err)
-					}
+					backendtest.Release(t, l)
 					return
 				}
 			}
@@ -174,9 +154,7 @@ func TestWaitersReuseConnections(t *testing.T) {
 	}
 	before, _ := server.Info("stats")
 	began := time.Now()
-	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Fatal(err)
-	}
+	backendtest.Release(t, l)
 	all.Wait()
 	after, _ := server.Info("stats")
 	t.Logf("50 waiters ran in %v; %s connections and %s commands before, %s and %s after", time.Since(began),
@@ -205,50 +183,41 @@ func TestSentinelFailover(t *testing.T) {
 	if err := os.WriteFile(file, []byte("other\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	store := open(t, s.URL()+"?wait_replicas=1&sentinel_password_file="+file)
+	store := driver.Open(t, s.URL()+"?wait_replicas=1&sentinel_password_file="+file)
 	l := backendtest.Acquire(t, store, "k")
 	for i, change := range []func(){func() { s.Failover() }, func() { old := s.Master(); old.Kill(); s.Replaced(old) }} {
 		for !everywhere(s.Master(), 2-i) { // else the new master may be one that has not seen the lease
 			time.Sleep(5 * time.Millisecond)
 		}
 		change()
-		if err := backendtest.Beat(t, l); err != nil {
-			t.Errorf("Renew after change %d: %v", i, err)
-		}
+		backendtest.Renew(t, l)
 	}
 	s.Sentinels[0].Freeze()
-	backendtest.Acquire(t, open(t, s.URL()+"?sentinel_password_file="+file), "k2")
-	backendtest.Refuses(t, open(t, s.URL()), backendtest.Permanent, "NOAUTH.*sentinel_password_file")
-	backendtest.Refuses(t, open(t, s.URL()+"x?sentinel_password_file="+file), backendtest.Permanent, "check the master's name")
+	backendtest.Acquire(t, driver.Open(t, s.URL()+"?sentinel_password_file="+file), "k2")
+	backendtest.Refuses(t, driver.Open(t, s.URL()), backendtest.Permanent, "NOAUTH.*sentinel_password_file")
+	backendtest.Refuses(t, driver.Open(t, s.URL()+"x?sentinel_password_file="+file), backendtest.Permanent, "check the master's name")
 }
 
 // A cluster: keys on all servers, and a failover.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartCluster(t, testserver.RedisConfig{})
-	s := open(t, "redis+cluster://"+c.Nodes[0].Addr()+","+c.Nodes[1].Addr())
-	b := lease.New(s, backends.Options{})
-	held := map[string]backends.Lease{}
+	s := driver.Open(t, "redis+cluster://"+c.Nodes[0].Addr()+","+c.Nodes[1].Addr())
+	var held []backends.Lease
 	for _, key := range []string{"{k", "k}", "{}", "{a}{b}", "ключ", "a/b", "..", "x1", "x2", "x3"} {
-		held[key] = backendtest.Acquire(t, s, key)
+		held = append(held, backendtest.Acquire(t, s, key))
 	}
-	if all, err := b.Status(t.Context()); err != nil || len(all) != len(held) {
-		t.Errorf("Status = %+v, %v", all, err)
-	}
+	backendtest.Sees(t, s, len(held))
 
 	c.Failover("{00}")
-	for key, l := range held {
-		if err := backendtest.Beat(t, l); err != nil {
-			t.Errorf("%s: %v", key, err)
-		}
+	for _, l := range held {
+		backendtest.Renew(t, l)
 	}
 	if old := c.MasterOf("{00}"); old != c.Nodes[0] && old != c.Nodes[1] {
 		old.Kill()
 	}
-	for key, l := range held {
-		if err := backendtest.Beat(t, l); err != nil {
-			t.Errorf("%s: %v", key, err)
-		}
+	for _, l := range held {
+		backendtest.Renew(t, l)
 	}
 }
 
@@ -268,15 +237,11 @@ func TestQuorum(t *testing.T) {
 	l := backendtest.Acquire(t, s, "k")
 	for _, r := range q.Servers {
 		r.RestartEmpty()
-		if err := backendtest.Beat(t, l); err != nil {
-			t.Errorf("Renew: %v", err)
-		}
+		backendtest.Renew(t, l)
 	}
 	q.Servers[0].Freeze()
 	began := time.Now()
-	if err := backendtest.Acquire(t, openQuorum(t, hosts...), "k2").Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Error(err)
-	}
+	backendtest.Release(t, backendtest.Acquire(t, openQuorum(t, hosts...), "k2"))
 	took := time.Since(began)
 	if t.Logf("a run with one server frozen takes %v", took); took > 1500*time.Millisecond {
 		t.Errorf("a run with one server frozen takes %v", took)
@@ -298,7 +263,7 @@ func TestRights(t *testing.T) {
 			server.Must(strings.Fields(line)...)
 		}
 	}
-	s := open(t, "redis://lockrun:PASSWORD@"+server.Addr()+"/1")
+	s := driver.Open(t, "redis://lockrun:PASSWORD@"+server.Addr()+"/1")
 	b := lease.New(s, backends.Options{})
 	l := backendtest.Acquire(t, s, "k")
 	woken := make(chan error)
@@ -309,24 +274,11 @@ func TestRights(t *testing.T) {
 	if err := errors.Join(l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}), <-woken); err != nil {
 		t.Error(err)
 	}
-	for _, c := range s.(backends.Doctor).Doctor(t.Context()) {
-		if !c.OK {
-			t.Errorf("%+v", c)
-		}
-	}
-	u, err := backends.ParseURL("redis://lockrun-reader:PASSWORD@" + server.Addr() + "/1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	reader, err := lease.Over(redis.Open)(t.Context(), u, backends.Options{ReadOnly: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
-	if all, err := reader.Status(t.Context()); err != nil || len(all) != 1 {
-		t.Errorf("Status = %+v, %v", all, err)
-	}
-	if all, err := reader.History(t.Context(), backends.Query{}); err != nil || len(all) != 1 {
+	backendtest.Findings(t, s, `^(advice .*\n?)*$`)
+	readOnly := backends.Options{ReadOnly: true}
+	reader := driver.OpenWith(t, "redis://lockrun-reader:PASSWORD@"+server.Addr()+"/1", readOnly)
+	backendtest.Sees(t, reader, 1)
+	if all, err := lease.New(reader, readOnly).History(t.Context(), backends.Query{}); err != nil || len(all) != 1 {
 		t.Errorf("History = %+v, %v", all, err)
 	}
 }

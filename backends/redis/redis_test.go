@@ -1,8 +1,7 @@
 package redis_test
 
 import (
-	"fmt"
-	"sync/atomic"
+	"crypto/rand"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
@@ -11,27 +10,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// open opens a URL as a run does.
-func open(t testing.TB, url string) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := redis.Open(u, backends.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	return s
-}
+var driver = backendtest.Driver[backends.Store](redis.Open)
 
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	var n atomic.Int64
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
-		url := fmt.Sprintf("%s?prefix=test%d:", server.URL(), n.Add(1))
-		return func() backends.Store { return open(t, url) }
+		return driver.Opener(t, server.URL()+"?prefix="+rand.Text()+":")
 	})
 }

@@ -1,18 +1,19 @@
 package sqldb_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // database is a server of either kind.
@@ -38,11 +39,11 @@ func TestMariaDBFaults(t *testing.T) {
 	d.faults(t)
 
 	table := made(t, d.url)
-	backendtest.Findings(t, open(t, table), "^advice durability: innodb_flush_log_at_trx_commit=2; change")
+	backendtest.Findings(t, driver.Open(t, table), "^advice durability: innodb_flush_log_at_trx_commit=2; change")
 	d.exec("ALTER USER reader ACCOUNT LOCK")
-	backendtest.Refuses(t, open(t, d.as(table, "reader")), backendtest.Permanent, "unlock the account")
+	backendtest.Refuses(t, driver.Open(t, d.as(table, "reader")), backendtest.Permanent, "unlock the account")
 	d.exec("CREATE TRIGGER disk BEFORE INSERT ON " + tableOf(table) + " FOR EACH ROW SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 1114")
-	backendtest.Refuses(t, open(t, table), backendtest.Temporary, "server's disk")
+	backendtest.Refuses(t, driver.Open(t, table), backendtest.Temporary, "server's disk")
 }
 
 func TestPostgresFaults(t *testing.T) {
@@ -54,15 +55,16 @@ func TestPostgresFaults(t *testing.T) {
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE ROLE " + user + " LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT " + rights + " ON TABLES TO " + user)
 	}
+	testWatchWithoutNotification(t, p)
 	d.faults(t)
 
 	d.exec("ALTER ROLE reader CONNECTION LIMIT 0")
-	backendtest.Refuses(t, open(t, d.as(d.url, "reader")), backendtest.Temporary, "allow more connections")
+	backendtest.Refuses(t, driver.Open(t, d.as(d.url, "reader")), backendtest.Temporary, "allow more connections")
 	d.exec("CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE USING ERRCODE = TG_ARGV[0]; END'")
 	for condition, want := range map[string]string{"disk_full": "server's disk", "lock_not_available": "end the transaction", "cannot_connect_now": "has started"} {
 		table := made(t, d.url)
 		d.exec("CREATE TRIGGER fail BEFORE INSERT ON " + tableOf(table) + " EXECUTE FUNCTION fail(" + condition + ")")
-		backendtest.Refuses(t, open(t, table), backendtest.Temporary, want)
+		backendtest.Refuses(t, driver.Open(t, table), backendtest.Temporary, want)
 	}
 }
 
@@ -98,7 +100,7 @@ func (d *database) testErrors(t *testing.T) {
 	d.exec("CREATE TABLE " + name + " (name VARCHAR(99) PRIMARY KEY, version VARCHAR(99), data VARCHAR(99))")
 	other := newTable(d.url)
 	d.exec("CREATE TABLE " + tableOf(other) + " (job VARCHAR(99))")
-	backendtest.WrongAddresses(t, func(addr string) backends.Store { return open(t, at(addr)) })
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, at(addr)) })
 	for raw, want := range map[string]string{
 		strings.Replace(table, "/lockrun?", "/absent?", 1):          "absent.*create the database",
 		strings.Replace(d.as(table, "clerk"), "secret", "wrong", 1): "check user and password",
@@ -109,16 +111,16 @@ func (d *database) testErrors(t *testing.T) {
 		other:                 "is not lockrun's",
 		table + "&tls=true":   "does not offer TLS",
 	} {
-		backendtest.Refuses(t, open(t, raw), backendtest.Permanent, want)
+		backendtest.Refuses(t, driver.Open(t, raw), backendtest.Permanent, want)
 	}
-	backendtest.Findings(t, open(t, d.as(table, "reader")), "^failed writing: .*grant the user")
+	backendtest.Findings(t, driver.Open(t, d.as(table, "reader")), "^failed writing: .*grant the user")
 	d.exec("INSERT INTO " + tableOf(table) + " VALUES ('k/foreign', '1', '42')")
-	backendtest.Foreign(t, open(t, table))
-	if err := open(t, foreign).(backends.Initer).Init(t.Context()); err == nil {
+	backendtest.Foreign(t, driver.Open(t, table))
+	if err := driver.Open(t, foreign).(backends.Initer).Init(t.Context()); err == nil {
 		t.Error("init accepts somebody else's table")
 	}
 	for what, raw := range map[string]string{"a user who may only SELECT": d.as(table, "reader"), "a Unix socket": table + "&socket=" + d.socket} {
-		if _, _, err := open(t, raw).Load(t.Context(), "k/x"); err != nil {
+		if _, _, err := driver.Open(t, raw).Load(t.Context(), "k/x"); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -130,7 +132,7 @@ func (d *database) testFrozen(t *testing.T) { backendtest.Frozen(t, fresh(t, d.u
 // CON-02, CON-07: a lost answer is asked for again, and an idle connection that was cut is nobody's concern.
 func (d *database) testLostAnswers(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	s := open(t, d.as(strings.Replace(made(t, d.url), d.addr, p.Addr(), 1), "clerk"))
+	s := driver.Open(t, d.as(strings.Replace(made(t, d.url), d.addr, p.Addr(), 1), "clerk"))
 	is, _, err := s.Swap(t.Context(), "k/x", "", nil)
 	for i, spoil := range []func(){
 		func() { p.LoseReply("UPDATE", testserver.CloseIt) },
@@ -156,7 +158,7 @@ func (d *database) testLostAnswers(t *testing.T) {
 // The design counts on one exchange a method, also for the first one of a process.
 func (d *database) testExchanges(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	s := open(t, strings.Replace(made(t, d.url), d.addr, p.Addr(), 1))
+	s := driver.Open(t, strings.Replace(made(t, d.url), d.addr, p.Addr(), 1))
 	const login = 1
 	_, _, err := s.Load(t.Context(), "k/x", "k/y")
 	if n := p.Requests(); err != nil || n != login+1 {
@@ -171,53 +173,43 @@ func (d *database) testExchanges(t *testing.T) {
 func (d *database) testCrowd(t *testing.T) {
 	for _, level := range []string{"READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
 		d.exec(fmt.Sprintf(d.level, level))
-		table, won, refused := newTable(d.url), 0, 0
-		var mu sync.Mutex
+		table := newTable(d.url)
+		var won atomic.Int32
 		var all sync.WaitGroup
 		start := make(chan struct{})
 		for range 30 {
-			b := lease.New(open(t, table), backends.Options{})
+			s := driver.Open(t, table)
 			all.Go(func() {
 				<-start
-				if err := b.(backends.Initer).Init(t.Context()); err != nil {
-					t.Errorf("%s: %v", level, err)
-				}
-				_, err := b.Acquire(t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: time.Minute, Slots: 1})
-				mu.Lock()
-				defer mu.Unlock()
-				if held := new(backends.HeldError); errors.As(err, &held) {
-					refused++
-				} else if err == nil {
-					won++
-				} else {
+				err := cmp.Or(s.(backends.Initer).Init(t.Context()), backendtest.Try(t.Context(), s, "k"))
+				if err == nil {
+					won.Add(1)
+				} else if !errors.As(err, new(*backends.HeldError)) {
 					t.Errorf("%s: %v", level, err)
 				}
 			})
 		}
 		close(start)
-		all.Wait()
-		if won != 1 || refused != 29 {
-			t.Errorf("%s: %d won, %d were refused", level, won, refused)
+		if all.Wait(); won.Load() != 1 {
+			t.Errorf("%s: %d won", level, won.Load())
 		}
 	}
 }
 
 func (d *database) testLostData(t *testing.T) {
 	table := made(t, d.url)
-	backendtest.LosesData(t, func() backends.Store { return open(t, table) }, func() { d.exec("DELETE FROM " + tableOf(table)) })
+	backendtest.LosesData(t, driver.Opener(t, table), func() { d.exec("DELETE FROM " + tableOf(table)) })
 }
 
 // FOV-04: a server that is read-only is no loss, and is looked for again.
 func (d *database) testReadOnly(t *testing.T) {
 	table := made(t, d.url)
 	p := testserver.StartProxy(t, d.addr)
-	s := open(t, d.as(strings.Replace(table, d.addr, p.Addr(), 1), "clerk"))
+	s := driver.Open(t, d.as(strings.Replace(table, d.addr, p.Addr(), 1), "clerk"))
 	d.exec(fmt.Sprintf(d.readOnly, "ON"))
 	before := p.Accepted()
 	for range 2 {
-		if err := swap(t, s, "k/x", ""); err == nil || backends.IsPermanent(err) || !strings.Contains(err.Error(), "primary") {
-			t.Errorf("a read-only server answers %v", err)
-		}
+		backendtest.Fails(t, swap(t, s, "k/x", ""), backendtest.Temporary, "primary")
 	}
 	if n := p.Accepted() - before; n != 2 {
 		t.Errorf("%d connections; a new primary would not be found", n)
@@ -232,18 +224,16 @@ func TestPostgresPromotion(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	table := made(t, primary.URL())
-	if err := swap(t, open(t, table), "k/x", ""); err != nil {
+	if err := swap(t, driver.Open(t, table), "k/x", ""); err != nil {
 		t.Fatal(err)
 	}
 	replica := testserver.StartPostgres(t, testserver.PostgresConfig{Of: primary})
-	s := open(t, strings.Replace(table, primary.Addr(), replica.Addr(), 1))
+	s := driver.Open(t, strings.Replace(table, primary.Addr(), replica.Addr(), 1))
 	items, _, err := s.Load(t.Context(), "k/x")
 	if err != nil || items[0].Version == "" {
 		t.Fatalf("the replica has %+v, %v", items, err)
 	}
-	if err := swap(t, s, "k/x", items[0].Version); err == nil || !strings.Contains(err.Error(), "primary") {
-		t.Errorf("a replica answers %v", err)
-	}
+	backendtest.Fails(t, swap(t, s, "k/x", items[0].Version), backendtest.Temporary, "primary")
 	primary.Kill()
 	replica.Promote()
 	if err := swap(t, s, "k/x", items[0].Version); err != nil {
@@ -252,11 +242,9 @@ func TestPostgresPromotion(t *testing.T) {
 }
 
 // Behind a pooler nobody is told of a change, so a waiter looks as well.
-func TestPostgresWatchWithoutNotification(t *testing.T) {
-	t.Parallel()
-	p := testserver.StartPostgres(t, testserver.PostgresConfig{})
+func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 	table := made(t, p.URL())
-	s := open(t, table)
+	s := driver.Open(t, table)
 	is, _, err := s.Swap(t.Context(), "k/x", "", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -281,7 +269,7 @@ func TestTLS(t *testing.T) {
 			table: "", table + "&server_name=localhost": "",
 			plain: "add tls=true", plain + "?tls=true": "ca", table + "&server_name=other.example": "other.example",
 		} {
-			_, _, err := open(t, raw).Load(backendtest.Within(t, 10*time.Second), "k/x")
+			_, _, err := driver.Open(t, raw).Load(backendtest.Within(t, 10*time.Second), "k/x")
 			if word == "" && err != nil || word != "" && (!backends.IsPermanent(err) || !strings.Contains(err.Error(), word)) {
 				t.Errorf("%s: %v, want %q", raw, err, word)
 			}
@@ -294,7 +282,7 @@ func TestMariaDBClock(t *testing.T) {
 	t.Parallel()
 	fold := time.Date(2024, 10, 27, 0, 59, 59, 0, time.UTC)
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{Clock: fold, Env: []string{"TZ=Europe/Berlin"}})
-	s := open(t, made(t, m.URL()))
+	s := driver.Open(t, made(t, m.URL()))
 	began := time.Now()
 	for last := fold.Add(-time.Second); last.Before(fold.Add(2 * time.Second)); {
 		_, now, err := s.Load(t.Context(), "k/x")
@@ -310,10 +298,9 @@ func TestGalera(t *testing.T) {
 	t.Parallel()
 	g := testserver.StartGalera(t, testserver.MariaDBConfig{})
 	table := made(t, g.Nodes[0].URL())
-	node := 0
+	var node atomic.Int32
 	open := func() backends.Store {
-		node++
-		return open(t, strings.Replace(table, g.Nodes[0].Addr(), g.Nodes[node%3].Addr(), 1))
+		return driver.Open(t, strings.Replace(table, g.Nodes[0].Addr(), g.Nodes[node.Add(1)%3].Addr(), 1))
 	}
 	all := []backends.Store{open(), open(), open()}
 	version := ""
@@ -324,29 +311,18 @@ func TestGalera(t *testing.T) {
 		}
 		version = is.Version
 	}
-	var mu sync.Mutex
-	backendtest.Contend(t, func() backends.Store { mu.Lock(); defer mu.Unlock(); return open() }, backendtest.Fight{})
+	backendtest.Contend(t, open, backendtest.Fight{})
 
 	held := backendtest.Acquire(t, all[2], "held") // on the first node
 	g.Nodes[1].Kill()
-	if err := backendtest.Beat(t, held); err != nil {
-		t.Errorf("with two of three nodes: %v", err)
-	}
+	backendtest.Renew(t, held)
 	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
 	backendtest.Refuses(t, all[2], backendtest.Temporary, "nodes of the cluster")
 }
 
 func TestURLs(t *testing.T) {
-	for raw, word := range map[string]string{
+	backendtest.WrongURLs(t, driver, map[string]string{
 		"mysql://h/db": "user", "postgres://u@h": "database", "mysql://u@h1,h2/db": "one host", "postgres://u@h/db?sslmode=x": "sslmode",
 		"mysql://u@h/db?socket=m.sock": "absolute", "mysql://u@h/db?table=a.b": "table", "mysql://u@h/db?ca=/none": "/none",
-	} {
-		u, err := backends.ParseURL(raw)
-		if err == nil {
-			_, err = opened(u)
-		}
-		if usage := new(backends.UsageError); !errors.As(err, &usage) || !strings.Contains(err.Error(), word) {
-			t.Errorf("%s: %v", raw, err)
-		}
-	}
+	})
 }

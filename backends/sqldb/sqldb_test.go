@@ -12,6 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
+var driver = backendtest.Driver[backends.Store](sqldb.Open)
+
 func TestMariaDB(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
@@ -44,32 +46,13 @@ func newTable(raw string) string {
 }
 
 func fresh(t *testing.T, raw string) backendtest.Opener {
-	raw = made(t, raw)
-	return func() backends.Store { return open(t, raw) }
-}
-
-func opened(u *backends.URL) (backends.Store, error) { return sqldb.Open(u, backends.Options{}) }
-
-func open(t *testing.T, raw string) backends.Store {
-	t.Helper()
-	u, err := backends.ParseURL(raw)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, err := opened(u)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	return s
+	return driver.Opener(t, made(t, raw))
 }
 
 // made is the URL of a new table.
 func made(t *testing.T, raw string) string {
 	t.Helper()
 	raw = newTable(raw)
-	if err := open(t, raw).(backends.Initer).Init(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	driver.Init(t, raw)
 	return raw
 }

@@ -1,11 +1,9 @@
 package sqlite
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -22,85 +20,6 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/lease"
 )
-
-// helper makes the test binary one run of lockrun: PATH KEY, and "hold" if it keeps the lease until it is killed.
-const helper = "LOCKRUN_SQLITE_TEST"
-
-func TestMain(m *testing.M) {
-	if os.Getenv(helper) == "" {
-		os.Exit(m.Run())
-	}
-	syscall.Umask(0o077) // the least friendly one
-	fmt.Println("ready")
-	_, _ = io.Copy(io.Discard, os.Stdin)
-	fmt.Println(play(os.Args[1], os.Args[2], os.Args[3] == "hold"))
-}
-
-func play(path, key string, hold bool) string {
-	s, err := Open(&backends.URL{Scheme: "sqlite", Path: path}, backends.Options{})
-	if err != nil {
-		return err.Error()
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), backends.DefaultTimeout)
-	defer cancel()
-	b := lease.New(s, backends.Options{})
-	l, err := b.Acquire(ctx, request(key))
-	if refused := (*backends.HeldError)(nil); errors.As(err, &refused) {
-		return "skipped"
-	}
-	if err != nil {
-		return err.Error()
-	}
-	if hold {
-		fmt.Println("held")
-		select {}
-	}
-	if err := errors.Join(l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}), b.Close()); err != nil {
-		return err.Error()
-	}
-	return "ran"
-}
-
-func request(key string) backends.Request {
-	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "test", TTL: time.Hour, Slots: 1, Last: true}
-}
-
-type proc struct {
-	*exec.Cmd
-	in  io.Closer
-	out *bufio.Scanner
-}
-
-// start starts a helper, as another user if who is not nil. It waits for its turn.
-func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
-	t.Helper()
-	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &proc{Cmd: exec.Command("/proc/self/fd/3", append(args, "")...)}
-	self, err := os.Open(exe)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer self.Close()
-	p.ExtraFiles, p.Env, p.SysProcAttr = []*os.File{self}, append(os.Environ(), helper+"=1"), &syscall.SysProcAttr{Credential: who}
-	in, err1 := p.StdinPipe()
-	out, err2 := p.StdoutPipe()
-	if err := errors.Join(err1, err2, p.Start()); err != nil {
-		t.Fatal(err)
-	}
-	p.in, p.out = in, bufio.NewScanner(out)
-	t.Cleanup(p.kill)
-	if line := p.line(); line != "ready" {
-		t.Fatalf("the helper says %q", line)
-	}
-	return p
-}
-
-func (p *proc) line() string { p.out.Scan(); return p.out.Text() }
-func (p *proc) kill()        { _ = p.Process.Kill(); _ = p.Wait() }
-func (p *proc) run() string  { p.in.Close(); return p.line() }
 
 func file(t *testing.T) string { return filepath.Join(t.TempDir(), "lockrun.db") }
 
@@ -178,10 +97,7 @@ func TestCrowdBehindALongWrite(t *testing.T) {
 func TestDeadHolder(t *testing.T) {
 	path := file(t)
 	b := backend(t, path)
-	p := start(t, nil, path, "k", "hold")
-	if line := p.run(); line != "held" {
-		t.Fatal(line)
-	}
+	p := hold(t, nil, path)
 	woken := make(chan error)
 	go func() { woken <- b.Wait(t.Context(), request("k")) }()
 	select {
@@ -203,11 +119,7 @@ func TestDeadHolder(t *testing.T) {
 func TestGuard(t *testing.T) {
 	path := file(t)
 	s := opened(t, path, backends.Options{})
-	if err := s.Init(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	p := start(t, nil, path, "k", "hold")
-	p.run()
+	hold(t, nil, path)
 	data, _, err := s.Load(t.Context(), lease.KeyName("k"))
 	if err != nil {
 		t.Fatal(err)
@@ -271,8 +183,7 @@ func TestClock(t *testing.T) {
 	if d := read(); d != 0 {
 		t.Errorf("the clock is off by %v", d)
 	}
-	p := start(t, nil, path, "k", "hold")
-	p.run()
+	p := hold(t, nil, path)
 	for _, off := range []time.Duration{-time.Hour, time.Hour} {
 		if set(boottime.BootID(), off); read() != off {
 			t.Errorf("the clock jumped during a hold: it is off by %v, not %v", read(), off)
@@ -306,10 +217,7 @@ func TestForeignFiles(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		_, err := backend(t, path).Acquire(ctx, request("k"))
 		cancel()
-		e := (*backends.Error)(nil)
-		if !errors.As(err, &e) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") || e.Remedy == "" || e.Permanent == strings.Contains(want, "locked") {
-			t.Errorf("want %q, got %v", want, err)
-		}
+		backendtest.Fails(t, err, !strings.Contains(want, "locked"), want)
 		if after, _ := os.ReadFile(path); string(after) != string(before) {
 			t.Errorf("%s: the file was changed", want)
 		}
@@ -359,11 +267,7 @@ func TestUsersOfAGroup(t *testing.T) {
 		}
 		path := filepath.Join(dir, "lockrun.db")
 		for _, who := range append(order, order...) {
-			p := start(t, who, path, "k", "hold")
-			if line := p.run(); line != "held" {
-				t.Fatalf("%v: %s", who, line)
-			}
-			p.kill()
+			hold(t, who, path).kill()
 		}
 		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "permission denied") {
 			t.Errorf("a stranger is told %s", line)
@@ -404,9 +308,7 @@ func TestFullDisk(t *testing.T) {
 			t.Fatalf("renewal %d: %v", i, err)
 		}
 	}
-	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Errorf("Release = %v", err)
-	}
+	backendtest.Release(t, l)
 }
 
 func TestDoctor(t *testing.T) {

@@ -30,9 +30,7 @@ func TestLinkedFile(t *testing.T) {
 	if line := start(t, nil, path, "k").run(); line != "skipped" {
 		t.Errorf("beside a run that uses the link: %s", line)
 	}
-	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
-		t.Errorf("Release = %v", err)
-	}
+	backendtest.Release(t, l)
 }
 
 // SQLite keeps part of the database in files beside it. A container that has only the database itself would not see them.

@@ -14,33 +14,14 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// initialised opens a store after lockrun init.
-func initialised(t *testing.T, url string) *Store {
-	t.Helper()
-	s := open(t, url, backends.Options{})
-	if err := s.Init(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-func acquire(t *testing.T, b backends.Backend) backends.Lease {
-	t.Helper()
-	l, err := b.Acquire(backendtest.Within(t, 30*time.Second), backendtest.Request("k"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
 // Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
 func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	certs := testserver.NewCerts(t)
 	secure := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{TLS: certs})
 	with := func(url, login string) string { return strings.Replace(url, "://", "://"+login+"@", 1) }
-	initialised(t, with(plain.URL("/closed"), "me:right"))
-	acquire(t, lease.New(initialised(t, secure.URL("/x")), backends.Options{}))
-	at := func(url string) backends.Store { return open(t, url, backends.Options{}) }
+	driver.Init(t, with(plain.URL("/closed"), "me:right"))
+	backendtest.Acquire(t, driver.Init(t, secure.URL("/x")), "k")
+	at := func(url string) backends.Store { return driver.Open(t, url) }
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at("zookeeper://" + addr) })
 	backendtest.Refuses(t, at("zookeeper://"+backendtest.Answering(t, "220 mail.example ESMTP")), backendtest.Temporary, "no ZooKeeper server")
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()), backendtest.Temporary, "tls=true")
@@ -51,7 +32,7 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without a login")
 	backendtest.Refuses(t, at(with(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check user and password")
 
-	s := initialised(t, plain.URL("/shared"))
+	s := driver.Init(t, plain.URL("/shared"))
 	if _, err := s.ask(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +43,7 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	if _, err := s.ask(t.Context(), ephemeral); err != nil {
 		t.Fatal(err)
 	}
-	backendtest.Fails(t, open(t, plain.URL("/ephemeral"), backends.Options{}).Init(t.Context()), backendtest.Permanent, "error -108; check the path")
+	backendtest.Fails(t, driver.Open(t, plain.URL("/ephemeral")).Init(t.Context()), backendtest.Permanent, "error -108; check the path")
 }
 
 func TestWrongURLs(t *testing.T) {
@@ -71,16 +52,16 @@ func TestWrongURLs(t *testing.T) {
 
 func TestInitPlanWithLogin(t *testing.T) {
 	const want = "addauth digest USER:PASSWORD\ncreate /x \"\" auth::cdrwa\ncreate /x/clock \"\" auth::cdrwa\n"
-	if got := open(t, "zookeeper://me:secret@h/x", backends.Options{}).InitPlan(); got != want {
+	if got := driver.Open(t, "zookeeper://me:secret@h/x").InitPlan(); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func testFrozenServer(t *testing.T, server *testserver.ZooKeeper) {
-	if initialised(t, server.URL("/frozen")).Blur() != 0 {
+	if driver.Init(t, server.URL("/frozen")).Blur() != 0 {
 		t.Error("the clock of a single server is blurred")
 	}
-	backendtest.Frozen(t, func() backends.Store { return open(t, server.URL("/frozen"), backends.Options{}) }, server)
+	backendtest.Frozen(t, driver.Opener(t, server.URL("/frozen")), server)
 }
 
 // A holder learns at its next beat that the server has forgotten the lease, whoever has it by now.
@@ -91,7 +72,7 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 	}
 	_, folder, _ := strings.Cut(conf, "dataDir=")
 	folder, _, _ = strings.Cut(folder, "\n")
-	reopen := func() backends.Store { return initialised(t, server.URL("/x")) }
+	reopen := func() backends.Store { return driver.Init(t, server.URL("/x")) }
 	backendtest.LosesData(t, reopen, server.RestartEmpty)
 	backup := t.TempDir()
 	if err := os.CopyFS(backup, os.DirFS(folder)); err != nil {
@@ -109,23 +90,22 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 // CNC-05 and CON-02: an answer is lost, with the connection or without. The next try finds what the first one did.
 func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 	proxy := testserver.StartProxy(t, server.Addr())
-	initialised(t, server.URL("/answers"))
-	b := lease.New(open(t, "zookeeper://"+proxy.Addr()+"/answers", backends.Options{}), backends.Options{})
+	driver.Init(t, server.URL("/answers"))
+	s := driver.OpenWith(t, "zookeeper://"+proxy.Addr()+"/answers", backends.Options{Timeout: backends.DefaultTimeout})
+	b := lease.New(s, backends.Options{})
 	for _, after := range []testserver.After{testserver.KeepOpen, testserver.CloseIt} {
 		var l backends.Lease
 		for i, f := range []func() error{
-			func() error { l = acquire(t, b); return nil },
-			func() error { return l.Renew(backendtest.Within(t, 30*time.Second), time.Minute) },
-			func() error {
-				return l.Release(backendtest.Within(t, 30*time.Second), backends.End{Outcome: backends.Succeeded})
-			},
+			func() (err error) { l, err = b.Acquire(t.Context(), backendtest.Request("k")); return err },
+			func() error { return l.Renew(t.Context(), time.Minute) },
+			func() error { return l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}) },
 		} {
 			lost, began := proxy.LoseReply(`"lockrun":1`, after), time.Now()
 			if err := f(); err != nil || !lost() || time.Since(began) > 5*time.Second {
-				t.Errorf("step %d: %v after %v; the answer was lost: %v", i, err, time.Since(began), lost())
+				t.Fatalf("step %d: %v after %v; the answer was lost: %v", i, err, time.Since(began), lost())
 			}
 		}
-		acquire(t, b)
+		backendtest.Acquire(t, s, "k")
 		lost := proxy.LoseReply(`"lockrun":1`, after)
 		if broken, err := b.Break(backendtest.Within(t, 30*time.Second), "k", 0, "ann"); err != nil || len(broken) != 1 || !lost() {
 			t.Errorf("unlock: %+v, %v", broken, err)
@@ -139,8 +119,8 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 
 // A user who may only read sees everything.
 func testReader(t *testing.T, server *testserver.ZooKeeper) {
-	s := initialised(t, strings.Replace(server.URL("/reader"), "://", "://me:secret@", 1))
-	acquire(t, lease.New(s, backends.Options{}))
+	s := driver.Init(t, strings.Replace(server.URL("/reader"), "://", "://me:secret@", 1))
+	backendtest.Acquire(t, s, "k")
 	for _, node := range []string{"/reader", "/reader/clock", "/reader/k", "/reader/k/k"} {
 		acl := text(text(number(number(text(nil, node), 2), 31), "auth"), "")
 		acl = number(text(text(number(acl, 1), "world"), "anyone"), anyVersion)
@@ -148,14 +128,14 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 			t.Fatal(answers, err)
 		}
 	}
-	reader := lease.New(open(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
+	reader := lease.New(driver.OpenWith(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
 	all, err := reader.Status(t.Context())
 	if err != nil || len(all) != 1 || all[0].State != backends.Held || *all[0].ExpiresIn > time.Minute {
 		t.Errorf("%+v, %v", all, err)
 	}
 	synctest.Test(t, func(t *testing.T) { // in here, the host's clock can be moved
 		time.Sleep(time.Until(all[0].AcquiredAt.Add(5 * time.Hour)))
-		ahead := lease.New(open(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
+		ahead := lease.New(driver.OpenWith(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
 		if all, err := ahead.Status(t.Context(), "k"); err != nil || all[0].State != backends.Held {
 			t.Errorf("a host whose clock is ahead sees %+v, %v", all, err)
 		}
@@ -170,16 +150,13 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 func TestEnsemble(t *testing.T) {
 	t.Parallel()
 	e := testserver.StartEnsemble(t, 3, testserver.ZooKeeperConfig{})
-	s := initialised(t, e.URL("/x"))
-	b := lease.New(s, backends.Options{})
-	l := acquire(t, b)
+	s := driver.Init(t, e.URL("/x"))
+	l := backendtest.Acquire(t, s, "k")
 	if s.Blur() == 0 {
 		t.Error("three servers have one clock")
 	}
 	e.Leader().Kill()
-	if err := backendtest.Beat(t, l); err != nil {
-		t.Error(err)
-	}
+	backendtest.Renew(t, l)
 	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	e.Followers()[0].Freeze()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {

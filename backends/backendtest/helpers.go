@@ -1,0 +1,143 @@
+package backendtest
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// Driver is the Open function of a store of type S.
+type Driver[S backends.Store] func(*backends.URL, backends.Options) (backends.Store, error)
+
+// Open opens a store, and closes it when the test ends.
+func (d Driver[S]) Open(t *testing.T, url string) S {
+	t.Helper()
+	return d.OpenWith(t, url, backends.Options{})
+}
+
+// OpenWith is Open with options.
+func (d Driver[S]) OpenWith(t *testing.T, url string, o backends.Options) S {
+	t.Helper()
+	u, err := backends.ParseURL(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := d(u, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	return s.(S)
+}
+
+// Opener returns a function that opens the store at url.
+func (d Driver[S]) Opener(t *testing.T, url string) Opener {
+	return func() backends.Store { return d.Open(t, url) }
+}
+
+// Init is Open, followed by what lockrun init does.
+func (d Driver[S]) Init(t *testing.T, url string) S {
+	t.Helper()
+	s := d.Open(t, url)
+	if err := any(s).(backends.Initer).Init(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// Within returns a context that ends after d.
+func Within(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// Request returns the request of a new run.
+func Request(key string) backends.Request {
+	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
+}
+
+// Try asks once for a lease.
+func Try(ctx context.Context, s backends.Store, key string) error {
+	_, err := lease.New(s, backends.Options{}).Acquire(ctx, Request(key))
+	return err
+}
+
+// Acquire takes a lease. It asks again while the answer is unknown, as a run does.
+func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
+	t.Helper()
+	ctx, b, r := Within(t, patience), lease.New(s, backends.Options{}), Request(key)
+	if err := backends.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// beat renews a lease until the store answers, as a heartbeat does.
+func beat(t *testing.T, l backends.Lease) error {
+	return backends.UntilAnswered(Within(t, 2*patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
+}
+
+// Renew checks that a heartbeat finds the lease still held.
+func Renew(t *testing.T, l backends.Lease) {
+	t.Helper()
+	if err := beat(t, l); err != nil {
+		t.Errorf("Renew = %v", err)
+	}
+}
+
+// Release ends a run as a success.
+func Release(t *testing.T, l backends.Lease) {
+	t.Helper()
+	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
+		t.Errorf("Release = %v", err)
+	}
+}
+
+// Sees checks that lockrun status lists n keys. It asks again while the answer is unknown.
+func Sees(t *testing.T, s backends.Store, n int) {
+	t.Helper()
+	var all []backends.State
+	ctx, b := Within(t, patience), lease.New(s, backends.Options{})
+	err := backends.UntilAnswered(ctx, func() (err error) { all, err = b.Status(ctx); return err })
+	if err != nil || len(all) != n {
+		t.Errorf("Status = %+v, %v; want %d keys", all, err, n)
+	}
+}
+
+// Answering starts a server that sends this text on each connection, and returns its address.
+func Answering(t *testing.T, text string) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				_, _ = io.WriteString(c, text)
+				_, _ = io.Copy(io.Discard, c)
+			}()
+		}
+	}()
+	return l.Addr().String()
+}
+
+// AnsweringHTTP starts a server that gives this answer to each request, and returns its address.
+func AnsweringHTTP(t *testing.T, status int, body string) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, body)
+	}))
+	t.Cleanup(s.Close)
+	return s.Listener.Addr().String()
+}

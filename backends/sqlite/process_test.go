@@ -1,0 +1,106 @@
+package sqlite
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// helper makes the test binary one run of lockrun: PATH KEY, and "hold" if it keeps the lease until it is killed.
+const helper = "LOCKRUN_SQLITE_TEST"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(helper) == "" {
+		os.Exit(m.Run())
+	}
+	syscall.Umask(0o077) // the least friendly one
+	fmt.Println("ready")
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	fmt.Println(play(os.Args[1], os.Args[2], os.Args[3] == "hold"))
+}
+
+func play(path, key string, hold bool) string {
+	s, err := Open(&backends.URL{Scheme: "sqlite", Path: path}, backends.Options{})
+	if err != nil {
+		return err.Error()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), backends.DefaultTimeout)
+	defer cancel()
+	b := lease.New(s, backends.Options{})
+	l, err := b.Acquire(ctx, request(key))
+	if refused := (*backends.HeldError)(nil); errors.As(err, &refused) {
+		return "skipped"
+	}
+	if err != nil {
+		return err.Error()
+	}
+	if hold {
+		fmt.Println("held")
+		select {}
+	}
+	if err := errors.Join(l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}), b.Close()); err != nil {
+		return err.Error()
+	}
+	return "ran"
+}
+
+func request(key string) backends.Request {
+	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "test", TTL: time.Hour, Slots: 1, Last: true}
+}
+
+type proc struct {
+	*exec.Cmd
+	in  io.Closer
+	out *bufio.Scanner
+}
+
+// start starts a helper, as another user if who is not nil. It waits for its turn.
+func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
+	t.Helper()
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &proc{Cmd: exec.Command("/proc/self/fd/3", append(args, "")...)}
+	self, err := os.Open(exe)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer self.Close()
+	p.ExtraFiles, p.Env, p.SysProcAttr = []*os.File{self}, append(os.Environ(), helper+"=1"), &syscall.SysProcAttr{Credential: who}
+	in, err1 := p.StdinPipe()
+	out, err2 := p.StdoutPipe()
+	if err := errors.Join(err1, err2, p.Start()); err != nil {
+		t.Fatal(err)
+	}
+	p.in, p.out = in, bufio.NewScanner(out)
+	t.Cleanup(p.kill)
+	if line := p.line(); line != "ready" {
+		t.Fatalf("the helper says %q", line)
+	}
+	return p
+}
+
+func (p *proc) line() string { p.out.Scan(); return p.out.Text() }
+func (p *proc) kill()        { _ = p.Process.Kill(); _ = p.Wait() }
+func (p *proc) run() string  { p.in.Close(); return p.line() }
+
+// hold starts a helper that has the key k until it is killed.
+func hold(t *testing.T, who *syscall.Credential, path string) *proc {
+	t.Helper()
+	p := start(t, who, path, "k", "hold")
+	if line := p.run(); line != "held" {
+		t.Fatalf("as %v, the helper says %q", who, line)
+	}
+	return p
+}

@@ -23,14 +23,6 @@ func TestKeysRefused(t *testing.T) {
 	}
 }
 
-func TestKeysAllowed(t *testing.T) {
-	for _, key := range []string{"a", "a/b", "/a", "..", "__x__", "a b", "a%2Fb", "ключ", "-rf", "a\nb", "job ", strings.Repeat("k", 255)} {
-		if err := CheckKey(key); err != nil {
-			t.Errorf("CheckKey(%.20q) = %v", key, err)
-		}
-	}
-}
-
 func TestNamesShownInListingsStayOnOneLine(t *testing.T) {
 	for _, check := range []func(string) error{CheckHolder, CheckRunID, CheckReason} {
 		if err := check("nightly 2026-11-30T01:00 ü"); err != nil {
@@ -59,7 +51,8 @@ func TestOwnersAreDistinct(t *testing.T) {
 }
 
 func FuzzCheckKey(f *testing.F) {
-	for _, s := range []string{"", "a", "a\x00", "\xff", strings.Repeat("é", 128)} {
+	for _, s := range []string{"", "a", "a\x00", "\xff", strings.Repeat("é", 128),
+		"a/b", "/a", "..", "__x__", "a b", "a%2Fb", "ключ", "-rf", "a\nb", "job ", strings.Repeat("k", 255)} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, key string) {

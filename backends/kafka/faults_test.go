@@ -31,10 +31,10 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	with := func(name, value string) map[string]string {
 		return map[string]string{"message.timestamp.type": "LogAppendTime", name: value}
 	}
-	c.CreateTopic("times", 1, nil)
-	c.CreateTopic("compact", 1, with("cleanup.policy", "compact"))
-	c.CreateTopic("small", 1, with("max.message.bytes", "200"))
-	c.CreateTopic("good", 1, good)
+	c.CreateTopic("times", nil)
+	c.CreateTopic("compact", with("cleanup.policy", "compact"))
+	c.CreateTopic("small", with("max.message.bytes", "200"))
+	c.CreateTopic("good", good)
 	refuses(t, k.URL("none"), backendtest.Permanent, "no such topic.*run lockrun init")
 	if c.HasTopic("none") {
 		t.Error("a topic was created without lockrun init")
@@ -104,7 +104,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 		t.Error("the topic will forget a document that is used")
 	}
 
-	k.Cluster().Cut(s.topic, 0, -1)
+	k.Cluster().Cut(s.topic)
 	s.looked = time.Time{} // as if some time had passed
 	if is, _, err := s.Swap(t.Context(), "k/x", version, nil); !errors.Is(err, backends.ErrConflict) || is.Version != "" {
 		t.Errorf("after all records were deleted, Swap = %+v, %v", is, err)
@@ -112,7 +112,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	put(t, s, "k/x", "")
 
 	backendtest.Frozen(t, open, k)
-	backendtest.LosesData(t, open, func() { k.Cluster().Cut(s.topic, 0, -1) })
+	backendtest.LosesData(t, open, func() { k.Cluster().Cut(s.topic) })
 	put(t, s, "k/foreign", "")
 	backendtest.Foreign(t, s)
 }
@@ -140,14 +140,14 @@ func TestFailover(t *testing.T) {
 	name := s.topic
 	version := put(t, s, "k/x", "")
 	held := backendtest.Acquire(t, s, "k")
-	old := c.Leader(name, 0)
+	old := c.Leader(name)
 	old.Freeze()
 	began := time.Now()
 	version = put(t, s, "k/x", version)
 	t.Logf("the first write without its leader took %v", time.Since(began))
 	old.Thaw()
-	c.InSync(name, 0, 3)
-	old = c.Leader(name, 0)
+	c.InSync(name, 3)
+	old = c.Leader(name)
 	old.Kill()
 	version = put(t, s, "k/x", version)
 	backendtest.Renew(t, held)

@@ -185,8 +185,8 @@ func TestSentinelFailover(t *testing.T) {
 	}
 	store := driver.Open(t, s.URL()+"?wait_replicas=1&sentinel_password_file="+file)
 	l := backendtest.Acquire(t, store, "k")
-	for i, change := range []func(){func() { s.Failover() }, func() { old := s.Master(); old.Kill(); s.Replaced(old) }} {
-		for !everywhere(s.Master(), 2-i) { // else the new master may be one that has not seen the lease
+	for i, change := range []func(){func() { s.Failover() }, func() { old := s.Settled(); old.Kill(); s.Replaced(old) }} {
+		for !everywhere(s.Settled(), 2-i) { // else the new master may be one that has not seen the lease
 			time.Sleep(5 * time.Millisecond)
 		}
 		change()

@@ -30,7 +30,7 @@ type database struct {
 func TestMariaDBFaults(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
-	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: func(s string) { m.Exec(s) }, server: m,
+	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: m.Exec, server: m,
 		cut: "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE USER " + user + " IDENTIFIED BY 'secret'")

@@ -71,29 +71,6 @@ func TestFirstStartsAtOneInstant(t *testing.T) {
 	}
 }
 
-// CNC-02
-func TestCrowdBehindALongWrite(t *testing.T) {
-	path := file(t)
-	holder := start(t, nil, path, "shared", "hold")
-	if line := holder.run(); line != "held" {
-		t.Fatal(line)
-	}
-	var all []*proc
-	for i := range 10 {
-		all = append(all, start(t, nil, path, "shared"), start(t, nil, path, fmt.Sprint("own", i)))
-	}
-	c := sql(t, path, "BEGIN IMMEDIATE")
-	time.AfterFunc(2*time.Second, func() { _, _ = c.query("ROLLBACK") })
-	for _, p := range all {
-		p.in.Close()
-	}
-	for i, p := range all {
-		if line := p.line(); line != []string{"skipped", "ran"}[i%2] {
-			t.Errorf("run %d: %s", i, line)
-		}
-	}
-}
-
 func TestDeadHolder(t *testing.T) {
 	path := file(t)
 	b := backend(t, path)

@@ -12,7 +12,7 @@ type Cluster struct {
 	t     TB
 }
 
-// StartCluster starts three masters with one replica each, and waits until the cluster is healthy.
+// StartCluster starts three masters with one replica each, and waits until the cluster is healthy. It takes no password.
 func StartCluster(t TB, config RedisConfig) *Cluster {
 	t.Helper()
 	Need(t, "redis-server", "redis-cli")
@@ -24,9 +24,6 @@ func StartCluster(t TB, config RedisConfig) *Cluster {
 		c.Nodes, create = append(c.Nodes, r), append(create, r.Addr())
 	}
 	create = append(create, "--cluster-replicas", "1", "--cluster-yes")
-	if config.Password != "" {
-		create = append(create, "--no-auth-warning", "-a", config.Password)
-	}
 	if err := runAs("", create...); err != nil {
 		t.Fatalf("%v", err)
 	}

@@ -95,6 +95,7 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 	if err != nil {
 		t.Fatalf("preparing Kafka: %v", err)
 	}
+	var processes []*Process
 	for i := range n {
 		b := &Kafka{Process: prepare(t, "kafka"), id: i + 1, inner: addr(freePort(t)), control: addr(freePort(t)), config: &config, cluster: c}
 		if config.Proxied {
@@ -109,20 +110,13 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 				os.WriteFile(filepath.Join(b.data(), bootstrapFile), bootstrap, 0o644))
 		}
 		b.ready = func() error { return b.sees(1) }
-		c.Nodes = append(c.Nodes, b)
+		c.Nodes, processes = append(c.Nodes, b), append(processes, b.Process)
 	}
-	run(c.processes()...)
+	run(processes...)
 	for _, b := range c.Nodes {
 		await(t, "a cluster of Kafka", func() error { return b.sees(n) })
 	}
 	return c
-}
-
-func (c *KafkaCluster) processes() (all []*Process) {
-	for _, b := range c.Nodes {
-		all = append(all, b.Process)
-	}
-	return all
 }
 
 const bootstrapFile = "bootstrap.checkpoint"

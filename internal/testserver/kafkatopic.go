@@ -41,7 +41,6 @@ func (b *Kafka) partitions(topic string) (all []kafka.Partition, err error) {
 		return err
 	})
 	all = slices.DeleteFunc(all, func(p kafka.Partition) bool { return p.Topic != topic })
-	slices.SortFunc(all, func(p, q kafka.Partition) int { return p.ID - q.ID })
 	return all, err
 }
 
@@ -103,14 +102,14 @@ func (c *KafkaCluster) change(what string, key, version int16, codeAt int, field
 const kafkaPatience = int32(60_000)
 
 // CreateTopic creates a topic, even one that lockrun would reject, and waits until it has a leader.
-func (c *KafkaCluster) CreateTopic(topic string, partitions int, config map[string]string) {
+func (c *KafkaCluster) CreateTopic(topic string, config map[string]string) {
 	c.t.Helper()
-	fields := []any{int32(1), topic, int32(partitions), int16(len(c.Nodes)), int32(0), int32(len(config))}
+	fields := []any{int32(1), topic, int32(1), int16(len(c.Nodes)), int32(0), int32(len(config))}
 	for name, value := range config {
 		fields = append(fields, name, value)
 	}
 	c.change("creating the topic "+topic, 19, 4, 8+2+len(topic), append(fields, kafkaPatience, int8(0))...)
-	c.Leader(topic, partitions-1)
+	c.Leader(topic)
 }
 
 // HasTopic reports whether a topic exists.
@@ -141,48 +140,39 @@ func (c *KafkaCluster) Allow(user, topic string, operation int8) {
 	c.change("allowing "+user+" something", 30, 1, 8, int32(1), int8(2), topic, int8(3), "User:"+user, "*", operation, int8(3))
 }
 
-// partition waits until good accepts the state of a partition.
-func (c *KafkaCluster) partition(topic string, partition int, what string, good func(p kafka.Partition) bool) (p kafka.Partition) {
+// partition waits until good accepts the state of a topic's only partition.
+func (c *KafkaCluster) partition(topic string, what string, good func(p kafka.Partition) bool) (p kafka.Partition) {
 	c.t.Helper()
 	await(c.t, what, func() error {
 		all, err := c.any().partitions(topic)
-		if err == nil && (len(all) <= partition || !good(all[partition])) {
+		if err == nil && (len(all) == 0 || !good(all[0])) {
 			err = fmt.Errorf("the topic %s is %+v", topic, all)
 		}
 		if err == nil {
-			p = all[partition]
+			p = all[0]
 		}
 		return err
 	})
 	return p
 }
 
-func (c *KafkaCluster) broker(id int) *Kafka {
-	if id < 1 || id > len(c.Nodes) {
-		return nil
-	}
-	return c.Nodes[id-1]
+// Leader waits until a topic has a running leader, and returns it.
+func (c *KafkaCluster) Leader(topic string) *Kafka {
+	c.t.Helper()
+	p := c.partition(topic, "a leader", func(p kafka.Partition) bool { return p.Leader.ID > 0 && c.Nodes[p.Leader.ID-1].Running() })
+	return c.Nodes[p.Leader.ID-1]
 }
 
-// Leader waits until a partition has a running leader, and returns it.
-func (c *KafkaCluster) Leader(topic string, partition int) *Kafka {
+// InSync waits until n replicas of a topic are in sync.
+func (c *KafkaCluster) InSync(topic string, n int) {
 	c.t.Helper()
-	return c.broker(c.partition(topic, partition, "a leader", func(p kafka.Partition) bool {
-		b := c.broker(p.Leader.ID)
-		return b != nil && b.Running()
-	}).Leader.ID)
+	c.partition(topic, "replicas in sync", func(p kafka.Partition) bool { return len(p.Isr) == n })
 }
 
-// InSync waits until n replicas of a partition are in sync.
-func (c *KafkaCluster) InSync(topic string, partition, n int) {
+// Cut removes all records of a topic, as retention would.
+func (c *KafkaCluster) Cut(topic string) {
 	c.t.Helper()
-	c.partition(topic, partition, "replicas in sync", func(p kafka.Partition) bool { return len(p.Isr) == n })
-}
-
-// Cut removes the records of a partition below an offset, or all with -1, as retention would.
-func (c *KafkaCluster) Cut(topic string, partition int, offset int64) {
-	c.t.Helper()
-	err := c.Leader(topic, partition).send(21, 0, 8+2+len(topic)+4+4+8, int32(1), topic, int32(1), int32(partition), offset, kafkaPatience)
+	err := c.Leader(topic).send(21, 0, 8+2+len(topic)+4+4+8, int32(1), topic, int32(1), int32(0), int64(-1), kafkaPatience)
 	if err != nil {
 		c.t.Fatalf("cutting the topic %s: %v", topic, err)
 	}

@@ -121,18 +121,9 @@ func databaseURL(scheme, addr, user, password string) string {
 }
 
 // Exec runs a statement as root, bypassing any Proxy. It fails the test on an error.
-func (m *MariaDB) Exec(statement string, args ...any) {
+func (m *MariaDB) Exec(statement string) {
 	m.t.Helper()
-	if _, err := m.db.Exec(statement, args...); err != nil {
+	if _, err := m.db.Exec(statement); err != nil {
 		m.t.Fatalf("%s: %s: %v", m.name, statement, err)
 	}
-}
-
-// Query is like Exec, but returns one value as text.
-func (m *MariaDB) Query(query string, args ...any) (v string) {
-	m.t.Helper()
-	if err := m.db.QueryRow(query, args...).Scan(&v); err != nil {
-		m.t.Fatalf("%s: %s: %v", m.name, query, err)
-	}
-	return v
 }

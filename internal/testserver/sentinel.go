@@ -104,22 +104,6 @@ func (s *Sentinels) URL() string {
 	return redisURL("redis+sentinel", "/"+masterName, all...)
 }
 
-// Master is the server that all running sentinels call the master and that calls itself so. It waits while they disagree.
-func (s *Sentinels) Master() *Redis {
-	s.t.Helper()
-	return s.NewMaster(nil)
-}
-
-// NewMaster is Master, but waits until it is another than old.
-func (s *Sentinels) NewMaster(old *Redis) (master *Redis) {
-	s.t.Helper()
-	await(s.t, "the sentinels naming a master", func() (err error) {
-		master, err = s.named(old)
-		return err
-	})
-	return master
-}
-
 // Replaced waits until the sentinels name another master than old. On a busy machine they may take longer than a test can
 // wait, since a failover that did not succeed is not tried again at once: then it returns false.
 func (s *Sentinels) Replaced(old *Redis) bool {
@@ -160,7 +144,7 @@ const failoverAgain = 10 * time.Second
 // replica, which ends its connections.
 func (s *Sentinels) Failover() (master *Redis) {
 	s.t.Helper()
-	old := s.Master()
+	old := s.Settled()
 	var asked time.Time
 	await(s.t, "SENTINEL FAILOVER", func() (err error) {
 		if time.Since(asked) > failoverAgain {

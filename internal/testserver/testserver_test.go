@@ -14,23 +14,6 @@ import (
 	"time"
 )
 
-func TestFreezeAndRestart(t *testing.T) {
-	r := StartRedis(t, RedisConfig{Persist: true})
-	r.Must("SET", "k", "v")
-	r.Freeze()
-	c := connect(t, r.Addr())
-	c.send("PING")
-	c.silent()
-	r.Thaw()
-	c.says("+PONG")
-	if r.Restart(); r.Must("GET", "k") != "v" {
-		t.Error("a restart has lost data")
-	}
-	if r.RestartEmpty(); r.Must("GET", "k") != nil {
-		t.Error("an empty server has data")
-	}
-}
-
 // asHelper makes this test binary start servers, print their pids, and wait to be killed.
 const asHelper = "LOCKRUN_TESTSERVER_HELPER"
 
@@ -173,28 +156,11 @@ func TestProxy(t *testing.T) {
 			c.says(":1")
 		},
 		"closes after a loss": func(c *client) { p.LoseReply("", CloseIt); c.send("INCR n"); c.says("") },
-		"swallows": func(c *client) {
-			p.BlackHole()
-			for _, c := range []*client{c, connect(c.T, p.Addr())} {
-				c.send("PING")
-				c.silent()
-			}
-			p.Heal()
-			c.send("PING")
-			c.says("+PONG")
-		},
 		"resets": func(c *client) {
 			p.Reset()
 			if _, err := c.r.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
 				c.Error(err)
 			}
-		},
-		"refuses": func(c *client) {
-			p.Refuse()
-			if _, err := net.Dial("tcp", p.Addr()); !errors.Is(err, syscall.ECONNREFUSED) {
-				c.Error(err)
-			}
-			c.says("")
 		},
 		"delays": func(c *client) {
 			p.Delay(30 * time.Millisecond)

@@ -36,6 +36,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 // The Role of the examples is enough, and kubectl shows who has a key.
 func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
+	server.AwaitRights("system:serviceaccount:default:order-reconcile")
 	outside(t, server.Config(server.URL(), server.Account("order-reconcile")))
 	s := driver.Open(t, "kubernetes://default")
 	l := backendtest.Acquire(t, s, "k.1")
@@ -65,6 +66,8 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("create", "role", "reader", "--verb=get,list", "--resource=leases")
 	server.Kubectl("create", "rolebinding", "reader", "--role=reader", "--user=reader")
 	server.Kubectl("create", "rolebinding", "client", "--role=lockrun", "--user=client")
+	server.AwaitRights("reader")
+	server.AwaitRights("client")
 	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
 	backendtest.Acquire(t, driver.Open(t, "kubernetes://default"), "k")
 

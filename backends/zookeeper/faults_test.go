@@ -155,10 +155,12 @@ func TestEnsemble(t *testing.T) {
 	if s.Blur() == 0 {
 		t.Error("three servers have one clock")
 	}
-	e.Leader().Kill()
+	leader, _ := e.Roles()
+	leader.Kill()
 	backendtest.Renew(t, l)
 	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
-	e.Followers()[0].Freeze()
+	_, followers := e.Roles()
+	followers[0].Freeze()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // Cluster is a Redis Cluster with a node timeout of one second.
@@ -99,10 +100,18 @@ func (c *Cluster) masterBy(r *Redis, key string) *Redis {
 func (c *Cluster) Failover(key string) *Redis {
 	c.t.Helper()
 	old := c.MasterOf(key)
-	for _, r := range c.running() {
-		if info, _ := r.Info("replication"); info["master_port"] == fmt.Sprint(old.port) {
-			r.Must("CLUSTER", "FAILOVER")
+	var asked time.Time
+	await(c.t, "CLUSTER FAILOVER", func() error {
+		for _, r := range c.running() {
+			if r != old && c.masterBy(r, key) == r {
+				return nil
+			}
+			if info, _ := r.Info("replication"); info["master_port"] == fmt.Sprint(old.port) && time.Since(asked) > failoverAgain {
+				_, _ = r.Do("CLUSTER", "FAILOVER") // Redis gives it up silently after 5 s
+				asked = time.Now()
+			}
 		}
-	}
+		return errors.New("no replica has taken over")
+	})
 	return c.NewMasterOf(key, old)
 }

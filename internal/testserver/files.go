@@ -24,8 +24,7 @@ func freePort(t TB) int {
 		if err != nil {
 			continue
 		}
-		if l, err := net.Listen("tcp", addr(port)); err == nil {
-			l.Close()
+		if listens(port) != nil { // a trial listener could live on in a child that is being forked
 			t.Cleanup(func() { mine.Close() })
 			return port
 		}

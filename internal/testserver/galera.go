@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Galera is a cluster of three MariaDB servers. A dead node is evicted after 1.5 s. Shorter timeouts split a busy cluster
+// Galera is a cluster of three MariaDB servers. A dead node is evicted after 5 s. Shorter timeouts split a busy cluster
 // permanently.
 type Galera struct{ Nodes []*MariaDB }
 
@@ -19,9 +19,7 @@ func StartGalera(t TB, config MariaDBConfig) *Galera {
 	for i := range 3 {
 		own := addr(freePort(t))
 		group = append(group, own)
-		provider := []string{"gmcast.listen_addr=tcp://" + own, "ist.recv_addr=" + addr(freePort(t)), "gcache.size=16M",
-			"evs.keepalive_period=PT0.5S", "evs.suspect_timeout=PT1.5S", "evs.inactive_timeout=PT5S", "evs.install_timeout=PT5S",
-			"evs.inactive_check_period=PT0.3S", "gmcast.peer_timeout=PT2S", "pc.recovery=false"}
+		provider := []string{"gmcast.listen_addr=tcp://" + own, "ist.recv_addr=" + addr(freePort(t)), "gcache.size=16M", "pc.recovery=false"}
 		node := config
 		node.Args = append([]string{"--wsrep-on=ON", "--wsrep-provider=" + find("libgalera_smm.so"), "--wsrep-cluster-name=lockrun",
 			fmt.Sprintf("--wsrep-node-name=n%d", i), "--wsrep-node-address=" + own,

@@ -149,7 +149,7 @@ func (b *Kafka) properties() string {
 	for _, n := range b.cluster.Nodes {
 		voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.control))
 	}
-	n, session := len(b.cluster.Nodes), 1500
+	n, session := len(b.cluster.Nodes), 3000
 	if n == 1 { // a single broker cannot fail over, and must not be fenced on a busy machine
 		session = 20_000
 	}

@@ -1,8 +1,10 @@
 package testserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -122,7 +124,7 @@ func (c *KafkaCluster) HasTopic(topic string) bool {
 	return len(all) > 0
 }
 
-// SetTopic changes a topic's configuration.
+// SetTopic changes a topic's configuration. It takes effect a moment later.
 func (c *KafkaCluster) SetTopic(topic, name, value string) {
 	c.t.Helper()
 	c.change("setting "+name, 44, 0, 8, int32(1), int8(2), topic, int32(1), name, int8(0), value, int8(0))
@@ -134,10 +136,18 @@ const (
 	AllowRead int8 = 3
 )
 
-// Allow grants a user an operation on a topic. It needs KafkaConfig.ACL, and takes effect a moment later.
+// Allow grants a user an operation on a topic. It needs KafkaConfig.ACL.
 func (c *KafkaCluster) Allow(user, topic string, operation int8) {
 	c.t.Helper()
-	c.change("allowing "+user+" something", 30, 1, 8, int32(1), int8(2), topic, int8(3), "User:"+user, "*", operation, int8(3))
+	acl := []any{int8(2), topic, int8(3), "User:" + user, "*", operation, int8(3)}
+	c.change("allowing "+user+" something", 30, 1, 8, append([]any{int32(1)}, acl...)...)
+	await(c.t, "the broker to list the ACL", func() error {
+		// Offset 10 of DescribeAcls has the number of matches, which send takes for an error code.
+		if err := c.any().send(29, 1, 10, acl...); err != kafka.Error(1) {
+			return cmp.Or(err, errors.New("there is none"))
+		}
+		return nil
+	})
 }
 
 // partition waits until good accepts the state of a topic's only partition.

@@ -38,6 +38,9 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 				return err // polling with kubectl would slow the server's start
 			}
 			_, err := k.kubectl("get", "--raw", "/readyz")
+			if err == nil { // the server creates it in the background
+				_, err = k.kubectl("get", "--raw", "/api/v1/namespaces/default")
+			}
 			return err
 		},
 	}
@@ -68,6 +71,12 @@ func (k *Kubernetes) Account(name string) (user string) {
 		k.t.Fatalf("the token of %s is %s", name, out)
 	}
 	return string(r.Status) // it has the field token
+}
+
+// AwaitRights waits until a user may read leases. A new role binding takes effect a moment later.
+func (k *Kubernetes) AwaitRights(user string) {
+	k.t.Helper()
+	await(k.t, "the rights of "+user, func() error { _, err := k.kubectl("get", "leases", "--as", user); return err })
 }
 
 // Config writes a kubeconfig file for the API at url. user is the JSON of its user entry.

@@ -108,6 +108,9 @@ func (p *Postgres) Freeze() {
 	p.t.Helper()
 	p.Process.Freeze()
 	p.each(syscall.SIGSTOP)
+	for _, pid := range p.children() {
+		await(p.t, p.name+" to freeze", func() error { return stopped(pid) })
+	}
 }
 
 // Thaw ends Freeze.

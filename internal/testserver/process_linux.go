@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"syscall"
 )
 
@@ -15,13 +15,15 @@ func attributes(user *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: user}
 }
 
+// halted matches the stat file of a thread that is stopped or dead. The name before the state can contain parentheses.
+var halted = regexp.MustCompile(`\) [TZ] [^)]*$`)
+
 // stopped returns nil once all threads of a process have stopped.
 func stopped(pid int) error {
 	tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, task := range tasks {
-		// The name before the state can contain parentheses. A missing file means that the thread has exited.
-		stat, err := os.ReadFile(task)
-		if err == nil && !strings.HasPrefix(string(stat[strings.LastIndexByte(string(stat), ')')+1:]), " T") {
+		stat, err := os.ReadFile(task) // it is missing if the thread has exited
+		if err == nil && !halted.Match(stat) {
 			return fmt.Errorf("a thread is not stopped: %s", stat)
 		}
 	}

@@ -138,10 +138,8 @@ func (p *Proxy) Heal() {
 	if p.mute, p.delay, p.faults = false, 0, nil; p.listener != nil {
 		return
 	}
-	l, err := net.Listen("tcp", p.Addr())
-	if err != nil {
-		p.t.Fatalf("proxy for %s: %v", p.upstream, err)
-	}
+	var l net.Listener // a child that is being forked may still have the last one
+	await(p.t, "the port of a proxy", func() (err error) { l, err = net.Listen("tcp", p.Addr()); return err })
 	p.listener = l
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {

@@ -116,13 +116,15 @@ func connect(t *testing.T, addr string) *client {
 
 func (c *client) send(command string) { _, _ = io.WriteString(c.Conn, command+"\r\n") }
 
-// silent checks that nothing arrives for a moment.
-func (c *client) silent() {
-	c.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	if b, err := c.r.ReadByte(); !errors.Is(err, os.ErrDeadlineExceeded) {
-		c.Fatalf("%q, %v came where nothing should", b, err)
-	}
+// loses sends a command, and waits until the proxy has dropped it or its reply.
+func (c *client) loses(command string, lost func() bool) {
+	c.send(command)
+	await(c.T, "the proxy", func() error {
+		if !lost() {
+			return errors.New("nothing was lost")
+		}
+		return nil
+	})
 }
 
 func (c *client) says(want string) {
@@ -141,17 +143,13 @@ func TestProxy(t *testing.T) {
 			lost := p.LoseReply("INCR", KeepOpen)
 			c.send("GET n")
 			c.says("$-1")
+			c.loses("INCR n", lost)
 			c.send("INCR n")
-			c.silent()
-			c.send("INCR n")
-			if c.says(":2"); !lost() {
-				c.Error("it does not say that the reply was lost")
-			}
+			c.says(":2")
 		},
 		"loses a request": func(c *client) {
-			p.LoseRequest("", KeepOpen)
-			c.send("INCR n")
-			c.silent()
+			lost := p.LoseRequest("", KeepOpen)
+			c.loses("INCR n", lost)
 			c.send("INCR n")
 			c.says(":1")
 		},

@@ -68,7 +68,7 @@ func StartEnsemble(t TB, n int, config ZooKeeperConfig) *Ensemble {
 	}
 	run(processes...)
 	if n > 1 {
-		e.Await(n)
+		e.Roles()
 	}
 	return e
 }
@@ -132,33 +132,21 @@ func (z *ZooKeeper) Mode() string {
 	return mode
 }
 
-// in returns the running servers in a mode.
-func (e *Ensemble) in(mode string) (all []*ZooKeeper) {
-	for _, z := range e.Servers {
-		if z.Running() && z.Mode() == mode {
-			all = append(all, z)
-		}
-	}
-	return all
-}
-
-// Await waits until n servers serve, one of them as leader.
-func (e *Ensemble) Await(n int) {
+// Roles waits until all running servers serve, and returns their leader and its followers.
+func (e *Ensemble) Roles() (leader *ZooKeeper, followers []*ZooKeeper) {
 	e.t.Helper()
-	await(e.t, fmt.Sprintf("an ensemble of %d", n), func() error {
-		if leaders, followers := len(e.in("leader")), len(e.in("follower")); leaders != 1 || followers < n-1 {
-			return fmt.Errorf("%d leaders, %d followers", leaders, followers)
+	await(e.t, "an election", func() error {
+		in := map[string][]*ZooKeeper{}
+		for _, z := range e.Servers {
+			if mode := z.Mode(); z.Running() {
+				in[mode] = append(in[mode], z)
+			}
 		}
+		if len(in["leader"]) != 1 || len(in[""]) > 0 {
+			return fmt.Errorf("%d leaders, %d followers", len(in["leader"]), len(in["follower"]))
+		}
+		leader, followers = in["leader"][0], in["follower"]
 		return nil
 	})
+	return leader, followers
 }
-
-// Leader returns the current leader, and waits if there is none.
-func (e *Ensemble) Leader() *ZooKeeper {
-	e.t.Helper()
-	e.Await(1)
-	return e.in("leader")[0]
-}
-
-// Followers returns the current followers.
-func (e *Ensemble) Followers() []*ZooKeeper { return e.in("follower") }

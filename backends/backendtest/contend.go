@@ -83,7 +83,7 @@ func Contend(t *testing.T, open Opener, f Fight) {
 	}
 	f.For, f.Hosts = cmp.Or(f.For, max(2*time.Second, 3*f.TTL)), cmp.Or(f.Hosts, 12)
 	now := &truth{T: t, Fight: f, done: map[string]bool{}}
-	ctx, cancel := context.WithTimeout(t.Context(), f.For)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var all sync.WaitGroup
 	for range f.Hosts {
@@ -98,6 +98,13 @@ func Contend(t *testing.T, open Opener, f Fight) {
 			}
 		})
 	}
+	time.Sleep(f.For)
+	<-Until(t, func() bool { // on a busy machine, all answers so far may have come too late
+		now.mu.Lock()
+		defer now.mu.Unlock()
+		return now.grants > 0 || f.MayStarve
+	}).Done()
+	cancel()
 	all.Wait()
 	now.check(open)
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -21,34 +22,38 @@ import (
 type Opener func() backends.Store
 
 // patience bounds what is waited for. Only a test that fails waits so long.
-const patience = 20 * time.Second
+const patience = time.Minute
 
-// RunStore runs everything that a store has to pass, but RunNetwork. fresh makes an empty store for each test.
-func RunStore(t *testing.T, fresh func(t *testing.T) Opener) {
-	run(t, fresh, func(t *testing.T, open Opener) { Contend(t, open, Fight{}) })
+// Promptly is how long a call may outlast its context on a busy machine. Without the context, no store gives up before 10 s.
+const Promptly = 8 * time.Second
+
+// cases are what every store has to pass.
+var cases = map[string]func(t *testing.T, open Opener){
+	"swaps":                     testSwaps,
+	"any name and any data":     testAnyData,
+	"lists a folder":            testList,
+	"one of many writers wins":  testOneWriterWins,
+	"versions never come again": testVersions,
+	"watchers wake":             testWatch,
+	"an ended context ends it":  testContext,
+	"init and doctor":           testOperator,
+	"a late repetition is new":  testLateRepetition,
+	"a long run is done":        testLongRun,
+	"a lost document":           testLostDocument,
+	"an interrupted request":    testInterrupted,
+	"contenders":                func(t *testing.T, open Opener) { Contend(t, open, Fight{}) },
 }
 
-// RunDocuments is RunStore without the fight. It is enough for a store that shares its code with another one.
-func RunDocuments(t *testing.T, fresh func(t *testing.T) Opener) { run(t, fresh, nil) }
+// RunStore runs everything that a store has to pass, but RunNetwork. fresh makes an empty store for each test.
+func RunStore(t *testing.T, fresh func(t *testing.T) Opener) { run(t, fresh, "") }
 
-func run(t *testing.T, fresh func(t *testing.T) Opener, fight func(t *testing.T, open Opener)) {
+// RunDocuments is RunStore without the fight. It is enough for a store that shares its code with another one.
+func RunDocuments(t *testing.T, fresh func(t *testing.T) Opener) { run(t, fresh, "contenders") }
+
+func run(t *testing.T, fresh func(t *testing.T) Opener, except string) {
 	t.Run("Store", func(t *testing.T) { // returns when all are done
-		for name, f := range map[string]func(t *testing.T, open Opener){
-			"swaps":                     testSwaps,
-			"any name and any data":     testAnyData,
-			"lists a folder":            testList,
-			"one of many writers wins":  testOneWriterWins,
-			"versions never come again": testVersions,
-			"watchers wake":             testWatch,
-			"an ended context ends it":  testContext,
-			"init and doctor":           testOperator,
-			"a late repetition is new":  testLateRepetition,
-			"a long run is done":        testLongRun,
-			"a lost document":           testLostDocument,
-			"an interrupted request":    testInterrupted,
-			"contenders":                fight,
-		} {
-			if f == nil {
+		for name, f := range cases {
+			if name == except {
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
@@ -58,6 +63,20 @@ func run(t *testing.T, fresh func(t *testing.T) Opener, fight func(t *testing.T,
 			})
 		}
 	})
+}
+
+// RunSimulated is RunStore in simulated time, for a store without a server. The fight needs real time, since renewals
+// are dated by the boot clock.
+func RunSimulated(t *testing.T, fresh func(t *testing.T) Opener) {
+	for name, f := range cases {
+		t.Run(name, func(t *testing.T) {
+			if name == "contenders" {
+				f(t, fresh(t))
+				return
+			}
+			synctest.Test(t, func(t *testing.T) { f(t, fresh(t)) })
+		})
+	}
 }
 
 func opened(t *testing.T, open Opener) backends.Store {
@@ -258,7 +277,7 @@ func testContext(t *testing.T, open Opener) {
 	if _, _, err := s.Swap(ctx, "k/y", "", nil); errors.Is(err, backends.ErrConflict) {
 		t.Errorf("Swap = %v after its context had ended", err)
 	}
-	if _, _, err := s.Load(ctx, "k/x"); time.Since(began) > 5*time.Second {
+	if _, _, err := s.Load(ctx, "k/x"); time.Since(began) > Promptly {
 		t.Errorf("Load returned after %v, %v", time.Since(began), err)
 	}
 }

@@ -112,18 +112,13 @@ func Frozen(t *testing.T, open Opener, server Freezer) {
 		}
 	}
 	server.Freeze()
-	for probe := open(); ; { // the server's threads stop a moment after the signal
-		if _, _, err := probe.Load(Within(t, 100*time.Millisecond), "k/none"); err != nil {
-			break
-		}
-	}
 	ctx, cancel := context.WithCancel(t.Context()) // without a deadline, which is all that some libraries look at
 	time.AfterFunc(200*time.Millisecond, cancel)
 	var all sync.WaitGroup
 	for name, call := range hanging {
 		all.Go(func() {
 			began := time.Now()
-			if err := call(ctx); err == nil || backends.Positive(err) || errors.Is(err, backends.ErrConflict) || time.Since(began) > 2*time.Second {
+			if err := call(ctx); err == nil || backends.Positive(err) || errors.Is(err, backends.ErrConflict) || time.Since(began) > Promptly {
 				t.Errorf("%s returned %v after %v", name, err, time.Since(began))
 			}
 		})

@@ -16,10 +16,10 @@ import (
 // Driver is the Open function of a store of type S.
 type Driver[S backends.Store] func(*backends.URL, backends.Options) (backends.Store, error)
 
-// Open opens a store, and closes it when the test ends.
+// Open opens a store, and closes it when the test ends. Its timeout is so long that only a context ends a call.
 func (d Driver[S]) Open(t *testing.T, url string) S {
 	t.Helper()
-	return d.OpenWith(t, url, backends.Options{})
+	return d.OpenWith(t, url, backends.Options{Timeout: time.Hour})
 }
 
 // OpenWith is Open with options.
@@ -59,9 +59,30 @@ func Within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
+// Until returns a context that ends once something has happened.
+func Until(t *testing.T, happened func() bool) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	go func() {
+		defer cancel()
+		for !happened() && backends.Sleep(ctx, 5*time.Millisecond) {
+		}
+	}()
+	return ctx
+}
+
+// Await waits until something has happened.
+func Await(t *testing.T, what string, happened func() bool) {
+	t.Helper()
+	for ctx := Within(t, patience); !happened(); {
+		if !backends.Sleep(ctx, 5*time.Millisecond) {
+			t.Fatalf("waited %v for %s", patience, what)
+		}
+	}
+}
+
 // Request returns the request of a new run.
 func Request(key string) backends.Request {
-	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1}
+	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Hour, Slots: 1}
 }
 
 // Try asks once for a lease.
@@ -82,7 +103,7 @@ func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 
 // beat renews a lease until the store answers, as a heartbeat does.
 func beat(t *testing.T, l backends.Lease) error {
-	return backends.UntilAnswered(Within(t, 2*patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
+	return backends.UntilAnswered(Within(t, patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
 }
 
 // Renew checks that a heartbeat finds the lease still held.

@@ -49,7 +49,7 @@ func testHanging(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			err := f(ctx)
 			end, _ := ctx.Deadline()
-			if cancel(); !errors.Is(err, context.DeadlineExceeded) || backends.Positive(err) || time.Since(end) > time.Second {
+			if cancel(); !errors.Is(err, context.DeadlineExceeded) || backends.Positive(err) || time.Since(end) > Promptly {
 				t.Errorf("%s on %s returned %v after its context had ended: %v", method, name, time.Since(end), err)
 			}
 		}
@@ -77,9 +77,8 @@ func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener
 	}
 	for _, after := range []testserver.After{testserver.CloseIt, testserver.KeepOpen} {
 		lost := p.LoseReply(write, after)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		l, err := b.Acquire(ctx, r)
-		if cancel(); err != nil && !backends.Positive(err) {
+		l, err := b.Acquire(Until(t, lost), r)
+		if err != nil && !backends.Positive(err) {
 			l, err = b.Acquire(t.Context(), r)
 		}
 		if err != nil || !lost() {

@@ -64,7 +64,7 @@ func testServerFaults(t *testing.T, server *testserver.Etcd) {
 	post(t, server, "kv/put", object{"key": []byte("/lockrun/k/foreign"), "value": []byte("42")})
 	backendtest.Foreign(t, reopen())
 	post(t, server, "maintenance/alarm", object{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1})
-	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 2*time.Second), reopen(), "k"), backendtest.Temporary, "database space exceeded.*defragment")
+	backendtest.Refuses(t, reopen(), backendtest.Temporary, "database space exceeded.*defragment")
 }
 
 func post(t *testing.T, server *testserver.Etcd, path string, body object) {

@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"crypto/rand"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -142,28 +144,17 @@ func TestFailover(t *testing.T) {
 	held := backendtest.Acquire(t, s, "k")
 	old := c.Leader(name)
 	old.Freeze()
-	began := time.Now()
 	version = put(t, s, "k/x", version)
-	t.Logf("the first write without its leader took %v", time.Since(began))
 	old.Thaw()
 	c.InSync(name, 3)
 	old = c.Leader(name)
 	old.Kill()
-	version = put(t, s, "k/x", version)
+	put(t, s, "k/x", version)
 	backendtest.Renew(t, held)
 	c.SetTopic(name, "min.insync.replicas", "3")
-	for try := 1; ; try++ { // the store asks again until its time is up, which may be in the middle of an answer
-		_, _, err := s.Swap(backendtest.Within(t, 3*time.Second), "k/x", version, nil)
-		if err != nil && strings.Contains(err.Error(), "fewer replicas") {
-			break
-		}
-		if err == nil || try == 5 {
-			t.Fatalf("with too few replicas: %v", err)
-		}
-	}
-	for _, check := range s.Doctor(backendtest.Within(t, 10*time.Second)) {
-		if check.OK == (check.Check == "topic") || !strings.Contains(check.Cause, "2 of 3") && !strings.Contains(check.Cause, old.Addr()) {
-			t.Errorf("%+v", check)
-		}
-	}
+	backendtest.Await(t, "the leader to refuse writes", func() bool {
+		_, _, err := s.Swap(backendtest.Within(t, 2*time.Second), "k/"+rand.Text(), "", nil)
+		return strings.Contains(fmt.Sprint(err), "fewer replicas")
+	})
+	backendtest.Findings(t, s, "^advice servers: .*"+old.Addr()+".*\nfailed topic: [12] of 3") // a busy follower drops out too
 }

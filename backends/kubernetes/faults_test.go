@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
@@ -114,7 +113,7 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.Etcd.URL()+"/v3/maintenance/alarm", nil, full, new(any)); err != nil {
 		t.Fatal(err)
 	}
-	backendtest.Fails(t, backendtest.Try(backendtest.Within(t, 2*time.Second), reopen(), "k"), backendtest.Temporary, "database space exceeded")
+	backendtest.Refuses(t, reopen(), backendtest.Temporary, "database space exceeded")
 	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "a longer --ttl")
 }
 

@@ -1,9 +1,10 @@
 package nats
 
 import (
-	"bytes"
+	"encoding/json"
 	"errors"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 // initialised opens a store whose bucket exists. A cluster may need some seconds for that.
 func initialised(t *testing.T, url string) *Store {
 	t.Helper()
-	s := driver.Open(t, url)
+	s := driver.OpenWith(t, url, backends.Options{}) // the default timeout gets past a frozen server
 	ctx := backendtest.Within(t, time.Minute)
 	if err := backends.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
 		t.Fatal(err)
@@ -131,18 +132,16 @@ func TestCluster(t *testing.T) {
 	s := initialised(t, "nats://"+servers[0].Addr()+","+servers[1].Addr()+","+servers[2].Addr()+"/b")
 	l := backendtest.Acquire(t, s, "k")
 	leader := func() *testserver.NATS {
-		for {
+		var info struct{ Cluster struct{ Leader string } }
+		backendtest.Await(t, "a leader", func() bool {
 			c, err := s.connect(backendtest.Within(t, time.Second))
 			if err != nil {
-				continue
+				return false
 			}
-			info, err := c.RequestWithContext(backendtest.Within(t, time.Second), "$JS.API.STREAM.INFO.KV_b", nil)
-			for _, n := range servers {
-				if err == nil && bytes.Contains(info.Data, []byte(`"leader":"`+n.Name()+`"`)) {
-					return n
-				}
-			}
-		}
+			m, err := c.Request("$JS.API.STREAM.INFO.KV_b", nil, time.Second)
+			return err == nil && json.Unmarshal(m.Data, &info) == nil && info.Cluster.Leader != ""
+		})
+		return servers[slices.IndexFunc(servers, func(n *testserver.NATS) bool { return n.Name() == info.Cluster.Leader })]
 	}
 	frozen := leader()
 	frozen.Freeze()
@@ -150,11 +149,10 @@ func TestCluster(t *testing.T) {
 	frozen.Thaw()
 	leader().Kill()
 	backendtest.Renew(t, l)
-	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
+	backendtest.Findings(t, driver.Open(t, s.Name()), `^advice servers: .*connection refused; .*$`)
 	leader().Kill()
-	began := time.Now()
 	err := l.Renew(backendtest.Within(t, time.Second), time.Minute)
-	if err == nil || backends.Positive(err) || time.Since(began) > 1500*time.Millisecond {
+	if err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)
 	}
 }

@@ -19,9 +19,18 @@ func of(t *testing.T, stores map[string]backends.Store) backendtest.Opener {
 	return backendtest.Driver[backends.Store](open).Opener(t, "mem+quorum://a,b,c")
 }
 
+// distant is a store whose answers take time, so that a simulated clock moves.
+type distant struct{ *memory.Store }
+
+func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	time.Sleep(time.Millisecond)
+	return s.Store.Load(ctx, names...)
+}
+
+// In real time, a busy machine would make Delete miss the slowest store.
 func TestQuorum(t *testing.T) {
-	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
-		stores := map[string]backends.Store{"a": memory.New(nil), "b": memory.New(nil), "c": memory.New(nil)}
+	backendtest.RunSimulated(t, func(t *testing.T) backendtest.Opener {
+		stores := map[string]backends.Store{"a": distant{memory.New(nil)}, "b": distant{memory.New(nil)}, "c": distant{memory.New(nil)}}
 		return of(t, stores)
 	})
 }

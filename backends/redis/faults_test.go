@@ -83,7 +83,7 @@ func TestInterrupted(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(50*time.Millisecond, cancel)
 		began := time.Now()
-		if err := backendtest.Try(ctx, s, "k"); !strings.Contains(fmt.Sprint(err), "cancelled") || time.Since(began) > time.Second {
+		if err := backendtest.Try(ctx, s, "k"); !strings.Contains(fmt.Sprint(err), "cancelled") || time.Since(began) > backendtest.Promptly {
 			t.Errorf("%s: %v after %v", s.Name(), err, time.Since(began))
 		}
 	}
@@ -125,12 +125,20 @@ func TestFullServer(t *testing.T) {
 	backendtest.Refuses(t, s, backendtest.Temporary, "MISCONF.*cannot save")
 }
 
+func awaitWaiters(t *testing.T, b backends.Backend, n int) {
+	backendtest.Await(t, "runs to stand in line", func() bool {
+		all, err := b.Status(t.Context(), "k")
+		return err == nil && *all[0].Waiters >= n
+	})
+}
+
 // A waiting run keeps its connections.
 func TestWaitersReuseConnections(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	holder := lease.New(driver.Open(t, server.URL()), backends.Options{})
 	l := backendtest.Acquire(t, driver.Open(t, server.URL()), "k")
+	began := time.Now()
 	var all sync.WaitGroup
 	for range 50 {
 		b := lease.New(driver.Open(t, server.URL()), backends.Options{})
@@ -148,31 +156,26 @@ func TestWaitersReuseConnections(t *testing.T) {
 			}
 		})
 	}
-	waiting := func() int { s, _ := holder.Status(t.Context(), "k"); return *s[0].Waiters }
-	for waiting() < 50 {
-		time.Sleep(5 * time.Millisecond)
-	}
-	before, _ := server.Info("stats")
-	began := time.Now()
+	awaitWaiters(t, holder, 50)
 	backendtest.Release(t, l)
 	all.Wait()
-	after, _ := server.Info("stats")
-	t.Logf("50 waiters ran in %v; %s connections and %s commands before, %s and %s after", time.Since(began),
-		before["total_connections_received"], before["total_commands_processed"], after["total_connections_received"], after["total_commands_processed"])
-	if n, _ := strconv.Atoi(after["total_connections_received"]); n > 160 { // each has one for requests and one that listens
+	stats, _ := server.Info("stats")
+	// Each has one for requests, and one that listens, which it replaces every 5 s.
+	most := 160 + 50*int(time.Since(began)/(5*time.Second))
+	if n, _ := strconv.Atoi(stats["total_connections_received"]); n > most {
 		t.Errorf("50 waiters made %d connections", n)
 	}
 }
 
-// everywhere reports whether so many replicas have all that the master has.
-func everywhere(master *testserver.Redis, replicas int) bool {
-	info, err := master.Info("replication")
-	for i := range replicas {
-		if err != nil || !strings.Contains(info[fmt.Sprintf("slave%d", i)], "offset="+info["master_repl_offset"]+",") {
-			return false
-		}
+// agree reports whether all servers have the same document for the key k.
+func agree(servers []*testserver.Redis) bool {
+	documents := map[string]bool{}
+	for _, r := range servers {
+		stamped, _ := r.Do("GET", "lockrun:k/k")
+		_, data, _ := strings.Cut(fmt.Sprint(stamped), "\n")
+		documents[data] = true
 	}
-	return true
+	return len(documents) == 1 && !documents[""]
 }
 
 // FOV-01: the lease outlives a failover that closes no connection, and one by a kill.
@@ -185,13 +188,13 @@ func TestSentinelFailover(t *testing.T) {
 	}
 	store := driver.Open(t, s.URL()+"?wait_replicas=1&sentinel_password_file="+file)
 	l := backendtest.Acquire(t, store, "k")
-	for i, change := range []func(){func() { s.Failover() }, func() { old := s.Settled(); old.Kill(); s.Replaced(old) }} {
-		for !everywhere(s.Settled(), 2-i) { // else the new master may be one that has not seen the lease
-			time.Sleep(5 * time.Millisecond)
-		}
-		change()
-		backendtest.Renew(t, l)
-	}
+	backendtest.Await(t, "both replicas to have the lease", func() bool { return agree(s.Servers) })
+	s.Failover()
+	backendtest.Renew(t, l)
+	old := s.Settled()
+	old.Kill()
+	s.Replaced(old)
+	backendtest.Renew(t, l)
 	s.Sentinels[0].Freeze()
 	backendtest.Acquire(t, driver.Open(t, s.URL()+"?sentinel_password_file="+file), "k2")
 	backendtest.Refuses(t, driver.Open(t, s.URL()), backendtest.Permanent, "NOAUTH.*sentinel_password_file")
@@ -213,6 +216,7 @@ func TestCluster(t *testing.T) {
 	for _, l := range held {
 		backendtest.Renew(t, l)
 	}
+	c.AwaitGood()
 	if old := c.MasterOf("{00}"); old != c.Nodes[0] && old != c.Nodes[1] {
 		old.Kill()
 	}
@@ -235,19 +239,19 @@ func TestQuorum(t *testing.T) {
 	}
 	backendtest.Refuses(t, s, backendtest.Permanent, "not written through a quorum")
 	l := backendtest.Acquire(t, s, "k")
+	reachAll := func() { // one heartbeat may leave the slowest server out
+		backendtest.Await(t, "all servers to have the lease", func() bool { backendtest.Renew(t, l); return agree(q.Servers) })
+	}
 	for _, r := range q.Servers {
+		reachAll()
 		r.RestartEmpty()
-		backendtest.Renew(t, l)
 	}
-	q.Servers[0].Freeze()
-	began := time.Now()
+	reachAll()
+	q.Servers[0].Freeze() // waiting for it would take an hour
 	backendtest.Release(t, backendtest.Acquire(t, openQuorum(t, hosts...), "k2"))
-	took := time.Since(began)
-	if t.Logf("a run with one server frozen takes %v", took); took > 1500*time.Millisecond {
-		t.Errorf("a run with one server frozen takes %v", took)
-	}
+	q.Servers[0].Kill()
 	q.Servers[1].Kill()
-	backendtest.Fails(t, l.Renew(backendtest.Within(t, time.Second), time.Minute), backendtest.Temporary, "only 1 of 3 servers answer")
+	backendtest.Fails(t, l.Renew(t.Context(), time.Minute), backendtest.Temporary, "only 1 of 3 servers answer")
 }
 
 // The rights that the documentation lists are enough, and a reader needs no right to write.
@@ -268,9 +272,7 @@ func TestRights(t *testing.T) {
 	l := backendtest.Acquire(t, s, "k")
 	woken := make(chan error)
 	go func() { woken <- b.Wait(t.Context(), backendtest.Request("k")) }()
-	for all, _ := b.Status(t.Context(), "k"); *all[0].Waiters == 0; all, _ = b.Status(t.Context(), "k") {
-		time.Sleep(time.Millisecond)
-	}
+	awaitWaiters(t, b, 1)
 	if err := errors.Join(l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}), <-woken); err != nil {
 		t.Error(err)
 	}

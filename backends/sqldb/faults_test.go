@@ -87,7 +87,7 @@ func (d *database) as(raw, user string) string {
 func tableOf(raw string) string { return raw[strings.LastIndex(raw, "=")+1:] }
 
 func swap(t *testing.T, s backends.Store, name, version string) error {
-	_, _, err := s.Swap(backendtest.Within(t, 10*time.Second), name, version, []byte("{}"))
+	_, _, err := s.Swap(backendtest.Within(t, time.Minute), name, version, []byte("{}"))
 	return err
 }
 
@@ -132,7 +132,8 @@ func (d *database) testFrozen(t *testing.T) { backendtest.Frozen(t, fresh(t, d.u
 // CON-02, CON-07: a lost answer is asked for again, and an idle connection that was cut is nobody's concern.
 func (d *database) testLostAnswers(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	s := driver.Open(t, d.as(strings.Replace(made(t, d.url), d.addr, p.Addr(), 1), "clerk"))
+	table := made(t, d.url)
+	s := driver.Open(t, d.as(strings.Replace(table, d.addr, p.Addr(), 1), "clerk"))
 	is, _, err := s.Swap(t.Context(), "k/x", "", nil)
 	for i, spoil := range []func(){
 		func() { p.LoseReply("UPDATE", testserver.CloseIt) },
@@ -149,7 +150,12 @@ func (d *database) testLostAnswers(t *testing.T) {
 		}
 	}
 	lost := p.LoseReply("UPDATE", testserver.KeepOpen)
-	next, _, err := s.Swap(backendtest.Within(t, time.Second), "k/x", is.Version, nil)
+	direct := driver.Open(t, table)
+	written := backendtest.Until(t, func() bool {
+		items, _, err := direct.Load(t.Context(), "k/x")
+		return err == nil && items[0].Version != is.Version && lost()
+	})
+	next, _, err := s.Swap(written, "k/x", is.Version, nil)
 	if items, _, _ := s.Load(t.Context(), "k/x"); err == nil || errors.Is(err, backends.ErrConflict) || !lost() || items[0].Version != next.Version {
 		t.Errorf("after a lost answer: %v, %+v, want version %s", err, items, next.Version)
 	}
@@ -250,7 +256,7 @@ func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 		t.Fatal(err)
 	}
 	woken := make(chan error)
-	go func() { woken <- s.(backends.Watcher).Watch(backendtest.Within(t, 10*time.Second), "k/x", is.Version) }()
+	go func() { woken <- s.(backends.Watcher).Watch(backendtest.Within(t, time.Minute), "k/x", is.Version) }()
 	p.Exec("DELETE FROM " + tableOf(table))
 	if err := <-woken; err != nil {
 		t.Error(err)
@@ -269,7 +275,7 @@ func TestTLS(t *testing.T) {
 			table: "", table + "&server_name=localhost": "",
 			plain: "add tls=true", plain + "?tls=true": "ca", table + "&server_name=other.example": "other.example",
 		} {
-			_, _, err := driver.Open(t, raw).Load(backendtest.Within(t, 10*time.Second), "k/x")
+			_, _, err := driver.Open(t, raw).Load(backendtest.Within(t, time.Minute), "k/x")
 			if word == "" && err != nil || word != "" && (!backends.IsPermanent(err) || !strings.Contains(err.Error(), word)) {
 				t.Errorf("%s: %v, want %q", raw, err, word)
 			}

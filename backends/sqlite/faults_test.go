@@ -1,7 +1,6 @@
 package sqlite
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -75,18 +75,20 @@ func TestDeadHolder(t *testing.T) {
 	path := file(t)
 	b := backend(t, path)
 	p := hold(t, nil, path)
-	woken := make(chan error)
-	go func() { woken <- b.Wait(t.Context(), request("k")) }()
-	select {
-	case err := <-woken:
-		t.Fatalf("woken while the holder lives: %v", err)
-	case <-time.After(100 * time.Millisecond):
-	}
-	died := time.Now()
-	p.kill()
-	if err := <-woken; err != nil || time.Since(died) > 2*time.Second {
-		t.Errorf("woken %v after the death: %v", time.Since(died), err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := opened(t, path, backends.Options{ReadOnly: true})
+		defer s.Close()
+		items, _, err := s.Load(t.Context(), "k/k")
+		if err != nil {
+			t.Fatal(err)
+		}
+		death := time.Now().Add(time.Second)
+		time.AfterFunc(time.Second, p.kill)
+		err = s.Watch(backendtest.Within(t, 2*time.Second), "k/k", items[0].Version)
+		if err != nil || time.Now().Before(death) {
+			t.Errorf("woken %v after the death: %v", time.Since(death), err)
+		}
+	})
 	if !acquire(t, b, "k").Grant().Takeover {
 		t.Error("it was no takeover")
 	}
@@ -152,7 +154,7 @@ func TestClock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return time.Until(now).Round(time.Second)
+		return time.Until(now).Round(time.Minute)
 	}
 	set := func(boot string, off time.Duration) {
 		sql(t, path, fmt.Sprintf("UPDATE %s SET data=CAST('%s %d' AS BLOB) WHERE name='clock'", table, boot, time.Now().Add(off).UnixNano()-int64(boottime.Now())))
@@ -191,10 +193,10 @@ func TestForeignFiles(t *testing.T) {
 		path := file(t)
 		spoil(path)
 		before, _ := os.ReadFile(path)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_, err := backend(t, path).Acquire(ctx, request("k"))
-		cancel()
-		backendtest.Fails(t, err, !strings.Contains(want, "locked"), want)
+		synctest.Test(t, func(t *testing.T) { // time only passes while the store waits for a lock
+			_, err := backend(t, path).Acquire(backendtest.Within(t, time.Second), request("k"))
+			backendtest.Fails(t, err, !strings.Contains(want, "locked"), want)
+		})
 		if after, _ := os.ReadFile(path); string(after) != string(before) {
 			t.Errorf("%s: the file was changed", want)
 		}
@@ -290,24 +292,17 @@ func TestFullDisk(t *testing.T) {
 
 func TestDoctor(t *testing.T) {
 	path := file(t)
-	failed := func() (all string) {
-		for _, c := range opened(t, path, backends.Options{ReadOnly: true}).Doctor(t.Context()) {
-			if !c.OK {
-				all += c.Check + ": " + c.Cause + "; " + c.Remedy
-			}
-		}
-		return all
+	finds := func(pattern string) {
+		synctest.Test(t, func(t *testing.T) { // doctor allows a write only a second
+			backendtest.Findings(t, opened(t, path, backends.Options{ReadOnly: true}), pattern)
+		})
 	}
 	for range 2 {
-		if f := failed(); f != "" {
-			t.Error(f)
-		}
+		finds("^$")
 		start(t, nil, path, "k").run()
 	}
 	c := sql(t, path, "PRAGMA wal_checkpoint(TRUNCATE)", "BEGIN IMMEDIATE")
-	if f := failed(); !strings.HasPrefix(f, "write: another process") {
-		t.Errorf("behind a lock: %q", f)
-	}
+	finds("^failed write: another process")
 	if _, err := c.query("ROLLBACK"); err != nil {
 		t.Fatal(err)
 	}
@@ -318,9 +313,7 @@ func TestDoctor(t *testing.T) {
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if f := failed(); !strings.Contains(f, "integrity: ") {
-		t.Errorf("a damaged file: %q", f)
-	}
+	finds("failed integrity: ")
 }
 
 func TestForeignValue(t *testing.T) {

@@ -34,7 +34,7 @@ func play(path, key string, hold bool) string {
 	if err != nil {
 		return err.Error()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), backends.DefaultTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	b := lease.New(s, backends.Options{})
 	l, err := b.Acquire(ctx, request(key))
@@ -46,7 +46,7 @@ func play(path, key string, hold bool) string {
 	}
 	if hold {
 		fmt.Println("held")
-		select {}
+		time.Sleep(10 * time.Minute)
 	}
 	if err := errors.Join(l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}), b.Close()); err != nil {
 		return err.Error()

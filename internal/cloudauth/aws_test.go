@@ -53,7 +53,7 @@ func awsServer(t *testing.T) string {
 }
 
 func TestAWSCredentials(t *testing.T) {
-	url := awsServer(t)
+	url, silent := awsServer(t), answering(t, 0, "").URL
 	config := file(t, "[default]\nregion = eu-north-1\n[profile ops]\n# a comment = x\nregion=eu-west-3\ncredential_process = echo '{\"Version\":1,\"AccessKeyId\":\"process\",\"SecretAccessKey\":\"s\"}'\n[profile sso]\nsso_session = x\n"+
 		"[profile broken]\ncredential_process = false\n[profile empty]\ncredential_process = echo {}\n")
 	shared := file(t, "[default]\naws_access_key_id = profile\naws_secret_access_key = s\n")
@@ -70,7 +70,7 @@ func TestAWSCredentials(t *testing.T) {
 		{"AWS_PROFILE=sso", "credential_process"},
 		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + url + "/container", "Credential=container/"},
 		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + url, "Credential=machine/"},
-		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + answering(t, 0, "").URL, "set AWS_ACCESS_KEY_ID"},
+		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + silent, "set AWS_ACCESS_KEY_ID"},
 	} {
 		t.Run(c.env, func(t *testing.T) {
 			for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
@@ -82,7 +82,7 @@ func TestAWSCredentials(t *testing.T) {
 			name, value, _ := strings.Cut(c.env, "=")
 			t.Setenv(name, value)
 			_, region, _ := AWSEndpoint(&backends.URL{}, "s3")
-			r, err := signed(t, AWS("s3", region))
+			r, err := signed(t, AWS("s3", region), value == silent)
 			got := r.Header.Get("Authorization")
 			if err != nil {
 				got = err.Error()

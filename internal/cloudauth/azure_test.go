@@ -40,7 +40,7 @@ func TestAzureCredentials(t *testing.T) {
 			if err != nil || endpoint != c.endpoint {
 				t.Fatal(endpoint, err)
 			}
-			r, err := signed(t, sign)
+			r, err := signed(t, sign, false)
 			got := r.Header.Get("Authorization") + " " + r.URL.String() + " " + r.Header.Get("X-Ms-Date")
 			if e, ok := err.(*backends.Error); ok {
 				got = e.Remedy

@@ -25,9 +25,13 @@ import (
 // serverTime is far from this host's.
 var serverTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// signed returns a request with credentials.
-func signed(t *testing.T, sign backends.Sign) (*http.Request, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+// signed returns a request with credentials. It gives up soon only if the server is meant to be silent.
+func signed(t *testing.T, sign backends.Sign, silent bool) (*http.Request, error) {
+	limit := time.Minute
+	if silent {
+		limit = 200 * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	r := httptest.NewRequestWithContext(ctx, "GET", "https://example.com/x", nil)
 	return r, sign(r, nil, serverTime)
@@ -66,7 +70,7 @@ func TestGoogleServiceAccountSignsItsOwnTokens(t *testing.T) {
 	text, _ := json.Marshal(map[string]string{"type": "service_account", "client_email": "job@project", "quota_project_id": "payer",
 		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))})
 	t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", file(t, string(text)))
-	r, err := signed(t, Google("", "a-scope"))
+	r, err := signed(t, Google("", "a-scope"), false)
 	if err != nil || r.Header.Get("X-Goog-User-Project") != "payer" {
 		t.Fatal(err, r.Header)
 	}
@@ -95,7 +99,7 @@ func TestGoogleMetadataServer(t *testing.T) {
 		{0, "", "metadata server does not answer in time"},
 	} {
 		t.Setenv("GCE_METADATA_HOST", strings.TrimPrefix(answering(t, c.status, c.text).URL, "http://"))
-		r, err := signed(t, Google("", "s"))
+		r, err := signed(t, Google("", "s"), c.status == 0)
 		if c.want == "" && (err != nil || r.Header.Get("Authorization") != "Bearer abc") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%d: %v, %v", c.status, err, r.Header)
 		}
@@ -119,7 +123,7 @@ func TestGoogleRefusals(t *testing.T) {
 		"a busy server":  {person(503, `busy`), "503", "gcloud auth", false},
 		"a silent one":   {person(0, ""), "deadline exceeded", "network", false},
 	} {
-		_, err := signed(t, Google(c.file, "s"))
+		_, err := signed(t, Google(c.file, "s"), name == "a silent one")
 		e, ok := err.(*backends.Error)
 		if !ok || !strings.Contains(err.Error(), c.want) || !strings.Contains(e.Remedy, c.remedy) || e.Permanent != c.permanent || strings.ContainsAny(strings.ReplaceAll(err.Error(), "secret", "\n"), "\n") {
 			t.Errorf("%s: %v", name, err)

@@ -223,21 +223,25 @@ func testVersions(t *testing.T, open Opener) {
 	}
 }
 
+// testWatch avoids the early wake-ups that a Watcher is allowed. PostgreSQL reports a change of the same name in another test's
+// table, and a used connection may still hold the report of the last change.
 func testWatch(t *testing.T, open Opener) {
-	a, b := opened(t, open), opened(t, open)
-	w, ok := b.(backends.Watcher)
-	if !ok {
+	a := opened(t, open)
+	if _, ok := a.(backends.Watcher); !ok {
 		return // waiting runs look again and again
 	}
-	it := put(t, a, "k/x", "", "1")
+	it := put(t, a, "k/watched", "", "1")
 	woken := make(chan error)
-	watch := func(version string) { woken <- w.Watch(t.Context(), "k/x", version) }
+	watch := func(version string) {
+		w := opened(t, open).(backends.Watcher)
+		go func() { woken <- w.Watch(t.Context(), "k/watched", version) }()
+	}
 	for i, change := range []func(){
-		func() { it = put(t, a, "k/x", it.Version, "2") },
-		func() { _ = a.Delete(t.Context(), "k/x") },
-		func() { it = put(t, a, "k/x", "", "3") },
+		func() { it = put(t, a, "k/watched", it.Version, "2") },
+		func() { _ = a.Delete(t.Context(), "k/watched") },
+		func() { it = put(t, a, "k/watched", "", "3") },
 	} {
-		go watch(it.Version)
+		watch(it.Version)
 		select {
 		case err := <-woken:
 			t.Fatalf("%d: woken before the change: %v", i, err)
@@ -255,7 +259,7 @@ func testWatch(t *testing.T, open Opener) {
 			t.Fatalf("%d: not woken by the change", i)
 		}
 	}
-	go watch("another")
+	watch("another")
 	if err := <-woken; err != nil {
 		t.Errorf("a change of long ago: %v", err)
 	}
@@ -264,12 +268,12 @@ func testWatch(t *testing.T, open Opener) {
 // testContext checks that no call outlasts its context. It may still return an answer.
 func testContext(t *testing.T, open Opener) {
 	s := opened(t, open)
-	it := put(t, s, "k/x", "", "1")
+	it := put(t, s, "k/unchanged", "", "1")
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(20*time.Millisecond, cancel)
 	began := time.Now()
 	if w, ok := s.(backends.Watcher); ok {
-		if err := w.Watch(ctx, "k/x", it.Version); err == nil && ctx.Err() == nil {
+		if err := w.Watch(ctx, "k/unchanged", it.Version); err == nil && ctx.Err() == nil {
 			t.Error("Watch returned without a change")
 		}
 	}
@@ -277,7 +281,7 @@ func testContext(t *testing.T, open Opener) {
 	if _, _, err := s.Swap(ctx, "k/y", "", nil); errors.Is(err, backends.ErrConflict) {
 		t.Errorf("Swap = %v after its context had ended", err)
 	}
-	if _, _, err := s.Load(ctx, "k/x"); time.Since(began) > Promptly {
+	if _, _, err := s.Load(ctx, "k/unchanged"); time.Since(began) > Promptly {
 		t.Errorf("Load returned after %v, %v", time.Since(began), err)
 	}
 }

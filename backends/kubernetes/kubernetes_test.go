@@ -35,7 +35,7 @@ func TestStore(t *testing.T) {
 }
 
 func TestForgedDocumentTakesNoMemory(t *testing.T) {
-	if is := pack("k/a", "", make([]byte, 64<<20)).item("k/a"); len(is.Data) > most {
+	if is := pack("k/a", "", make([]byte, 2*most)).item("k/a"); len(is.Data) > most {
 		t.Errorf("it unpacks to %d bytes", len(is.Data))
 	}
 }

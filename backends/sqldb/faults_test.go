@@ -120,7 +120,7 @@ func (d *database) testErrors(t *testing.T) {
 		t.Error("init accepts somebody else's table")
 	}
 	for what, raw := range map[string]string{"a user who may only SELECT": d.as(table, "reader"), "a Unix socket": table + "&socket=" + d.socket} {
-		if _, _, err := driver.Open(t, raw).Load(t.Context(), "k/x"); err != nil {
+		if _, _, err := driver.OpenWith(t, raw, backends.Options{ReadOnly: true}).Load(t.Context(), "k/x"); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -220,6 +220,9 @@ func (d *database) testReadOnly(t *testing.T) {
 	if n := p.Accepted() - before; n != 2 {
 		t.Errorf("%d connections; a new primary would not be found", n)
 	}
+	if _, _, err := s.Load(t.Context(), "k/x"); err == nil || !strings.Contains(err.Error(), "primary") {
+		t.Errorf("a run could be skipped on the word of a replica: %v", err)
+	}
 	d.exec(fmt.Sprintf(d.readOnly, "OFF"))
 	if err := swap(t, s, "k/x", ""); err != nil {
 		t.Error(err)
@@ -234,8 +237,9 @@ func TestPostgresPromotion(t *testing.T) {
 		t.Fatal(err)
 	}
 	replica := testserver.StartPostgres(t, testserver.PostgresConfig{Of: primary})
-	s := driver.Open(t, strings.Replace(table, primary.Addr(), replica.Addr(), 1))
-	items, _, err := s.Load(t.Context(), "k/x")
+	table = strings.Replace(table, primary.Addr(), replica.Addr(), 1)
+	s := driver.Open(t, table)
+	items, _, err := driver.OpenWith(t, table, backends.Options{ReadOnly: true}).Load(t.Context(), "k/x")
 	if err != nil || items[0].Version == "" {
 		t.Fatalf("the replica has %+v, %v", items, err)
 	}

@@ -42,6 +42,7 @@ type Store struct {
 	dialect
 	pool
 	name, addr, table string
+	readOnly          bool
 }
 
 var (
@@ -51,7 +52,7 @@ var (
 )
 
 // Open does not use the network.
-func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	d := mysqlDialect
 	if u.Scheme != "mysql" {
 		d = postgresDialect
@@ -63,7 +64,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{dialect: d, name: u.Scheme + "://" + to.addr + "/" + to.database, addr: to.addr, table: "lockrun"}
+	s := &Store{dialect: d, name: u.Scheme + "://" + to.addr + "/" + to.database, addr: to.addr, table: "lockrun", readOnly: o.ReadOnly}
 	s.pool = pool{func(ctx context.Context) (conn, error) { return d.connect(ctx, to) }, make(chan conn, 4)}
 	if t := u.Param("table"); t != "" {
 		if strings.Trim(t, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" || t[0] <= '9' || len(t) > 60 {
@@ -107,7 +108,11 @@ func (s *Store) look(ctx context.Context, write, where string) (found []backends
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	found, now, err := s.look(ctx, "", s.among(names))
+	write := ""
+	if !s.readOnly { // a replica refuses this, so its stale copy cannot cause a skip
+		write = "UPDATE " + s.table + " SET version = version WHERE 1 = 0; "
+	}
+	found, now, err := s.look(ctx, write, s.among(names))
 	return backends.InOrder(names, found), now, err
 }
 
@@ -154,13 +159,13 @@ func (s *Store) Init(ctx context.Context) error {
 	if _, err := s.ask(ctx, s.InitPlan()); err != nil {
 		return err
 	}
-	_, _, err := s.Load(ctx, "k/")
+	_, _, err := s.look(ctx, "", s.among([]string{"k/"}))
 	return err
 }
 
 // Doctor implements backends.Doctor. It tests the rights to write with statements that match no row.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	_, _, err := s.Load(ctx, "k/")
+	_, _, err := s.look(ctx, "", s.among([]string{"k/"}))
 	table := backends.Checked(s, "table", s.table, err)
 	if err != nil {
 		return []backends.Check{table}

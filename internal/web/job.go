@@ -74,7 +74,9 @@ func (j *Job) addState(s *backends.State, now time.Time) {
 	j.Pauses = append(j.Pauses, s.Pauses...)
 	switch s.State {
 	case backends.Held:
-		j.Held = append(j.Held, &backends.Record{Key: s.Key, Holder: s.Holder, Outcome: running, StartedAt: *s.AcquiredAt, EndedAt: now})
+		if !strings.HasSuffix(s.Reason, backends.MinimumHold) { // that run has ended
+			j.Held = append(j.Held, &backends.Record{Key: s.Key, Holder: s.Holder, Outcome: running, StartedAt: *s.AcquiredAt, EndedAt: now})
+		}
 		if s.Slot != nil {
 			j.Slots = max(j.Slots, *s.Slot+1)
 		}

@@ -93,6 +93,20 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 	})
 }
 
+func TestAMinimumHoldIsNotARunningJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, o := newFlaky()
+		r := newReader(o)
+		l, _ := m.Acquire(t.Context(), backends.Request{Key: "k", Owner: "o", TTL: time.Minute, HoldAtLeast: time.Hour, Slots: 1})
+		for _, want := range []string{"running", "fine"} {
+			if v, err := r.poll(t.Context()); err != nil || v.Jobs[0].State != want {
+				t.Errorf("%+v, %v; want %s", v.Jobs[0], err, want)
+			}
+			_ = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
+		}
+	})
+}
+
 func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()

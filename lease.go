@@ -26,7 +26,7 @@ func newRequest(cfg *config.Config) backends.Request {
 	return backends.Request{
 		Key: cfg.Key, Owner: backends.NewOwner(), Holder: cfg.Holder, Host: host, PID: os.Getpid(),
 		TTL: cfg.TTL, HoldAtLeast: cfg.HoldAtLeast, RunID: cfg.RunID, Schedule: cfg.Schedule, Slots: cfg.Slots,
-		Detached: cfg.Verb == "acquire", Loose: cfg.Verb == "acquire",
+		Loose: cfg.Verb == "acquire", Minded: cfg.WhilePID != 0,
 	}
 }
 

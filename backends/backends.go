@@ -113,9 +113,9 @@ type Request struct {
 	Slots       int           // how many holders at once, at least 1
 	Waited      time.Duration // how long the caller has waited so far, for the record
 
-	Detached bool // no process stays alive with the lease, so only its TTL ends it
-	Loose    bool // anybody who has the token may renew and release the lease, as shell scripts do
-	Last     bool // the caller gives up if it is refused, so the refusal goes into the history
+	Loose  bool // a script's lease: it outlives this process, and anybody who has the token may renew and release it
+	Minded bool // a background heartbeat relies on TTL, so no renewal may ask for less
+	Last   bool // the caller gives up if it is refused, so the refusal goes into the history
 }
 
 // End says how a run ended.

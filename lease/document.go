@@ -65,6 +65,7 @@ type slot struct {
 	Proof    string        `json:"proof,omitempty"` // that the holder lives, see backends.Witness
 	Hold     time.Time     `json:"hold,omitzero"`   // end of the minimum hold
 	Loose    bool          `json:"loose,omitempty"`
+	Minded   bool          `json:"minded,omitempty"`
 	Takeover bool          `json:"takeover,omitempty"`
 	Released bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
 	Recorded bool          `json:"recorded,omitempty"` // the run's record is in the log

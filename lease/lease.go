@@ -129,7 +129,7 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 
 // attend returns the proof that the holder lives. It exists before anybody can see the lease.
 func (b *backend) attend(r backends.Request) string {
-	if b.witness == nil || r.Detached {
+	if b.witness == nil || r.Loose {
 		return ""
 	}
 	return b.witness.Attend(r.Owner)

@@ -18,7 +18,7 @@ func (d *document) acquire(r backends.Request, k backends.Keep, at moment) (*slo
 		return nil, err
 	}
 	l := slot{N: d.lowest(at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID,
-		Waited: r.Waited, TTL: r.TTL, At: at.now, Renewed: at.now, Expires: at.late.Add(r.TTL), For: r.TTL, Loose: r.Loose}
+		Waited: r.Waited, TTL: r.TTL, At: at.now, Renewed: at.now, Expires: at.late.Add(r.TTL), For: r.TTL, Loose: r.Loose, Minded: r.Minded}
 	if r.HoldAtLeast > 0 {
 		l.Hold = at.now.Add(r.HoldAtLeast)
 	}
@@ -174,6 +174,9 @@ func (d *document) renew(owner string, token int64, ttl time.Duration, at moment
 	l := d.of(owner, at)
 	if l == nil || l.Token != token {
 		return backends.ErrLost
+	}
+	if l.Minded {
+		ttl = max(ttl, l.TTL)
 	}
 	l.Renewed, l.Expires, l.For = at.now, at.late.Add(ttl), ttl
 	d.Did = "renewed by " + l.Holder

@@ -163,7 +163,8 @@ func webIdentity(ctx context.Context, region string) (k awsKeys, err error) {
 	var answer struct {
 		Keys awsKeys `xml:"AssumeRoleWithWebIdentityResult>Credentials"`
 	}
-	return answer.Keys, xml.Unmarshal(text, &answer)
+	err = xml.Unmarshal(text, &answer)
+	return answer.Keys, err
 }
 
 // AWSEndpoint returns the address and the region of a service, from the URL or else from the environment or the profile.

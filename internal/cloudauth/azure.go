@@ -99,8 +99,8 @@ func azureToken(ctx context.Context, now time.Time) (map[string]string, time.Tim
 			q.Set("client_assertion", string(text))
 			q.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
 		}
-		err = fetchJSON(ctx, "Azure's token service", "POST", cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), "https://login.microsoftonline.com/")+
-			tenant+"/oauth2/v2.0/token?"+q.Encode(), nil, &t)
+		host := strings.TrimSuffix(cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), "https://login.microsoftonline.com"), "/")
+		err = fetchJSON(ctx, "Azure's token service", "POST", host+"/"+tenant+"/oauth2/v2.0/token?"+q.Encode(), nil, &t)
 	} else {
 		q := url.Values{"resource": {"https://storage.azure.com/"}, "api-version": {"2018-02-01"}}
 		if id != "" {

@@ -28,7 +28,7 @@ func TestAzureCredentials(t *testing.T) {
 		"a connection string":        {map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=c2VjcmV0;EndpointSuffix=core.example"}, "SharedKey a:", "https://a.blob.core.example"},
 		"a key":                      {map[string]string{"AZURE_STORAGE_KEY": "c2VjcmV0"}, "02 Jan 2020 03:04:05 GMT", ""},
 		"a SAS token":                {map[string]string{"AZURE_STORAGE_SAS_TOKEN": "?sv=1&sig=2"}, "https://example.com/x?sv=1&sig=2", ""},
-		"a pod's token":              {map[string]string{"AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "id", "AZURE_FEDERATED_TOKEN_FILE": file(t, "jwt"), "AZURE_AUTHORITY_HOST": s.URL + "/"}, "Bearer pod", ""},
+		"a pod's token":              {map[string]string{"AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "id", "AZURE_FEDERATED_TOKEN_FILE": file(t, "jwt"), "AZURE_AUTHORITY_HOST": s.URL}, "Bearer pod", ""},
 		"an app's identity":          {map[string]string{"IDENTITY_ENDPOINT": s.URL + "/app", "IDENTITY_HEADER": "h"}, "Bearer app", ""},
 		"an identity it may not use": {map[string]string{"IDENTITY_ENDPOINT": s.URL + "/app"}, "set AZURE_STORAGE_CONNECTION_STRING", ""},
 	} {

@@ -79,38 +79,72 @@ type kubeLogin struct {
 	}
 }
 
-// read takes the current context of a kubeconfig file.
-func (l *kubeLogin) read(file string) error {
-	type entry struct {
-		Name          string
-		Context       struct{ Cluster, User string }
-		Cluster, User yaml.Node
-	}
-	var k struct {
-		Current                   string `yaml:"current-context"`
-		Contexts, Clusters, Users []entry
-	}
-	find := func(all []entry, name string) (found entry) {
-		for _, e := range all {
-			if e.Name == name {
-				found = e
-			}
-		}
-		return found
-	}
+// kubeconfig is one file of kubectl, or several that were merged.
+type kubeconfig struct {
+	Current                   string `yaml:"current-context"`
+	Contexts, Clusters, Users []kubeEntry
+}
+
+type kubeEntry struct {
+	Name          string
+	Context       struct{ Cluster, User string }
+	Cluster, User kubeLogin
+}
+
+// add appends the entries of a file. Paths in it are relative to its folder.
+func (k *kubeconfig) add(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	err = yaml.Unmarshal(text, &k)
-	in := find(k.Contexts, k.Current).Context
-	cluster, user := find(k.Clusters, in.Cluster).Cluster, find(k.Users, in.User).User
-	if err = cmp.Or(err, cluster.Decode(l), user.Decode(l)); err != nil {
+	var more kubeconfig
+	if err := yaml.Unmarshal(text, &more); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	if l.Server == "" {
-		return fmt.Errorf("%s has no server for its current context %q", file, k.Current)
+	k.Current, k.Contexts = cmp.Or(k.Current, more.Current), append(k.Contexts, more.Contexts...)
+	for _, e := range more.Clusters {
+		beside(file, &e.Cluster.CAFile)
+		k.Clusters = append(k.Clusters, e)
 	}
+	for _, e := range more.Users {
+		beside(file, &e.User.TokenFile, &e.User.CertFile, &e.User.KeyFile)
+		k.Users = append(k.Users, e)
+	}
+	return nil
+}
+
+func beside(file string, paths ...*string) {
+	for _, p := range paths {
+		if *p != "" && !filepath.IsAbs(*p) {
+			*p = filepath.Join(filepath.Dir(file), *p)
+		}
+	}
+}
+
+func first(all []kubeEntry, name string) kubeEntry {
+	for _, e := range all {
+		if e.Name == name {
+			return e
+		}
+	}
+	return kubeEntry{}
+}
+
+// read takes the current context of a list of files. As in kubectl, some of them may be missing.
+func (l *kubeLogin) read(list string) error {
+	var k kubeconfig
+	for _, file := range filepath.SplitList(list) {
+		if err := k.add(file); err != nil && (file == list || !errors.Is(err, os.ErrNotExist)) {
+			return err
+		}
+	}
+	in := first(k.Contexts, k.Current).Context
+	cluster := first(k.Clusters, in.Cluster).Cluster
+	if cluster.Server == "" {
+		return fmt.Errorf("%s has no server for its current context %q", list, k.Current)
+	}
+	*l = first(k.Users, in.User).User
+	l.Server, l.CA, l.CAFile = cluster.Server, cluster.CA, cluster.CAFile
 	return nil
 }
 

@@ -108,6 +108,20 @@ users:
 	}
 }
 
+// As in kubectl, the first file that defines something wins, and a path is relative to its file.
+func TestSeveralKubeconfigs(t *testing.T) {
+	a, b := t.TempDir(), t.TempDir()
+	put(t, b+"/token", "secret")
+	put(t, a+"/config", "{current-context: c, clusters: [{name: one, cluster: {server: 'https://first'}}]}")
+	put(t, b+"/config", `{current-context: other, contexts: [{name: c, context: {cluster: one, user: me}}],
+  clusters: [{name: one, cluster: {server: 'https://second'}}], users: [{name: me, user: {tokenFile: token}}]}`)
+	t.Setenv("KUBERNETES_SERVICE_HOST", "")
+	t.Setenv("KUBECONFIG", ":/none:"+a+"/config:"+b+"/config")
+	if c, err := Kubernetes(); err != nil || c.Server != "https://first" || token(t, c) != "Bearer secret" {
+		t.Errorf("%+v, %v", c, err)
+	}
+}
+
 func TestCredentialPluginFails(t *testing.T) {
 	for command, want := range map[string]string{"false": "plugin false failed: exit status 1", "true": "it printed no token; run it by hand"} {
 		var l kubeLogin

@@ -93,8 +93,8 @@ func doDoctor(c *call) int {
 // timingOf returns the timing that a run with this configuration would get.
 func timingOf(cfg *config.Config) doctor.Timing {
 	t := newTiming(backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}, cfg)
-	term, _, until := t.deadlines(0)
-	return doctor.Timing{Every: t.Every, Grace: t.Grace, Term: term, Until: until}
+	term, _, _ := t.deadlines(0)
+	return doctor.Timing{Every: t.Every, Grace: t.Grace, Term: term}
 }
 
 // doServe serves the web page until TERM or INT.

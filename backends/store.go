@@ -108,7 +108,7 @@ type Options struct {
 	// Password is used if the URL has none. It comes from a file or from the configuration and is never printed.
 	Password string
 
-	// Timeout bounds whatever the store does without a context of its own, like dialling again. 0: 5 s.
+	// Timeout bounds whatever the store does without a context of its own, like dialling again. It is --backend-timeout.
 	Timeout time.Duration
 }
 

@@ -24,6 +24,7 @@ type silent struct{}
 
 func (silent) Printf(context.Context, string, ...any) {}
 
+// newClient allows each connection and each answer this long: --backend-timeout, by default backends.DefaultTimeout.
 func newClient(timeout time.Duration) *client {
 	silence()
 	return &client{all: map[string]*goredis.Client{}, Options: goredis.Options{

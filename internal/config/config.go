@@ -92,7 +92,7 @@ func Read(argv, env []string, codes []ExitCode) (*Config, []Problem) {
 	w, err := parseArgs(argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: &Config{
 		Verb: w.verb.Name, TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", Listen: defaultListen,
-		BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
+		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
 		Keep: backends.DefaultKeep, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}}
 	s.resolve()

@@ -99,7 +99,7 @@ var Options = []Option{
 		Help: "what to do if the store does not answer: exit 69 (`fail`), exit 75 (`skip`), `run` without a lock, or use the lock of `--fallback`"},
 	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, verbs: vRun, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store for `--on-unavailable fallback`"},
-	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, verbs: vStore, Arg: "D", Def: "5s",
+	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, verbs: vStore, Arg: "D", Def: backends.DefaultTimeout.String(),
 		Help: "how long one request to the store may take"},
 	{Group: "Reporting", Name: "exit-code", at: func(c *Config) any { return &c.ExitCodes }, verbs: vStore, Many: true, Arg: "NAME=N",
 		Help: "exit with N instead of the code that has this name. Repeatable"},

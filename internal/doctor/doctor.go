@@ -33,7 +33,6 @@ type Timing struct {
 	Every time.Duration // between renewals
 	Grace time.Duration // between TERM and KILL
 	Term  time.Duration // until the command gets TERM
-	Until time.Duration // until the lease expires
 }
 
 // Checks returns all findings. It fails only for an invalid URL; an unreachable store is a finding.
@@ -88,17 +87,15 @@ func (e *Exam) checkStore(role string, store config.Store) error {
 	defer func() { _ = b.Close() }()
 	offset, margin, err := e.measure(b)
 	e.checkOpen(b.Name(), role, err)
-	clockChecked := strings.HasPrefix(b.Name(), "sqlite:") // it uses the host's clock
 	if d, ok := b.(backends.Doctor); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.BackendTimeout)
 		defer cancel()
 		for _, c := range d.Doctor(ctx) {
-			clockChecked = clockChecked || c.Check == "clock"
 			c.Check = role + c.Check
 			e.checks = append(e.checks, c)
 		}
 	}
-	if err == nil && !clockChecked {
+	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // which uses the host's clock
 		e.checkClock(b.Name(), role, offset, margin)
 	}
 	if err == nil && cfg.Key != "" && store == e.Cfg.Backends[0] { // the first store keeps the history

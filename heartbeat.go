@@ -9,7 +9,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/take"
 )
 
 // leaseState is the state of a lease as its holder sees it.
@@ -156,8 +155,8 @@ func (k *keeper) await(ctx context.Context, due time.Duration) bool {
 func (k *keeper) checkEvery() time.Duration { return max(k.t.Every/4, time.Second) }
 
 // retryDelays start short, so that several renewals can be tried before TERM is due.
-func (k *keeper) retryDelays() take.Backoff {
-	return take.Backoff{First: min(max(k.t.Every/20, 10*time.Millisecond), 250*time.Millisecond), Most: k.t.Every}
+func (k *keeper) retryDelays() backends.Backoff {
+	return backends.Backoff{First: min(max(k.t.Every/20, 10*time.Millisecond), 250*time.Millisecond), Most: k.t.Every}
 }
 
 // beat sends one renewal. The new deadline counts from before the request, because the store may count from any later moment.

@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/output"
 	"github.com/lockrun/lockrun/internal/supervise"
-	"github.com/lockrun/lockrun/internal/take"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -92,7 +91,7 @@ func (r *runner) execute(path string) ending {
 		return r.finish(r.tooLate())
 	}
 	began := boottime.Now()
-	delays := take.Backoff{First: 2 * r.cfg.RetryDelay, Most: max(2*r.cfg.RetryDelay, time.Hour)} // jitter takes up to half off
+	delays := backends.Backoff{First: 2 * r.cfg.RetryDelay, Most: max(2*r.cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 	for try := 1; ; try++ {
 		r.started = boottime.Now()
 		tree, err := supervise.Start(r.job(path, try, r.timeLeft(began)), r.signals, &deadline)

@@ -2,15 +2,24 @@ package backends
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"time"
 )
 
 // UntilAnswered calls f until its answer is definite, its error is permanent, or ctx ends. f must be safe to repeat.
 func UntilAnswered(ctx context.Context, f func() error) error {
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	var why error // the last try often just times out, so an earlier error explains more
+	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		err := f()
-		if err == nil || Positive(err) || IsPermanent(err) || !Sleep(ctx, pause) {
+		if err == nil || Positive(err) || IsPermanent(err) {
 			return err
+		}
+		if why == nil || !errors.Is(err, context.DeadlineExceeded) {
+			why = err
+		}
+		if !Sleep(ctx, back.Next()) {
+			return why
 		}
 	}
 }
@@ -43,4 +52,18 @@ func Ended(ctx context.Context) error {
 		return context.DeadlineExceeded
 	}
 	return ctx.Err()
+}
+
+// Backoff doubles from First to Most. Jitter takes up to half off, so that hosts that were refused together do not retry
+// together.
+type Backoff struct{ First, Most, cur time.Duration }
+
+// Next returns the next delay.
+func (b *Backoff) Next() time.Duration {
+	if b.cur == 0 {
+		b.cur = b.First
+	}
+	d := b.cur/2 + rand.N(b.cur/2+1)
+	b.cur = min(2*b.cur, b.Most)
+	return d
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -48,7 +47,7 @@ func (a *Asker) Acquire(ctx context.Context) (Granted, error) {
 	}
 	start := a.Now() - a.Request.Waited // the wait for another store counts
 	refused, silent := false, false
-	for back := (Backoff{First: 25 * time.Millisecond, Most: time.Second}); ; {
+	for back := (backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}); ; {
 		if refused {
 			a.Request.Waited = a.Now() - start
 		}
@@ -104,30 +103,17 @@ func (a *Asker) pause(ctx context.Context, start, d time.Duration) {
 	}
 }
 
-// ask sends a request, and repeats it until the answer is known, the error is permanent, or the backend timeout is over. The
-// owner stays the same, so a repetition finds the lease that an unanswered request has taken.
-func (a *Asker) ask(ctx context.Context) (Granted, error) {
-	giveUp := a.Now() + a.Timeout
-	var why error // the last try often just times out, so an earlier error explains more
-	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
-		g, err := a.once(ctx, giveUp-a.Now())
-		if err == nil || backends.Positive(err) {
-			return g, err
-		}
-		if why == nil || !errors.Is(err, context.DeadlineExceeded) {
-			why = err
-		}
-		d := back.Next()
-		if backends.IsPermanent(err) || a.Now()+d >= giveUp || !backends.Sleep(ctx, d) {
-			return Granted{}, why
-		}
-	}
+// ask repeats a request until it is answered, within the backend timeout. The owner stays the same, so a repetition finds the
+// lease that an unanswered request has taken.
+func (a *Asker) ask(ctx context.Context) (g Granted, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	err = backends.UntilAnswered(ctx, func() (err error) { g, err = a.once(ctx); return err })
+	return g, err
 }
 
 // once sends one request. It rejects a lease that expired before the answer arrived.
-func (a *Asker) once(ctx context.Context, bound time.Duration) (Granted, error) {
-	ctx, cancel := context.WithTimeout(ctx, bound)
-	defer cancel()
+func (a *Asker) once(ctx context.Context) (Granted, error) {
 	g := Granted{SentAt: a.Now()}
 	lease, err := a.Backend.Acquire(ctx, a.Request)
 	if err != nil {
@@ -156,17 +142,3 @@ func Abandon(b backends.Backend, r backends.Request, bound time.Duration) error 
 type AbandonError struct{ Err error }
 
 func (e AbandonError) Error() string { return e.Err.Error() }
-
-// Backoff doubles from First to Most. Jitter takes up to half off, so that hosts that were refused together do not retry
-// together.
-type Backoff struct{ First, Most, cur time.Duration }
-
-// Next returns the next delay.
-func (b *Backoff) Next() time.Duration {
-	if b.cur == 0 {
-		b.cur = b.First
-	}
-	d := b.cur/2 + rand.N(b.cur/2+1)
-	b.cur = min(2*b.cur, b.Most)
-	return d
-}

@@ -119,7 +119,7 @@ func notStarted(err error) ending {
 func (r *runner) notFound(err error) ending {
 	e := notStarted(err)
 	r.ui.Err("%v", err)
-	if r.store, err = r.connect(context.Background()); err == nil {
+	if r.store, err = r.open(r.cfg); err == nil {
 		r.writeRecord(r.finalRecord(e))
 	}
 	return e

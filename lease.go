@@ -99,7 +99,7 @@ func (r *runner) acquire() error {
 // ask opens the store, completes the request and asks for the lease.
 func (r *runner) ask(ctx context.Context) (err error) {
 	defer caught.Panic(func(bug error) { r.store, err = nil, bug })
-	if r.store, err = r.connect(ctx); err != nil {
+	if r.store, err = r.open(r.cfg); err != nil {
 		return err
 	}
 	if r.cfg.Schedule != "" && r.req.RunID == "" { // the fallback keeps the id that the backend gave

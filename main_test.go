@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -79,17 +78,17 @@ func inMemory() (*sharedMemory, opener) { return withClock(time.Now) }
 
 func withClock(now func() time.Time) (*sharedMemory, opener) {
 	s := &sharedMemory{memory.New(now)}
-	return s, func(context.Context, *config.Config) (backends.Backend, error) { return s.Open(), nil }
+	return s, func(*config.Config) (backends.Backend, error) { return s.Open(), nil }
 }
 
 // unreachable opens nothing.
-func unreachable(context.Context, *config.Config) (backends.Backend, error) {
+func unreachable(*config.Config) (backends.Backend, error) {
 	return nil, &backends.Error{Op: "open", Backend: "test:x", Err: errors.New("nobody there"), Remedy: "start it"}
 }
 
 // untouched fails the test when a store is opened.
 func untouched(t testing.TB) opener {
-	return func(context.Context, *config.Config) (backends.Backend, error) {
+	return func(*config.Config) (backends.Backend, error) {
 		t.Error("a store was opened")
 		return nil, errors.New("not to be opened")
 	}

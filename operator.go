@@ -22,10 +22,10 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// withBackend opens the store and calls do, each within the backend timeout. It returns the exit code of do, or that of its
+// withBackend opens the store and calls do within the backend timeout. It returns the exit code of do, or that of its
 // error.
 func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int, error)) int {
-	b, err := c.connect(context.Background())
+	b, err := c.open(c.cfg)
 	if err != nil {
 		return c.failed(err)
 	}
@@ -101,7 +101,7 @@ func timingOf(cfg *config.Config) doctor.Timing {
 func doServe(c *call) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	b, err := c.connect(ctx)
+	b, err := c.open(c.cfg)
 	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // other errors may be temporary, and the page shows them
 		return c.failed(err)
 	}
@@ -145,7 +145,7 @@ func doMetrics(c *call) int {
 
 func (c *call) pageOptions() web.Options {
 	return web.Options{
-		Open:    func(ctx context.Context) (web.Source, error) { return c.open(ctx, c.cfg) },
+		Open:    func() (web.Source, error) { return c.open(c.cfg) },
 		Timeout: c.cfg.BackendTimeout, Zone: time.Local,
 	}
 }

@@ -63,7 +63,7 @@ func (r *runner) copyRecord(rec backends.Record) {
 		return // it has the record already
 	}
 	err := r.untilAnswered(r.cfg.BackendTimeout, func(ctx context.Context) error {
-		b, err := openStore(ctx, r.cfg, *r.cfg.Record)
+		b, err := openStore(r.cfg, *r.cfg.Record)
 		if err != nil {
 			return err
 		}

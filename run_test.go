@@ -37,8 +37,8 @@ type faulty struct {
 	faults
 }
 
-func (f faulty) open(ctx context.Context, _ *config.Config) (backends.Backend, error) {
-	return f, f.before(ctx, "open", func() error { return nil })
+func (f faulty) open(*config.Config) (backends.Backend, error) {
+	return f, f.before(context.Background(), "open", func() error { return nil })
 }
 
 func (f faulty) Acquire(ctx context.Context, r backends.Request) (_ backends.Lease, err error) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -28,44 +27,37 @@ import (
 
 // drivers maps URL schemes to stores. This table is the only thing that links a store in.
 var drivers = map[string]backends.OpenFunc{
-	"sqlite":         lease.Over(sqlite.Open),
-	"redis":          lease.Over(redis.Open),
-	"rediss":         lease.Over(redis.Open),
-	"redis+sentinel": lease.Over(redis.Open),
-	"redis+cluster":  lease.Over(redis.Open),
-	"redis+quorum":   lease.Over(quorum.Of(redis.Open)),
-	"mysql":          lease.Over(sqldb.Open),
-	"postgres":       lease.Over(sqldb.Open),
-	"postgresql":     lease.Over(sqldb.Open),
-	"firestore":      lease.Over(firestore.Open),
-	"s3":             lease.Over(objects.Open),
-	"gs":             lease.Over(objects.Open),
-	"azblob":         lease.Over(objects.Open),
-	"dynamodb":       lease.Over(dynamo.Open),
-	"kafka":          lease.Over(kafka.Open),
-	"zookeeper":      lease.Over(zookeeper.Open),
-	"etcd":           lease.Over(etcd.Open),
-	"kubernetes":     lease.Over(kubernetes.Open),
-	"nats":           lease.Over(nats.Open),
+	"sqlite":         sqlite.Open,
+	"redis":          redis.Open,
+	"rediss":         redis.Open,
+	"redis+sentinel": redis.Open,
+	"redis+cluster":  redis.Open,
+	"redis+quorum":   quorum.Of(redis.Open),
+	"mysql":          sqldb.Open,
+	"postgres":       sqldb.Open,
+	"postgresql":     sqldb.Open,
+	"firestore":      firestore.Open,
+	"s3":             objects.Open,
+	"gs":             objects.Open,
+	"azblob":         objects.Open,
+	"dynamodb":       dynamo.Open,
+	"kafka":          kafka.Open,
+	"zookeeper":      zookeeper.Open,
+	"etcd":           etcd.Open,
+	"kubernetes":     kubernetes.Open,
+	"nats":           nats.Open,
 }
 
-// opener opens the backend that a configuration names. Tests bring their own.
-type opener func(ctx context.Context, cfg *config.Config) (backends.Backend, error)
-
-// connect opens the backend within the backend timeout.
-func (c *call) connect(ctx context.Context) (backends.Backend, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.BackendTimeout)
-	defer cancel()
-	return c.open(ctx, c.cfg)
-}
+// opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
+type opener func(cfg *config.Config) (backends.Backend, error)
 
 // openBackend opens the stores that cfg names. Verbs that do not touch a lease use only the first one.
-func openBackend(ctx context.Context, cfg *config.Config) (backends.Backend, error) {
+func openBackend(cfg *config.Config) (backends.Backend, error) {
 	for _, later := range []*config.Store{cfg.Record, cfg.Fallback} {
 		if later == nil {
 			continue
 		}
-		b, err := openStore(ctx, cfg, *later) // this only checks the URL
+		b, err := openStore(cfg, *later) // this only checks the URL
 		if codeOf(err) == codeUsage {
 			return nil, err
 		}
@@ -74,11 +66,11 @@ func openBackend(ctx context.Context, cfg *config.Config) (backends.Backend, err
 		}
 	}
 	if len(cfg.Backends) == 1 || !slices.Contains([]string{"run", "acquire", "renew", "release", "unlock"}, cfg.Verb) {
-		return openStore(ctx, cfg, cfg.Backends[0])
+		return openStore(cfg, cfg.Backends[0])
 	}
 	s := &take.Several{}
 	for _, st := range cfg.Backends {
-		b, err := openStore(ctx, cfg, st)
+		b, err := openStore(cfg, st)
 		if err != nil {
 			_ = s.Close()
 			return nil, err
@@ -90,12 +82,12 @@ func openBackend(ctx context.Context, cfg *config.Config) (backends.Backend, err
 }
 
 // openFallback opens the store whose lease is taken if the backend cannot answer.
-func openFallback(ctx context.Context, cfg *config.Config) (backends.Backend, error) {
-	return openStore(ctx, cfg, *cfg.Fallback)
+func openFallback(cfg *config.Config) (backends.Backend, error) {
+	return openStore(cfg, *cfg.Fallback)
 }
 
 // openStore opens one store. If its URL is wrong, the error says where the URL was written.
-func openStore(ctx context.Context, cfg *config.Config, st config.Store) (_ backends.Backend, err error) {
+func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err error) {
 	defer func() {
 		if st.From != "" && codeOf(err) == codeUsage {
 			err = fmt.Errorf("%s: %w", st.From, err)
@@ -112,10 +104,15 @@ func openStore(ctx context.Context, cfg *config.Config, st config.Store) (_ back
 			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(drivers)), ", "),
 		}
 	}
-	return open(ctx, u, backends.Options{
-		Keep:     cfg.Keep,
-		Password: st.Password, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout,
-	})
+	if !u.HasPassword {
+		u.Password = st.Password
+	}
+	o := backends.Options{Keep: cfg.Keep, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout}
+	store, err := open(u, o)
+	if err != nil {
+		return nil, err
+	}
+	return lease.New(store, o), nil
 }
 
 // urlOf returns the store's URL, by default that of the embedded store.

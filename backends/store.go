@@ -10,8 +10,8 @@ import (
 
 // Store keeps small documents by name. It is all that a new backend has to implement; package lease builds leases on it.
 //
-// A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. Its entry in stores.go
-// is lease.Over(x.Open). Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
+// A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. The table in stores.go
+// lists it. Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
 // helpers for TLS, HTTP, and errors in plain words. A store in which something has to be created first is an Initer too, and
 // one with something to check is a Doctor; both are in backends.go.
 //
@@ -105,9 +105,6 @@ type Options struct {
 	// to write. The embedded store's absence then reads as no keys and no history.
 	ReadOnly bool
 
-	// Password is used if the URL has none. It comes from a file or from the configuration and is never printed.
-	Password string
-
 	// Timeout bounds whatever the store does without a context of its own, like dialling again. It is --backend-timeout.
 	Timeout time.Duration
 }
@@ -124,5 +121,5 @@ func (o Options) WithDefaults() Options {
 	return o
 }
 
-// OpenFunc is what lease.Over makes of a store's Open. It returns *UsageError if the URL is wrong.
-type OpenFunc func(ctx context.Context, u *URL, o Options) (Backend, error)
+// OpenFunc is a store's Open. It returns *UsageError if the URL is wrong.
+type OpenFunc func(*URL, Options) (Store, error)

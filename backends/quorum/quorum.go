@@ -30,10 +30,8 @@ type Store struct {
 	blur time.Duration
 }
 
-type openFunc = func(*backends.URL, backends.Options) (backends.Store, error)
-
 // Of opens each host of a URL as a store of its own. The stores have to be Watchers.
-func Of(open openFunc) openFunc {
+func Of(open backends.OpenFunc) backends.OpenFunc {
 	return func(u *backends.URL, o backends.Options) (backends.Store, error) {
 		q := &Store{name: u.String(), readOnly: o.ReadOnly, id: rand.Text()}
 		for i, host := range u.Hosts {

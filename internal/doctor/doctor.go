@@ -18,7 +18,7 @@ import (
 type Exam struct {
 	Cfg      *config.Config
 	Env      []string
-	Open     func(context.Context, *config.Config) (backends.Backend, error)
+	Open     func(*config.Config) (backends.Backend, error)
 	ExitCode func(name string) int
 	Timing   func(*config.Config) Timing
 
@@ -73,7 +73,7 @@ func when(needed bool, remedy string) string {
 func (e *Exam) checkStore(role string, store config.Store) error {
 	cfg := *e.Cfg
 	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{store}, nil, nil
-	b, err := ask(e, func(ctx context.Context) (backends.Backend, error) { return e.Open(ctx, &cfg) })
+	b, err := e.Open(&cfg)
 	if _, invalid := errors.AsType[*backends.UsageError](err); invalid {
 		return err
 	} else if err != nil {

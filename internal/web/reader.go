@@ -111,7 +111,7 @@ func (r *reader) view(ctx context.Context) *View {
 // poll fetches all leases and the new records.
 func (r *reader) poll(ctx context.Context) (View, error) {
 	if r.source == nil {
-		source, err := backends.Within(ctx, r.timeout, r.o.Open)
+		source, err := r.o.Open()
 		if err != nil {
 			return View{}, err
 		}

@@ -34,9 +34,9 @@ type Source interface {
 
 // Options configures the page.
 type Options struct {
-	Open    func(ctx context.Context) (Source, error) // called again after an error
-	Timeout time.Duration                             // for each exchange with the source
-	Zone    *time.Location                            // in which times are shown
+	Open    func() (Source, error) // called again after an error
+	Timeout time.Duration          // for each exchange with the source
+	Zone    *time.Location         // in which times are shown
 }
 
 //go:embed page

@@ -2,7 +2,6 @@ package web
 
 import (
 	"compress/gzip"
-	"context"
 	"fmt"
 	"html"
 	"io"
@@ -30,7 +29,7 @@ func (source) Close() error { return nil }
 const nightly = "CRON_TZ=UTC 0 3 * * *"
 
 func optionsFor(s Source) Options {
-	return Options{Open: func(context.Context) (Source, error) { return source{s}, nil }, Timeout: time.Minute, Zone: time.UTC}
+	return Options{Open: func() (Source, error) { return source{s}, nil }, Timeout: time.Minute, Zone: time.UTC}
 }
 
 func get(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {

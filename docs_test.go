@@ -201,7 +201,7 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	}
 	same("field", 0, fieldsOf(t, backends.Record{}))
 	same("field", 1, fieldsOf(t, backends.State{}))
-	same("outcome", 0, metrics.Outcomes[:])
+	same("outcome", 0, strings.Fields(strings.Trim(fmt.Sprint(backends.Outcomes), "[]")))
 	same("metric", 0, metrics.Names())
 }
 

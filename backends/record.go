@@ -24,10 +24,15 @@ const (
 	Crashed     Outcome = "crashed"     // the lease ran out, or its holder died, without a release
 )
 
+// The outcomes of runs that had a lease, of those that were refused one, and all of them.
+var (
+	Runs     = []Outcome{Succeeded, Failed, Lost, TimedOut, NotStarted, Unlocked, Crashed}
+	Refusals = []Outcome{Unavailable, Skipped, Done}
+	Outcomes = slices.Concat(Runs, Refusals)
+)
+
 // Refusal reports whether the outcome belongs to a run that never had a lease. Refusals are kept apart from runs.
-func (o Outcome) Refusal() bool {
-	return o == Skipped || o == Done || o == Unavailable
-}
+func (o Outcome) Refusal() bool { return slices.Contains(Refusals, o) }
 
 // Record is one run, finished or refused. Fields that do not apply are null in JSON.
 type Record struct {

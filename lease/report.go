@@ -164,7 +164,7 @@ func (b *backend) refusals(ctx context.Context, q backends.Query) (map[string][]
 		names = slices.DeleteFunc(names, func(name string) bool { return name[strings.LastIndexByte(name, '/')+1:] < first })
 	}
 	most := b.keep.Runs
-	if q.Limit > 0 && (q.Outcomes == nil || len(q.Outcomes) == 3 && !asks(q, false)) { // all three kinds of them
+	if q.Limit > 0 && (q.Outcomes == nil || len(q.Outcomes) == len(backends.Refusals) && !asks(q, false)) {
 		most = min(most, q.Limit)
 	}
 	if q.Key != "" && len(names) > most {

@@ -163,13 +163,13 @@ func (s *resolver) putHook(pair string, from level) error {
 // Watched reports whether there are hooks or a ping URL.
 func (c *Config) Watched() bool { return len(c.Hooks) > 0 || c.Ping != "" }
 
-// outcomes are the words that --outcome takes.
+// outcomes is backends.Outcomes for help and messages.
 const outcomes = "succeeded, failed, skipped, done, lost, timeout, unavailable, not-started, unlocked, crashed"
 
 // checkOutcomes refuses a word that would select nothing.
 func checkOutcomes(list string) error {
 	for _, o := range OutcomesOf(list) {
-		if !slices.Contains(strings.Split(outcomes, ", "), string(o)) {
+		if !slices.Contains(backends.Outcomes, o) {
 			return errors.New("is not a list of outcomes; these are " + outcomes)
 		}
 	}

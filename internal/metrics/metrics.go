@@ -14,12 +14,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Outcomes are the values of the outcome label. All of them are written for every key, even at 0: a counter that first appears at 1
-// shows no increase, so no alert would fire.
-var Outcomes = [...]string{
-	"succeeded", "failed", "skipped", "done", "lost", "timeout", "unavailable", "not-started", "unlocked", "crashed",
-}
-
 // families defines all metrics, in the order in which they are written.
 var families = []struct{ name, kind, help string }{
 	{"lockrun_runs_total", "counter", "Runs by outcome, including refused ones."},
@@ -55,7 +49,7 @@ type Set struct {
 
 // series holds the metrics of one key.
 type series struct {
-	runs       map[string]int // by outcome
+	runs       map[backends.Outcome]int
 	wait, hold histogram
 	values     map[string]float64 // the other metrics, by name; absent if unknown
 	exitedAt   time.Time          // when the run with the last exit code ended
@@ -67,7 +61,7 @@ func (s *Set) of(key string) *series {
 		s.keys = map[string]*series{}
 	}
 	if s.keys[key] == nil {
-		s.keys[key] = &series{runs: map[string]int{}, wait: newHistogram(waitBounds), hold: newHistogram(holdBounds),
+		s.keys[key] = &series{runs: map[backends.Outcome]int{}, wait: newHistogram(waitBounds), hold: newHistogram(holdBounds),
 			values: map[string]float64{"lockrun_takeovers_total": 0}}
 	}
 	return s.keys[key]
@@ -78,7 +72,7 @@ func (s *Set) Add(r *backends.Record, correction bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.of(r.Key)
-	k.runs[string(r.Outcome)]++
+	k.runs[r.Outcome]++
 	if correction {
 		return
 	}
@@ -146,8 +140,8 @@ func (s *Set) Print(w io.Writer) {
 func (k *series) samples(name string, emit func(suffix, label string, v float64)) {
 	switch name {
 	case "lockrun_runs_total":
-		for _, o := range Outcomes {
-			emit("", `,outcome="`+o+`"`, float64(k.runs[o]))
+		for _, o := range backends.Outcomes { // even at 0: a counter that first appears at 1 shows no increase, so no alert would fire
+			emit("", `,outcome="`+string(o)+`"`, float64(k.runs[o]))
 		}
 	case "lockrun_wait_duration_seconds":
 		k.wait.samples(emit)

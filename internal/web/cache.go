@@ -8,12 +8,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-var (
-	ran = []backends.Outcome{backends.Succeeded, backends.Failed, backends.Lost, backends.TimedOut, backends.NotStarted, backends.Unlocked,
-		backends.Crashed}
-	refused = []backends.Outcome{backends.Unavailable, backends.Skipped, backends.Done}
-)
-
 // These limits keep the cache at about 20 MB. Every key keeps its newest records, however busy the others are.
 const (
 	maxRuns     = 30_000

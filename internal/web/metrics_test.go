@@ -2,7 +2,6 @@ package web
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -10,18 +9,14 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/lease"
 )
 
-func TestOutcomesOfMetricsAreThoseOfRecords(t *testing.T) {
-	for _, o := range slices.Concat(ran, refused) {
-		if !slices.Contains(metrics.Outcomes[:], string(o)) || explain(&backends.Record{Outcome: o}) == "" {
+func TestEveryOutcomeIsExplained(t *testing.T) {
+	for _, o := range backends.Outcomes {
+		if explain(&backends.Record{Outcome: o}) == "" {
 			t.Errorf("%s is not known", o)
 		}
-	}
-	if len(ran)+3 != len(metrics.Outcomes) {
-		t.Errorf("metrics know %q", metrics.Outcomes)
 	}
 }
 

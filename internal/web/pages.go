@@ -230,7 +230,7 @@ func (p *Page) job() {
 	if len(p.List) > 50 && p.Query.Get("all") == "" {
 		p.List, p.More = p.List[:50], true
 	}
-	for _, o := range slices.Concat(ran, refused) {
+	for _, o := range backends.Outcomes {
 		if n[o] > 0 {
 			p.Counts = append(p.Counts, Count{o, n[o]})
 		}

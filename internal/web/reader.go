@@ -173,11 +173,11 @@ func (r *reader) readKey(ctx context.Context, key string, limit int) ([]backends
 	if !r.polled.IsZero() {
 		return r.history(ctx, backends.Query{Key: key, Since: r.polled.Add(-overlap)})
 	}
-	runs, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: ran})
+	runs, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: backends.Runs})
 	if err != nil {
 		return nil, err
 	}
-	refusals, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: refused})
+	refusals, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: backends.Refusals})
 	return append(runs, refusals...), err
 }
 

@@ -109,6 +109,11 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 		if code != 0 {
 			problems = []string{fmt.Sprintf("it ended with code %d", code)}
 		}
+		select { // on a busy host, the copy may not have begun yet
+		case <-copied:
+		case <-hungUp:
+		case <-time.After(killTime):
+		}
 	case <-hungUp:
 		for range 100 { // after that, a process is stuck in the kernel
 			supervise.KillAdopted(pid)

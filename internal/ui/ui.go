@@ -35,6 +35,7 @@ type Voice struct {
 const (
 	queue     = 256                    // lines that may wait for a slow reader
 	flushTime = 250 * time.Millisecond // how long an exit waits for a reader that does not read
+	stallTime = 5 * time.Second        // and for an overloaded host or disk
 )
 
 // Manner holds the options of a Voice.
@@ -128,8 +129,13 @@ func (u *Voice) Flush() {
 	if !u.ready.Load() {
 		return
 	}
-	ctx, written := context.WithTimeout(context.Background(), flushTime)
+	ctx, written := context.WithTimeout(context.Background(), stallTime)
 	defer written()
+	defer time.AfterFunc(flushTime, func() {
+		if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(u.fd), Events: unix.POLLOUT}}, 0); n == 0 {
+			written()
+		}
+	}).Stop()
 	select {
 	case u.writes <- written:
 		<-ctx.Done()

@@ -28,7 +28,7 @@ func piped(t *testing.T, m Manner) (*Voice, *bufio.Reader) {
 func heard(t *testing.T, m Manner, speak func(*Voice)) string {
 	u, in := piped(t, m)
 	speak(u)
-	u.writes <- func() { u.File.Close() } // Flush would give up on a busy machine
+	u.writes <- func() { u.File.Close() }
 	text, _ := io.ReadAll(in)
 	return string(text)
 }
@@ -90,6 +90,18 @@ func TestSilenceStartsNothing(t *testing.T) {
 	u.Flush()
 	if u.ready.Load() {
 		t.Error("a goroutine was started for nothing")
+	}
+}
+
+func TestABusyHostLosesNoMessage(t *testing.T) {
+	u, in := piped(t, Manner{})
+	u.once.Do(u.start)
+	u.writes <- func() { time.Sleep(2 * flushTime) } // as if the writer got no processor
+	u.Err("last words")
+	u.Flush()
+	u.File.Close()
+	if got, _ := io.ReadAll(in); string(got) != "lockrun: last words\n" {
+		t.Errorf("got %q", got)
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -155,8 +157,15 @@ func TestSpawnBesideADeadGuard(t *testing.T) {
 
 // The kernel kills the command when the thread that started it ends; so that thread must not end.
 func TestThreadsComeAndGo(t *testing.T) {
-	t.Parallel()
-	for _, procs := range []string{"1", "2", "8"} {
-		beginVia(t, "exec env GOMAXPROCS="+procs, plan{Script: "sleep 1; exit 3", Churn: true}).want(3, CauseNone)
+	if delegated(t, "exec") {
+		return
 	}
+	tree := must(Start(shell("until test -e done; do sleep 0.02; done; exit 3"), must(Listen()), nil))
+	for range 200 {
+		var thread sync.WaitGroup
+		thread.Go(runtime.LockOSThread) // a goroutine that ends on a locked thread takes it along
+		thread.Wait()
+	}
+	write(t, "done", "", 0o600)
+	wantExit(t, tree, 3)
 }

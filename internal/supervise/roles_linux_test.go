@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 
@@ -33,7 +32,6 @@ type plan struct {
 	Grace       time.Duration // an hour by default
 	Deadline    time.Duration // from the start; an hour by default
 	Keep        bool          // lock the file "lock", and hand it to the guard
-	Churn       bool          // threads come and go all the time
 
 	// The rest waits for a line in the file "cue", so that no timer races the start of the job.
 	Timeout    time.Duration
@@ -92,8 +90,6 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	defer t.Close()
 	switch {
-	case p.Churn:
-		churn(t.signals)
 	case p.Freeze || p.Timeout > 0: // Wait must not act before the cue
 		p.onCue(t)
 	case p.Stop || p.Kill > 0:
@@ -114,27 +110,6 @@ func (p plan) onCue(t *Tree) {
 	}
 	if p.Freeze {
 		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // after kill(2), this thread could run on for a moment
-	}
-}
-
-// churn makes threads come and go (a goroutine that ends on a locked thread takes it along) and keeps the processors so
-// busy that the loop, woken all the time, is moved from thread to thread. A command whose thread ended would be killed.
-func churn(s *Signals) {
-	for range 4 {
-		go func() {
-			for {
-				done := make(chan bool)
-				go func() {
-					runtime.LockOSThread()
-					for began := time.Now(); time.Since(began) < 50*time.Microsecond; {
-					}
-					close(done)
-				}()
-				<-done
-				s.wake()
-				time.Sleep(500 * time.Microsecond)
-			}
-		}()
 	}
 }
 
@@ -169,11 +144,8 @@ func roleBlock(args []string) {
 	panic(syscall.Exec(args[0], args, os.Environ()))
 }
 
-func init() {
-	if slices.Contains(os.Args, "headless") {
-		runtime.LockOSThread() // main is to have the main thread, which it will end
-	}
-}
+// main keeps the main thread: roleHeadless ends it, and TestThreadsComeAndGo needs a thread that Go may end.
+func init() { runtime.LockOSThread() }
 
 // roleHeadless ends its main thread and lives on in others. It prints its pid and ignores TERM.
 func roleHeadless([]string) {

@@ -58,14 +58,16 @@ func (p *proc) kill() {
 	<-p.done
 }
 
-// killAllIn kills the processes that work in dir or below it, and waits until they are gone.
+// killAllIn kills the processes that work in dir or below it, and waits until they are gone. The background process of
+// --while-pid works in /, so it is known by its home.
 func killAllIn(dir string) {
 	holdsWithin(patience, func() bool {
 		none := true
 		links, _ := filepath.Glob("/proc/[0-9]*/cwd")
 		for _, link := range links {
-			if cwd, _ := os.Readlink(link); strings.HasPrefix(cwd+"/", dir+"/") {
-				pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
+			pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
+			cwd, _ := os.Readlink(link)
+			if strings.HasPrefix(cwd+"/", dir+"/") || cwd == "/" && strings.Contains(procFile(pid, "environ"), "HOME="+dir+"/") {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 				none = false
 			}

@@ -92,6 +92,8 @@ type State struct {
 	Attempt    int
 	Reason     string // minimum hold, or the pause, or both: see AlsoPaused
 	Waiters    *int
+	Ended      bool        // held only by the minimum hold of a run that is over
+	Pause      *State      // of a key that is held and paused
 	Pauses     []PastPause // the last few that have ended, oldest first
 }
 

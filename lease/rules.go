@@ -281,6 +281,11 @@ func (d *document) states(at moment) (all []backends.State) {
 		all[0].Pauses = d.pastPauses(at)
 		return all
 	}
+	return []backends.State{d.idleState(at)}
+}
+
+// idleState is the state of the key apart from its slots: free or paused.
+func (d *document) idleState(at moment) backends.State {
 	s := backends.State{Key: d.Key, State: backends.Free, Token: d.Token, Pauses: d.pastPauses(at)}
 	if p := d.Pause; d.paused(at) {
 		s.State, s.Holder, s.Reason, s.AcquiredAt = backends.Paused, p.By, p.Reason, &p.At
@@ -289,7 +294,7 @@ func (d *document) states(at moment) (all []backends.State) {
 			s.ExpiresAt, s.ExpiresIn = &p.Until, &in
 		}
 	}
-	return []backends.State{s}
+	return s
 }
 
 func (l slot) state(d *document, at moment) backends.State {
@@ -298,10 +303,11 @@ func (l slot) state(d *document, at moment) backends.State {
 	s := backends.State{Key: d.Key, State: backends.Held, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: &l.N,
 		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in}
 	if !l.live(at) {
-		s.Reason = backends.MinimumHold
+		s.Ended, s.Reason = true, backends.MinimumHold
 	}
 	if d.paused(at) {
 		s.AlsoPaused(d.pausedError(at))
+		s.Pause = new(d.idleState(at))
 	}
 	return s
 }

@@ -74,7 +74,9 @@ func (j *Job) addState(s *backends.State, now time.Time) {
 	j.Pauses = append(j.Pauses, s.Pauses...)
 	switch s.State {
 	case backends.Held:
-		if !strings.HasSuffix(s.Reason, backends.MinimumHold) { // that run has ended
+		if s.Ended {
+			j.Pause = s.Pause
+		} else {
 			j.Held = append(j.Held, &backends.Record{Key: s.Key, Holder: s.Holder, Outcome: running, StartedAt: *s.AcquiredAt, EndedAt: now})
 		}
 		if s.Slot != nil {

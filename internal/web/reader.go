@@ -127,7 +127,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 	}
 	versions := map[string]string{}
 	for _, s := range states {
-		versions[s.Key] += fmt.Sprint(s.State, s.Token, s.Reason, ",")
+		versions[s.Key] += fmt.Sprint(s.State, s.Token, s.Ended, ",")
 	}
 	if r.polled.IsZero() {
 		r.scanned = now // the first poll finds every key changed

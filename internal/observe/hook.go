@@ -109,11 +109,6 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 		if code != 0 {
 			problems = []string{fmt.Sprintf("it ended with code %d", code)}
 		}
-		select { // on a busy host, the copy may not have begun yet
-		case <-copied:
-		case <-hungUp:
-		case <-time.After(killTime):
-		}
 	case <-hungUp:
 		for range 100 { // after that, a process is stuck in the kernel
 			supervise.KillAdopted(pid)
@@ -122,7 +117,9 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 			}
 		}
 	}
-	closedWithin(copied, killTime/20) // maybe nobody reads stderr
+	if !closedWithin(copied, killTime/20) && !ui.Full(2) { // the host is busy
+		closedWithin(copied, killTime/2)
+	}
 	if dropped.Load() {
 		problems = append(problems, fmt.Sprintf("what it printed after %d KB was dropped", maxOutput>>10))
 	}

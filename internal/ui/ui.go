@@ -132,7 +132,7 @@ func (u *Voice) Flush() {
 	ctx, written := context.WithTimeout(context.Background(), stallTime)
 	defer written()
 	defer time.AfterFunc(flushTime, func() {
-		if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(u.fd), Events: unix.POLLOUT}}, 0); n == 0 {
+		if Full(u.fd) {
 			written()
 		}
 	}).Stop()
@@ -141,6 +141,12 @@ func (u *Voice) Flush() {
 		<-ctx.Done()
 	case <-ctx.Done():
 	}
+}
+
+// Full reports whether a write would have to wait for the reader.
+func Full(fd int) bool {
+	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
+	return n == 0
 }
 
 // WriteRaw calls write(2) directly, because os.File raises SIGPIPE on stdout and stderr if the reader is gone. It waits if

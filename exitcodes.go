@@ -92,6 +92,7 @@ type ending struct {
 	backends.End
 	code       int       // lockrun's own exit code, before --exit-code; 0 passes on the command's
 	releasedAt time.Time // by the store's clock; zero without a release
+	stopped    bool      // a signal, the timeout or a lost lease made the command fail
 	survivors  bool      // some processes could not be killed, so the lease must not be released
 	unlocked   bool      // an operator broke the lease
 	unrecorded bool      // a signal or a wrong option ended it before there was a run to record
@@ -163,6 +164,7 @@ func (r *runner) tooLate() ending {
 // exited ends a run whose command was started. It stops the heartbeat.
 func (r *runner) exited(res supervise.Result, tries int) ending {
 	e := ending{End: backends.End{Outcome: backends.Failed, Tries: tries, Duration: boottime.Now() - r.started}}
+	e.stopped = res.Cause != supervise.CauseNone && res.Code != 0
 	if res.Ended {
 		e.ExitCode = &res.Code
 		r.ui.Info("the command exited with %d after %s", res.Code, ui.Duration(e.Duration))

@@ -49,7 +49,7 @@ func doRun(c *call) int {
 		r.logUnprotected()
 		e := r.run()
 		r.report(e)
-		r.output.Flush(r.signals)
+		r.output.Flush(r.signals, e.stopped)
 		return e.exitCode(r.cfg)
 	})
 }

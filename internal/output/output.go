@@ -135,10 +135,15 @@ func (t *Tail) Drain() {
 	}
 }
 
-// Flush waits until all output is passed on, as the command itself would have had to. A signal ends the wait.
-func (t *Tail) Flush(signals *supervise.Signals) {
+// Flush waits until all output is passed on, as the command itself would have had to. A signal ends the wait. A command that
+// was stopped would not have waited, so then each stream gets a second.
+func (t *Tail) Flush(signals *supervise.Signals, stopped bool) {
 	for _, p := range t.pipes {
-		if signals.Await(p.done, nil) != 0 {
+		var limit <-chan time.Time
+		if stopped {
+			limit = time.After(time.Second)
+		}
+		if signals.Await(p.done, limit) != 0 {
 			return
 		}
 	}

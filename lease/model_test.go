@@ -141,3 +141,20 @@ func TestRandomHistories(t *testing.T) {
 		}
 	}
 }
+
+func FuzzHistories(f *testing.F) {
+	f.Add([]byte("lockrun"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		i := 0
+		err := history(func(n int) int {
+			if len(b) == 0 {
+				return n - 1
+			}
+			i++
+			return int(b[i%len(b)]+byte(i/len(b))) % n
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}

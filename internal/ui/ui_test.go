@@ -108,11 +108,15 @@ func TestABusyHostLosesNoMessage(t *testing.T) {
 // A pipe that nobody empties: neither speaking nor the flush blocks.
 func TestReaderThatIsStuck(t *testing.T) {
 	u, in := piped(t, Manner{})
-	line, start := strings.Repeat("x", 1000), time.Now()
+	line := strings.Repeat("x", 1000)
 	for range 2000 {
 		u.Err("%s", line)
 	}
-	if u.Flush(); time.Since(start) > 30*time.Second {
+	for !Full(u.fd) {
+		runtime.Gosched()
+	}
+	start := time.Now()
+	if u.Flush(); time.Since(start) >= stallTime {
 		t.Errorf("it took %v", time.Since(start))
 	}
 	// Once somebody reads, what was kept arrives in whole lines.

@@ -45,7 +45,7 @@ BENCHFLAGS ?=
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore.
-TEST := $(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test
+TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test
 
 .PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench dist package-test torture mutants clean help
 
@@ -71,6 +71,8 @@ lint: fmt vet staticcheck tidy vulncheck ## what needs no test run
 
 needs: # what the tests use beside Go: installed where that is allowed, else named
 	@scripts/install-test-needs
+	@$(GO) mod download
+	@$(GO) run ./internal/testserver/download
 
 fmt:
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not gofmt'ed:"; echo "$$out"; exit 1; }
@@ -115,10 +117,10 @@ package-test: ## packages of this commit: equal when built twice, installed into
 	scripts/package-test
 
 torture: needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')
-	$(GO) run ./torture $(TORTUREFLAGS)
+	scripts/loopback-only $(GO) run ./torture $(TORTUREFLAGS)
 
 mutants: ## prove that the attack finds lockruns that are broken on purpose
-	$(GO) run ./torture -mutants $(TORTUREFLAGS)
+	scripts/loopback-only $(GO) run ./torture -mutants $(TORTUREFLAGS)
 
 clean:
 	rm -rf lockrun dist dist-docs dist-tools bench/out

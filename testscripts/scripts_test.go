@@ -2,6 +2,7 @@ package testscripts
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,7 +54,15 @@ func setup(env *testscript.Env) error {
 	if err := os.Mkdir(home, 0o755); err != nil {
 		return err
 	}
+
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody answers
+	if err != nil {
+		return err
+	}
+	env.Defer(func() { _ = silent.Close() })
+
 	env.Vars = append(env.Vars,
+		"SILENT="+silent.Addr().String(),
 		"PATH="+binDir+":"+os.Getenv("PATH")+":/usr/sbin",
 		"HOME="+home,
 		"XDG_CONFIG_HOME="+filepath.Join(home, "config"),

@@ -9,8 +9,7 @@ import (
 func Browser(t TB, script string, args ...string) {
 	t.Helper()
 	Need(t, "chromium", "node", "npm")
-	// axe-core checks accessibility.
-	dir := fetched(t, "browser-1", npm("playwright-core@1.66.0", "axe-core@4.14.1"))
+	dir := fetched(t, "browser")
 	node := exec.Command("node", append([]string{script, find("chromium")}, args...)...)
 	node.Env = append(node.Environ(), "NODE_PATH="+filepath.Join(dir, "node_modules"))
 	if out, err := node.CombinedOutput(); err != nil {

@@ -9,30 +9,24 @@ import (
 // two contenders win.
 type Cloud struct{ *Process }
 
-// standIns are installed on first use, with go or npm. $DIR, $DATA, $ADDR and $PORT are expanded.
-var standIns = map[string]struct{ version, command string }{
-	"s3": {"github.com/johannesboyne/gofakes3/cmd/gofakes3@v1.2.0", "$DIR/gofakes3 -backend mem -host $ADDR -quiet"},
-	"gs": {"github.com/fsouza/fake-gcs-server@v1.56.1",
-		"$DIR/fake-gcs-server -backend memory -scheme http -host 127.0.0.1 -port $PORT -public-host $ADDR -log-level error"},
-	"azblob": {"azurite@3.37.0", "node $DIR/node_modules/azurite/dist/src/blob/main.js --blobHost 127.0.0.1 --blobPort $PORT " +
-		"--location $DATA --silent --disableTelemetry --skipApiVersionCheck"},
+// standIns are the command lines of the emulators. $DIR, $DATA, $ADDR and $PORT are expanded.
+var standIns = map[string]string{
+	"s3": "$DIR/gofakes3 -backend mem -host $ADDR -quiet",
+	"gs": "$DIR/fake-gcs-server -backend memory -scheme http -host 127.0.0.1 -port $PORT -public-host $ADDR -log-level error",
+	"azblob": "node $DIR/node_modules/azurite/dist/src/blob/main.js --blobHost 127.0.0.1 --blobPort $PORT " +
+		"--location $DATA --silent --disableTelemetry --skipApiVersionCheck",
 	// An aborted request would crash dynalite.
-	"dynamodb": {"dynalite@4.0.0", "node -e process.on('uncaughtException',console.error);require('$DIR/node_modules/dynalite/cli.js') -- " +
-		"dynalite --host 127.0.0.1 --port $PORT --createTableMs 0 --deleteTableMs 0 --updateTableMs 0"},
+	"dynamodb": "node -e process.on('uncaughtException',console.error);require('$DIR/node_modules/dynalite/cli.js') -- " +
+		"dynalite --host 127.0.0.1 --port $PORT --createTableMs 0 --deleteTableMs 0 --updateTableMs 0",
 }
 
 // StartCloud starts an empty emulator for a URL scheme: "s3", "gs", "azblob" or "dynamodb".
 func StartCloud(t TB, scheme string) *Cloud {
 	t.Helper()
-	s := standIns[scheme]
-	fetch := npm(s.version)
-	if strings.Contains(s.version, "/") {
-		fetch = goInstall(s.version)
-	}
-	dir := fetched(t, s.version, fetch)
+	dir := fetched(t, scheme)
 	c := &Cloud{prepare(t, scheme)}
 	values := strings.NewReplacer("$DIR", dir, "$DATA", c.data(), "$ADDR", c.Addr(), "$PORT", fmt.Sprint(c.port))
-	c.argv = strings.Fields(values.Replace(s.command))
+	c.argv = strings.Fields(values.Replace(standIns[scheme]))
 	run(c.Process)
 	return c
 }

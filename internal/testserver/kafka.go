@@ -54,7 +54,7 @@ type KafkaCluster struct {
 	t     TB
 }
 
-// StartKafka starts one broker, which is ready after a second or two. The first call on a machine fetches Kafka.
+// StartKafka starts one broker, which is ready after a second or two.
 func StartKafka(t TB, config KafkaConfig) *Kafka {
 	t.Helper()
 	return StartKafkaCluster(t, 1, config).Nodes[0]
@@ -64,11 +64,7 @@ func StartKafka(t TB, config KafkaConfig) *Kafka {
 func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 	t.Helper()
 	Need(t, "java")
-	home := fetched(t, "kafka-"+kafkaVersion+"-1", func(dir string) error {
-		pom := filepath.Join(dir, "pom.xml")
-		return errors.Join(os.WriteFile(pom, []byte(kafkaPOM), 0o644), runAs("", "mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",
-			"-DincludeScope=runtime", "-DoutputDirectory="+filepath.Join(dir, "lib")))
-	})
+	home := fetched(t, "kafka")
 	// A class data archive cuts a broker's start time by a third, and its CPU time by half.
 	classes, err := cached(filepath.Base(home)+"/archive-"+runtime.GOARCH, func(dir string) error {
 		newKafkaCluster(t, 1, KafkaConfig{}, kafkaJava(home, "-XX:ArchiveClassesAtExit="+filepath.Join(dir, "jsa"))).Nodes[0].quit()
@@ -231,4 +227,11 @@ func (c *KafkaCluster) URL(topic string) string {
 		u.RawQuery = "tls=true&ca=" + url.QueryEscape(config.TLS.File)
 	}
 	return u.String()
+}
+
+// fetchKafka takes the broker from Maven Central.
+func fetchKafka(dir string) error {
+	pom := filepath.Join(dir, "pom.xml")
+	return errors.Join(os.WriteFile(pom, []byte(kafkaPOM), 0o644), runAs("", "mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",
+		"-DincludeScope=runtime", "-DoutputDirectory="+filepath.Join(dir, "lib")))
 }

@@ -13,12 +13,10 @@ CREATE USER 'root'@'127.0.0.1';
 GRANT ALL ON *.* TO 'root'@'127.0.0.1' WITH GRANT OPTION;
 `
 
-// StartMySQL starts one MySQL server, and downloads it on first use. If that fails, it calls [Missing].
+// StartMySQL starts one MySQL server.
 func StartMySQL(t TB, config MariaDBConfig) *MariaDB {
 	t.Helper()
-	dir := fetched(t, "mysql-"+mysqlVersion, func(dir string) error { // Debian has only MariaDB
-		return runAs("", "micromamba", "create", "-qy", "-p", dir+"/env", "--override-channels", "-c", "conda-forge", "mysql-server="+mysqlVersion)
-	}) + "/env"
+	dir := fetched(t, "mysql") + "/env"
 	argv := []string{filepath.Join(dir, "bin", "mysqld"), "--no-defaults", "--basedir=" + dir, "--lc-messages-dir=" + filepath.Join(dir, "share", "mysql"),
 		"--sync-binlog=0", "--performance-schema=OFF", "--mysqlx=OFF"}
 	if os.Getuid() == 0 { // no other user could reach the binary in root's cache

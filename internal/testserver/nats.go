@@ -17,11 +17,10 @@ func StartNATS(t TB, lines ...string) *NATS {
 	return StartNATSCluster(t, 1, lines...)[0]
 }
 
-// StartNATSCluster starts n servers. It builds them from source, because Debian's release is too old.
+// StartNATSCluster starts n servers. They are built from source, because Debian's release is too old.
 func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 	t.Helper()
-	const version = "github.com/nats-io/nats-server/v2@v2.15.3"
-	program := fetched(t, version, goInstall(version)) + "/nats-server"
+	program := fetched(t, "nats") + "/nats-server"
 	all, processes, routes := make([]*NATS, n), make([]*Process, n), make([]string, n)
 	for i := range all {
 		all[i] = &NATS{prepare(t, "NATS"), addr(freePort(t))}

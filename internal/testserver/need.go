@@ -58,29 +58,6 @@ func find(name string) string {
 	return ""
 }
 
-// fetched returns the folder of a program that is downloaded on first use.
-func fetched(t TB, version string, fetch func(dir string) error) string {
-	t.Helper()
-	notShort(t, version)
-	dir, err := cached(strings.ReplaceAll(version, "/", "-"), fetch)
-	if err != nil {
-		Missing(t, version+" cannot be installed: "+err.Error())
-	}
-	return dir
-}
-
-// npm installs packages for Node.js.
-func npm(packages ...string) func(dir string) error {
-	return func(dir string) error {
-		return runAs("", append([]string{"npm", "install", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts"}, packages...)...)
-	}
-}
-
-// goInstall builds a Go program.
-func goInstall(version string) func(dir string) error {
-	return func(dir string) error { return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", version) }
-}
-
 // jvm returns the command line of a JVM that starts quickly and stays small.
 func jvm(args ...string) []string {
 	return append([]string{find("java"), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"}, args...)

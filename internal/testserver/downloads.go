@@ -1,0 +1,71 @@
+package testserver
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// download is a program that Debian does not have.
+type download struct {
+	folder  string // in the cache; it changes with the version
+	install func(dir string) error
+}
+
+var downloads = map[string]download{
+	"azblob":   npm("azurite@3.37.0"),
+	"browser":  npm("playwright-core@1.66.0", "axe-core@4.14.1"), // axe-core checks accessibility
+	"dynamodb": npm("dynalite@4.0.0"),
+	"gs":       goInstall("github.com/fsouza/fake-gcs-server@v1.56.1"),
+	"kafka":    {"kafka-" + kafkaVersion + "-1", fetchKafka},
+	"mysql":    condaForge("mysql-server=" + mysqlVersion),
+	"nats":     goInstall("github.com/nats-io/nats-server/v2@v2.15.3"),
+	"s3":       goInstall("github.com/johannesboyne/gofakes3/cmd/gofakes3@v1.2.0"),
+}
+
+// Download installs all programs that are not in the cache yet, so that the tests need no network.
+func Download() error {
+	var failures []error
+	for name, d := range downloads {
+		if _, err := cached(d.folder, d.install); err != nil {
+			failures = append(failures, fmt.Errorf("cannot install %s: %w", name, err))
+		}
+	}
+
+	return errors.Join(failures...)
+}
+
+// fetched returns the folder of one of the downloads.
+func fetched(t TB, name string) string {
+	t.Helper()
+	notShort(t, name)
+
+	dir, err := cached(downloads[name].folder, func(string) error { return errors.New("run make needs") })
+	if err != nil {
+		Missing(t, name+" is missing here: "+err.Error())
+	}
+
+	return dir
+}
+
+// npm installs packages for Node.js.
+func npm(packages ...string) download {
+	return download{strings.Join(packages, "-"), func(dir string) error {
+		install := []string{"npm", "install", "--prefix", dir, "--no-audit", "--no-fund", "--ignore-scripts"}
+		return runAs("", append(install, packages...)...)
+	}}
+}
+
+// goInstall builds a Go program.
+func goInstall(version string) download {
+	return download{strings.ReplaceAll(version, "/", "-"), func(dir string) error {
+		return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", version)
+	}}
+}
+
+// condaForge installs a package into the subfolder env.
+func condaForge(spec string) download {
+	return download{strings.ReplaceAll(spec, "=", "-"), func(dir string) error {
+		return runAs("", "micromamba", "create", "-qy", "-p", dir+"/env", "--override-channels", "-c", "conda-forge", spec)
+	}}
+}

@@ -97,6 +97,9 @@ type Grant struct {
 	TTL        time.Duration // as requested
 	Drift      time.Duration // what the holder has to subtract from TTL before it relies on it, for clocks that differ in rate
 	Takeover   bool          // the lease before this one ran out, or its holder died, without a release
+
+	LastZone string // of the key's previous run with the same schedule; "" if not known
+	Warning  string // about the store, for the user: one line with a remedy; "" for none
 }
 
 // Request asks for a lease.
@@ -116,6 +119,13 @@ type Request struct {
 	Loose  bool // a script's lease: it outlives this process, and anybody who has the token may renew and release it
 	Minded bool // a background heartbeat relies on TTL, so no renewal may ask for less
 	Last   bool // the caller gives up if it is refused, so the refusal goes into the history
+
+	Zone      string // the time zone in which Schedule was read; "" without a schedule
+	FirstSlot int    // no lower slot will do. With it, a run gets the same slot from several stores
+	Rerun     bool   // grant it even if the run id is done, or has failed under Standby
+	Standby   bool   // refuse for good if the run id has failed, timed out or was stopped
+	Replace   bool   // ask the holder to stop, and overtake earlier requests that did the same
+	Stoppable bool   // the holder will obey a request to stop; see [Stoppable]
 }
 
 // End says how a run ended.
@@ -127,6 +137,7 @@ type End struct {
 	Reason   string        // for people; "" for none
 	Output   string        // the last bytes that COMMAND printed, if they are to be kept
 	At       *time.Time    // a successful release puts the store's time here, unless nil
+	Signal   string        // like "TERM", if a signal sent to lockrun asked the job to end
 }
 
 // Pause is an operator's hold on a key.
@@ -134,11 +145,13 @@ type Pause struct {
 	By     string
 	Reason string
 	For    time.Duration // 0: until resumed
+	Bulk   bool          // one of many keys: it leaves a pause by name as it is; see [BulkResumer]
 }
 
 // Query selects run records.
 type Query struct {
 	Key      string    // "" for all keys
+	Prefix   string    // only keys that begin with it
 	Since    time.Time // only what ended at this moment of the store's clock or later; zero: everything
 	Outcomes []Outcome // only these; nil: all
 	Limit    int       // at most this many of those that match, the newest; 0: no limit

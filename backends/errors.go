@@ -21,18 +21,25 @@ var ErrLost = errors.New("the lease is no longer ours")
 // ErrNotHeld means that there was definitely nothing to break or to resume.
 var ErrNotHeld = errors.New("not held")
 
+// ErrVersion means that the store has data of an older layout or a newer format. Another release may hold the key there, so
+// it must not be treated as an outage.
+var ErrVersion = errors.New("it was written by another version of lockrun")
+
 // HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
 type HeldError struct {
-	Key    string
-	Holder string // who holds the slot that will be free first, or runs the same run id, or who paused the key
-	Host   string
-	PID    int
-	Token  int64     // 0 for a pause
-	Since  time.Time // the store's clock
-	Until  time.Time // zero: until resumed
-	Left   time.Duration
-	Paused bool
-	Reason string // MinimumHold, SameRun, NotLoose, or the operator's words
+	Key         string
+	Holder      string // who holds the slot that will be free first, or runs the same run id, or who paused the key
+	Host        string
+	PID         int
+	Token       int64     // 0 for a pause
+	Since       time.Time // the store's clock
+	Until       time.Time // zero: until resumed
+	Left        time.Duration
+	Paused      bool
+	Reason      string // MinimumHold, SameRun, NotLoose, or the operator's words
+	Final       bool   // waiting is useless: a standby's run id has failed, or a newer run replaces this one
+	Place       int    // of the request in the queue, from 1; 0 if it has none
+	Unstoppable bool   // the holder cannot be asked to stop, so Request.Replace only waits
 }
 
 // Error names the holder, since when, and until when.
@@ -56,6 +63,8 @@ type DoneError struct {
 	Key   string
 	RunID string
 	At    time.Time // the store's clock
+
+	Schedule, Zone string // of the run that succeeded; "" if it had none, or they are not known
 }
 
 // Error names the run and when it succeeded.

@@ -22,6 +22,7 @@ const (
 	NotStarted  Outcome = "not-started" // COMMAND could not be executed
 	Unlocked    Outcome = "unlocked"    // an operator broke the lease
 	Crashed     Outcome = "crashed"     // the lease ran out, or its holder died, without a release
+	Stopped     Outcome = "stopped"     // lockrun stop, or a run with --replace, ended COMMAND
 )
 
 // The outcomes of runs that had a lease, of those that were refused one, and all of them.
@@ -55,6 +56,8 @@ type Record struct {
 	Duration  *time.Duration
 	Output    string // the last bytes that COMMAND printed, if they were kept
 	Backend   string
+	Zone      string // see Request.Zone
+	Signal    string // see End.Signal
 }
 
 // Keep bounds what a store keeps of each key. Stores clean up as part of writing.
@@ -95,6 +98,17 @@ type State struct {
 	Ended      bool        // held only by the minimum hold of a run that is over
 	Pause      *State      // of a key that is held and paused
 	Pauses     []PastPause // the last few that have ended, oldest first
+
+	Stoppable bool     // see Request.Stoppable
+	Queue     []Queued // the waiting runs, the next one first
+}
+
+// Queued is a run that waits for a key.
+type Queued struct {
+	Holder, Host string // "" if the run is of a release that does not say
+	PID          int
+	RunID        string
+	Since        time.Time
 }
 
 // PastPause is when a key was paused, by whom and why.

@@ -67,6 +67,32 @@ type Watcher interface {
 	Watch(ctx context.Context, name, version string) error
 }
 
+// Pager is implemented by stores that can list a part of their names without reading all of them.
+type Pager interface {
+	// ListFrom returns, in byte order, the first limit names that begin with prefix and are greater than after. Fewer than
+	// limit means that there are no more. The prefix has a slash, but need not end with one. limit is positive.
+	ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error)
+}
+
+// Remover is implemented by stores that can delete a document on a condition.
+type Remover interface {
+	// Remove deletes the document if it still has this version. It returns ErrConflict if it has another, nil if there is no
+	// document (any more), and errors.ErrUnsupported if this server would ignore the condition.
+	Remove(ctx context.Context, name, version string) error
+}
+
+// Metered is implemented by stores whose provider may bill each request. They are polled less often.
+type Metered interface {
+	// Billed reports whether this server does.
+	Billed() bool
+}
+
+// Scoped is implemented by stores that can say who shares their locks.
+type Scoped interface {
+	// Scope names all that decides it, also what the URL leaves out: server and schema, region, cluster.
+	Scope(ctx context.Context) (string, error)
+}
+
 // Blurred is implemented by stores whose clock is not exact, for example because several servers take turns.
 type Blurred interface {
 	// Blur is how far the clock of an answer may be off, either way. A lease is taken over later by up to twice as much.

@@ -32,8 +32,6 @@ import (
 	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/show"
-	"github.com/lockrun/lockrun/internal/supervise"
-	_ "github.com/lockrun/lockrun/internal/supervise/onecpu" // a start is a fifth quicker
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -94,9 +92,6 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	}
 	for _, text := range cfg.Warnings {
 		c.ui.Notice("%s", text)
-	}
-	if cfg.Verb != "run" {
-		supervise.Spread()
 	}
 	return verbs[cfg.Verb](c)
 }

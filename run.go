@@ -33,7 +33,6 @@ type runner struct {
 
 // withRunner catches signals before it calls do, so that none is missed while the store is asked.
 func (c *call) withRunner(do func(*runner) int) int {
-	time.AfterFunc(supervise.Quick, supervise.Spread) // a short command is over by then
 	signals, err := supervise.Listen()
 	if err != nil {
 		c.ui.Err("%v", err)

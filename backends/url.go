@@ -22,6 +22,9 @@ type URL struct {
 	Hosts       []string            // as written: "h1:6379", "[::1]:6379"; nil if there is none
 	Path        string              // decoded, with its leading slash; "" if there is none
 	Query       map[string][]string // decoded
+
+	// PasswordFile is where Password was read from, if not from the URL. See CurrentPassword.
+	PasswordFile string
 }
 
 // ParseURL takes scheme://[user[:password]@]host[,host...][/path][?name=value&...] apart. It returns a *UsageError that never shows

@@ -245,3 +245,9 @@ func (c *call) initStore(ctx context.Context, b backends.Backend) (int, error) {
 	}
 	return codeOK, err
 }
+
+func doStatus(c *call) int { return c.show(show.Status) }
+
+func doHistory(c *call) int { return c.show(show.History) }
+
+func doCheck(c *call) int { return c.show(show.Check) }

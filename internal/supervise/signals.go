@@ -200,6 +200,9 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 		t.pass(unix.SIGCONT)
 		t.stopped = false
 	}
+	if t.signal == 0 {
+		t.signal = sig
+	}
 	if t.cause == CauseNone {
 		t.cause = CauseSignal
 	}

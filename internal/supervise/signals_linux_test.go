@@ -76,7 +76,9 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGHUP} {
 		s := beginFamily(t, plan{Grace: soon, Script: `trap "" TERM HUP; setsid sleep 600 & echo $! >deaf; trap "exit 7" TERM HUP`})
 		s.signal("lockrun", sig)
-		s.want(7, CauseSignal)
+		if rep := s.want(7, CauseSignal); rep.Signal != sig {
+			t.Errorf("it reports %v after %v", rep.Signal, sig)
+		}
 		s.wantDead(append(members, "deaf")...)
 	}
 }

@@ -99,34 +99,59 @@ func (t *Tree) signalGroup(sig syscall.Signal) {
 
 // over reports whether there is nothing left to wait for. It also applies the policy for descendants.
 func (t *Tree) over(now time.Duration) bool {
-	if !t.ended {
-		return t.hopeless(now)
+	if t.ended {
+		t.left = t.countLeft()
+		if t.left == 0 {
+			t.gone = true
+			return true
+		}
+
+		if unix.Kill(-t.pid, 0) == unix.ESRCH {
+			t.tty.giveBack() // or Ctrl-C would reach nobody
+		}
+		if t.stopsDescendants() {
+			t.stop(now)
+		}
 	}
-	if t.left = t.countLeft(); t.left == 0 {
-		t.gone = true
-		return true
-	}
-	if unix.Kill(-t.pid, 0) == unix.ESRCH {
-		t.tty.giveBack() // or Ctrl-C would reach nobody
-	}
+
 	switch {
-	case t.killing:
-		return t.hopeless(now)
 	case t.stopping:
-	case t.cause != CauseNone || t.job.Descendants == Kill, t.job.Descendants == Leave && t.job.Retried && t.status != 0:
-		t.stop(now)
-	case t.job.Descendants == Leave:
-		t.gone = true
-		say := t.job.Notice // starting a daemon on purpose should not cause mail from cron
-		if t.self == 1 {
-			say = t.job.Warn
-		}
-		if say != nil {
-			say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.fate()))
-		}
+		t.checkPermission()
+		return t.givesUp(now)
+	case t.ended && t.job.Descendants == Leave:
+		t.leaveDescendants()
 		return true
 	}
 	return false
+}
+
+// stopsDescendants reports whether the processes that have outlived the command must be stopped.
+func (t *Tree) stopsDescendants() bool {
+	if t.cause != CauseNone || t.job.Descendants == Kill || t.status.Signaled() {
+		return true
+	}
+
+	// Leave is for daemons that were started on purpose. What a killed command leaves is unfinished work.
+	retrying := t.job.Retried && t.status != 0
+	return t.job.Descendants == Leave && (retrying || reportsKill(t.status))
+}
+
+// reportsKill reports whether the exit code is that of a shell whose command somebody killed.
+func reportsKill(status syscall.WaitStatus) bool {
+	reported := syscall.Signal(status.ExitStatus() - 128)
+	return asksStop(reported) || reported == unix.SIGKILL
+}
+
+func (t *Tree) leaveDescendants() {
+	t.gone = true
+
+	say := t.job.Notice // starting a daemon on purpose should not cause mail from cron
+	if t.self == 1 {
+		say = t.job.Warn
+	}
+	if say != nil {
+		say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.fate()))
+	}
 }
 
 // fate says what happens to the remaining processes when lockrun exits.
@@ -140,22 +165,39 @@ func (t *Tree) fate() string {
 	return "are still running"
 }
 
-// hopeless reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting for as
-// long as the lease can be kept.
-func (t *Tree) hopeless(now time.Duration) bool {
+// checkPermission warns once if lockrun may signal none of the remaining processes. While it may signal one, such as
+// sudo, that one may pass the signal on.
+func (t *Tree) checkPermission() {
+	if t.forbidden {
+		return
+	}
+
+	left := t.descendants()
+	if len(left) == 0 || slices.ContainsFunc(left, maySignal) {
+		return
+	}
+
+	t.forbidden = true
+	t.warnf("not allowed to kill the job, so the lock is kept until it exits; run lockrun as the job's user")
+}
+
+func maySignal(p proc) bool { return p.signal(0) != unix.EPERM }
+
+// givesUp reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting
+// for as long as the lease can be kept.
+func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+unkillable {
 		return false
 	}
+
 	left := t.descendants()
+	working := slices.ContainsFunc(left, func(p proc) bool { return !maySignal(p) })
 	term, _ := t.deadline.get()
-	leased := now < term && t.wanted.Load() == int32(CauseNone)
-	if leased && slices.ContainsFunc(left, func(p proc) bool { return p.signal(0) == unix.EPERM }) {
-		if !t.forbidden {
-			t.warnf("not allowed to kill the job, so the lock is kept until it exits; run lockrun as the job's user")
-		}
-		t.forbidden, t.nextRound = true, now+time.Second
+	if working && now < term && !t.lost.Load() {
+		t.nextRound = now + time.Second
 		return false
 	}
+
 	t.left = max(1, len(left))
 	t.warnf("%s could not be killed", plural(t.left))
 	return true

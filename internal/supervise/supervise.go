@@ -24,6 +24,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"syscall"
 	"time"
 )
 
@@ -76,10 +77,11 @@ const (
 	CauseDeadline              // the Deadline came
 	CauseTimeout               // Job.Timeout
 	CauseLost                  // a Stop: the lease was lost
+	CauseStopped               // a Stop: somebody asked for it, and the lease is still kept
 )
 
 func (c Cause) String() string {
-	return [...]string{"none", "signal", "deadline", "timeout", "lost"}[c]
+	return [...]string{"none", "signal", "deadline", "timeout", "lost", "stopped"}[c]
 }
 
 // Result describes how a job ended.
@@ -87,6 +89,9 @@ type Result struct {
 	Code  int   // the command's exit code, or 128+N when signal N ended it; meaningless when Ended is false
 	Ended bool  // the command itself was reaped
 	Cause Cause // why it was stopped, if it was
+
+	Signal syscall.Signal // the first TERM, INT, QUIT or HUP that lockrun forwarded; 0: none
+	RanOn  bool           // lockrun was not allowed to stop the job, which then ended by itself
 
 	// Gone means that every descendant is dead, or was left running on purpose. Do not release the lease without it: a process
 	// that survived SIGKILL may still be working.

@@ -31,6 +31,7 @@ type Tree struct {
 	signals  *Signals
 	deadline *Deadline
 	wanted   atomic.Int32 // the Cause of the first Stop
+	lost     atomic.Bool  // some Stop had CauseLost
 
 	// All below belongs to the goroutine in Wait.
 	self, pid int
@@ -48,10 +49,11 @@ type Tree struct {
 	gone    bool
 
 	cause     Cause
+	signal    syscall.Signal // the first forwarded signal that asks for a stop
 	stopping  bool
 	stopAt    time.Duration // when TERM was sent
 	killing   bool
-	forbidden bool          // some process may not be killed, and a warning has said so
+	forbidden bool          // no remaining process may be signalled, and a warning has said so
 	killAt    time.Duration // when KILL was first sent
 	nextRound time.Duration // when to look again whether KILL has worked
 	pause     time.Duration
@@ -126,6 +128,9 @@ func startError(j *Job, executing bool, err error) error {
 // Stop asks for TERM now and KILL after the grace, but never later than the deadline says. It may be called by any
 // goroutine, any number of times (the first cause stays), and does not wait for anything.
 func (t *Tree) Stop(c Cause) {
+	if c == CauseLost {
+		t.lost.Store(true)
+	}
 	if t.wanted.CompareAndSwap(int32(CauseNone), int32(c)) {
 		t.signals.wake()
 	}
@@ -183,7 +188,7 @@ func (t *Tree) finish() Result {
 	t.tty.close()
 	t.deadline.wakes(nil)
 	t.signals.giveBack()
-	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left}
+	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal, RanOn: t.forbidden && t.gone}
 	if t.ended {
 		r.Code = exitCode(t.status)
 	}

@@ -2,114 +2,108 @@ package schedule
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
-
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// cronField is one of the five fields of a cron expression.
-type cronField struct {
-	name     string
+// set has bit n set if the value n matches.
+type set uint64
+
+func (s set) has(n int) bool { return s>>n&1 != 0 }
+
+func span(low, high, step int) (s set) {
+	for n := low; n <= high; n += step {
+		s |= 1 << n
+	}
+	return s
+}
+
+// field is the range of one field of a cron expression.
+type field struct {
 	min, max int
 	names    string // of the values from min on, separated by spaces
 }
 
-var cronFields = [...]cronField{
-	{"minute", 0, 59, ""}, {"hour", 0, 23, ""}, {"day of the month", 1, 31, ""},
-	{"month", 1, 12, "jan feb mar apr may jun jul aug sep oct nov dec"},
-	{"day of the week", 0, 7, "sun mon tue wed thu fri sat"},
+var (
+	sixty     = field{min: 0, max: 59}
+	hours     = field{min: 0, max: 23}
+	monthDays = field{min: 1, max: 31}
+	weekDays  = field{min: 0, max: 7, names: "sunday monday tuesday wednesday thursday friday saturday"}
+	months    = field{
+		min: 1, max: 12,
+		names: "january february march april may june july august september october november december",
+	}
+)
+
+// into returns a function that adds an entry's values to s.
+func (f field) into(s *set) func(string) error {
+	return func(entry string) error {
+		found, err := f.values(entry)
+		*s |= found
+		return err
+	}
 }
 
-// parseCron accepts the syntax of crontab(5). It is strict, because a typo would silently give runs the wrong names.
-func parseCron(fields []string) (s *Schedule, err error) {
-	s = &Schedule{loc: time.Local}
-	if len(fields) > 0 && strings.Contains(fields[0], "=") {
-		if s.loc, err = parseZone(fields[0]); err != nil {
-			return nil, err
-		}
-		fields = fields[1:]
-	}
-	if len(fields) == 1 && strings.HasPrefix(fields[0], "@") {
-		nicknames := map[string]string{
-			"@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
-			"@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
-		}
-		same, ok := nicknames[fields[0]]
-		if !ok {
-			return nil, fmt.Errorf("%s is not one of %s", ui.Quoted(fields[0]), strings.Join(slices.Sorted(maps.Keys(nicknames)), ", "))
-		}
-		fields = strings.Fields(same)
-	}
-	if len(fields) != len(cronFields) {
-		return nil, fmt.Errorf("it has %d fields instead of five", len(fields))
-	}
-	for i, set := range []*uint64{&s.minute, &s.hour, &s.dom, &s.month, &s.dow} {
-		if *set, err = cronFields[i].values(fields[i]); err != nil {
-			return nil, fmt.Errorf("%s: %w", cronFields[i].name, err)
-		}
-	}
-	s.dow |= s.dow >> 7 // Sunday is 0 and 7
-	star := func(i int) bool { return fields[i][0] == '*' || fields[i][0] == '?' }
-	s.fixed, s.eitherDay = !star(0) && !star(1), !star(2) && !star(4)
-	return s, nil
-}
+// values parses one entry of a list: *, N or N-M, with an optional /STEP. As in cron, a step that is longer than the
+// range leaves the first value.
+func (f field) values(entry string) (set, error) {
+	text, every, stepped := strings.Cut(entry, "/")
 
-// parseZone parses CRON_TZ=ZONE. The time zone database is not linked in: it takes 450 KB and would go out of date.
-func parseZone(prefix string) (*time.Location, error) {
-	name, zone, _ := strings.Cut(prefix, "=")
-	if name != "CRON_TZ" && name != "TZ" || zone == "" {
-		return nil, fmt.Errorf("%s is not CRON_TZ=ZONE", ui.Quoted(prefix))
-	}
-	loc, err := time.LoadLocation(zone)
+	low, high, err := f.bounds(text)
 	if err != nil {
-		return nil, fmt.Errorf("the time zone %s is unknown on this host (is tzdata installed?)", ui.Quoted(zone))
+		return 0, err
 	}
-	return loc, nil
+	if !stepped {
+		return span(low, high, 1), nil
+	}
+
+	step, err := strconv.ParseUint(every, 10, 30)
+	if err != nil || step == 0 {
+		return 0, fmt.Errorf("the step %.60q is not a number above 0", every)
+	}
+	if !strings.Contains(text, "-") {
+		high = f.max
+	}
+	return span(low, high, int(step)), nil
 }
 
-// values parses a list into a bit set. Each entry is *, N or N-M, with an optional /STEP.
-func (f cronField) values(list string) (set uint64, err error) {
-	for entry := range strings.SplitSeq(list, ",") {
-		span, every, stepped := strings.Cut(entry, "/")
-		first, last, ranged := strings.Cut(span, "-")
-		low, high := f.min, f.max
-		if span != "*" && span != "?" {
-			if low, err = f.value(first); err == nil && ranged {
-				high, err = f.value(last)
-			} else if !stepped {
-				high = low
-			}
-		}
-		step, _ := strconv.ParseUint(every, 10, 8) // 0 or 255 on error
-		switch {
-		case err != nil:
-			return 0, err
-		case low > high:
-			return 0, fmt.Errorf("%s runs backwards; write two ranges with a comma", ui.Quoted(span))
-		case !stepped:
-			step = 1
-		case step == 0 || int(step) > max(1, high-low):
-			return 0, fmt.Errorf("the step %s is too large, or not a number", ui.Quoted(every))
-		}
-		for v := low; v <= high; v += int(step) {
-			set |= 1 << v
-		}
+// bounds parses *, N or N-M.
+func (f field) bounds(text string) (low, high int, err error) {
+	if text == "*" || text == "?" {
+		return f.min, f.max, nil
 	}
-	return set, nil
+
+	first, last, ranged := strings.Cut(text, "-")
+	low, err = f.value(first)
+	if err != nil || !ranged {
+		return low, low, err
+	}
+
+	high, err = f.value(last)
+	switch {
+	case err != nil || low <= high:
+		return low, high, err
+	case f == weekDays && high == 0: // Sunday stands at both ends of the week
+		return low, 7, nil
+	case f == weekDays && low == 7:
+		return 0, high, nil
+	}
+
+	// Some crons go around the end, and others never start the job.
+	return 0, 0, advice{fmt.Errorf("%.60q runs backwards; write %d-%d,%d-%d", text, low, f.max, f.min, high)}
 }
 
-// value parses a number or a name.
-func (f cronField) value(s string) (int, error) {
-	if i := slices.Index(strings.Fields(f.names), strings.ToLower(s)); i >= 0 {
-		return f.min + i, nil
+// value parses a number, or at least three letters of a name.
+func (f field) value(s string) (int, error) {
+	for i, name := range strings.Fields(f.names) {
+		if len(s) >= 3 && strings.HasPrefix(name, strings.ToLower(s)) {
+			return f.min + i, nil
+		}
 	}
+
 	n, err := strconv.ParseUint(s, 10, 8)
 	if err != nil || int(n) < f.min || int(n) > f.max {
-		return 0, fmt.Errorf("%s is not between %d and %d", ui.Quoted(s), f.min, f.max)
+		return 0, fmt.Errorf("%.60q is not between %d and %d", s, f.min, f.max)
 	}
 	return int(n), nil
 }

@@ -1,24 +1,19 @@
 // Package schedule parses cron expressions and finds their ticks. A scheduled run is named after its tick.
 package schedule
 
-import (
-	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
-	"time"
-
-	"github.com/lockrun/lockrun/internal/ui"
-)
+import "time"
 
 // Schedule is a parsed cron expression.
 type Schedule struct {
-	minute, hour, dom, month, dow uint64 // bit n is set if the value n matches
+	times
+	loc   *time.Location
+	fixed bool // neither minute nor hour starts with *
+}
 
-	loc       *time.Location
-	eitherDay bool // both day fields are restricted, so one match is enough, as in crontab(5)
-	fixed     bool // neither minute nor hour starts with *
+// times is what an expression selects on a wall clock.
+type times struct {
+	second, minute, hour, month set
+	days                        days
 }
 
 const day = 24 * time.Hour
@@ -29,12 +24,12 @@ func TickOf(expr string, now time.Time) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return s.tick(now).UTC().Format(time.RFC3339), nil
+	return s.Tick(now).UTC().Format(time.RFC3339), nil
 }
 
-// tick returns the last tick that has passed, so that a manual rerun repairs the previous run. If the next tick is very close, it
+// Tick returns the last tick that has passed, so that a manual rerun repairs the previous run. If the next tick is very close, it
 // returns that one, because cron starts a little early on some hosts.
-func (s *Schedule) tick(now time.Time) time.Time {
+func (s *Schedule) Tick(now time.Time) time.Time {
 	last, next := s.Before(now), s.After(now)
 	if last.IsZero() || !next.IsZero() && next.Sub(now) < min(time.Minute, next.Sub(last)/4) {
 		return next
@@ -42,47 +37,38 @@ func (s *Schedule) tick(now time.Time) time.Time {
 	return last
 }
 
-// Parse parses five cron fields or a nickname like @daily. Times are in the host's zone, unless CRON_TZ=ZONE comes first.
-func Parse(expr string) (*Schedule, error) {
-	if strings.Contains(expr, "@every") {
-		return nil, errors.New("uses @every, which ticks differently on each host; use */N")
-	}
-	s, err := parseCron(strings.Fields(expr))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("is not a cron expression: %w; write it like '0 1 * * *' or @daily", err)
-	case s.After(time.Now()).IsZero() && s.Before(time.Now()).IsZero():
-		return nil, errors.New("never matches; check the day and the month")
-	case s.loc == time.Local:
-		return s, checkLocalZone()
-	}
-	return s, nil
-}
-
-// checkLocalZone rejects a TZ that cannot be loaded. Go silently uses UTC instead, so this host would disagree with the others.
-func checkLocalZone() error {
-	tz := strings.TrimPrefix(os.Getenv("TZ"), ":")
-	_, err := time.LoadLocation(tz)
-	if filepath.IsAbs(tz) {
-		data, _ := os.ReadFile(tz) // no data is rejected too
-		_, err = time.LoadLocationFromTZData(tz, data)
-	}
-	if err != nil {
-		return fmt.Errorf("needs the host's time zone, but TZ=%s is unknown (is tzdata installed?); "+
-			"set TZ to a name like Europe/Berlin, or write CRON_TZ=UTC before the expression", ui.Quoted(tz))
-	}
-	return nil
-}
-
 // Before returns the last tick at or before now, or the zero time.
-func (s *Schedule) Before(now time.Time) time.Time { return s.search(now, -time.Minute) }
+func (s *Schedule) Before(now time.Time) time.Time { return s.find(now, -time.Second) }
 
 // After returns the first tick after now, or the zero time.
-func (s *Schedule) After(now time.Time) time.Time { return s.search(now.Add(time.Minute), time.Minute) }
+func (s *Schedule) After(now time.Time) time.Time { return s.find(now.Add(time.Second), time.Second) }
+
+// find returns the nearest tick in the direction of step, which is one second.
+func (s *Schedule) find(from time.Time, step time.Duration) time.Time {
+	from = s.matchSecond(from.Truncate(time.Second), step)
+
+	minute := s.search(from, 60*step)
+	switch {
+	case minute.IsZero():
+		return minute
+	case minute.Equal(from.Truncate(time.Minute)):
+		return from.In(s.loc)
+	case step < 0:
+		return s.matchSecond(minute.Add(59*time.Second), step)
+	}
+	return s.matchSecond(minute, step)
+}
+
+func (s *Schedule) matchSecond(t time.Time, step time.Duration) time.Time {
+	for !s.second.has(t.UTC().Second()) {
+		t = t.Add(step)
+	}
+	return t
+}
 
 // search steps through the minutes until it finds a tick. It skips days and hours that do not match.
 func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
-	const longestGap = 8 * 366 * day // February 29 around 2100, which is not a leap year
+	const longestGap = 40 * 366 * day // February 29 on a given weekday, around 2100, which is not a leap year
 	for t := from.Truncate(time.Minute).In(s.loc); t.Sub(from).Abs() < longestGap; t = t.Add(step) {
 		if s.isTick(t) {
 			return t
@@ -119,14 +105,12 @@ func (s *Schedule) isTick(t time.Time) bool {
 
 // mismatch returns the largest unit of a wall clock time that does not match, or 0 if all of them do.
 func (s *Schedule) mismatch(wall time.Time) time.Duration {
-	dom, dow := s.dom>>wall.Day()&1 != 0, s.dow>>wall.Weekday()&1 != 0
-	dayMatches := dom && dow || s.eitherDay && (dom || dow)
 	switch {
-	case !dayMatches || s.month>>wall.Month()&1 == 0:
+	case !s.month.has(int(wall.Month())) || !s.days.match(wall):
 		return day
-	case s.hour>>wall.Hour()&1 == 0:
+	case !s.hour.has(wall.Hour()):
 		return time.Hour
-	case s.minute>>wall.Minute()&1 == 0:
+	case !s.minute.has(wall.Minute()):
 		return time.Minute
 	}
 	return 0

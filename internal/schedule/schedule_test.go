@@ -97,7 +97,7 @@ func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 				}
 				early := min(time.Minute, next.Sub(tick)/4)
 				for now, want := range map[time.Time]time.Time{tick: tick, tick.Add(time.Second): tick, next.Add(-early): tick, next.Add(time.Second - early): next} {
-					if got := s.tick(now); !got.Equal(want) {
+					if got := s.Tick(now); !got.Equal(want) {
 						t.Fatalf("%s at %v: %v, want %v", expr, now, got, want)
 					}
 				}

@@ -1,0 +1,101 @@
+package schedule
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// explain completes a syntax error. If the words are another scheduler's spelling, it translates them.
+func explain(err error, words []string) error {
+	text := strings.Join(words, " ")
+
+	if interval, found := strings.CutPrefix(text, "@every"); found {
+		return fmt.Errorf("uses @every, which ticks differently on each host; %s", forInterval(interval))
+	}
+	if text == "@reboot" {
+		return errors.New("has no ticks; leave the schedule out for a job that starts at boot")
+	}
+	if same := fromCalendar(text); valid(same) {
+		return fmt.Errorf("is in the syntax of systemd's OnCalendar; write '%s'", same)
+	}
+	if same := withoutYear(text); valid(same) {
+		return fmt.Errorf("ends with a year, as in Quartz or EventBridge; write '%s'", same)
+	}
+	if same := strings.Trim(text, `"'`); same != text && valid(same) {
+		return fmt.Errorf("has quotes inside the value; write '%s'", same)
+	}
+
+	if errors.As(err, new(advice)) {
+		return fmt.Errorf("is not a cron expression: %w", err)
+	}
+	return fmt.Errorf("is not a cron expression: %w; write it like '0 1 * * *' or @daily", err)
+}
+
+func valid(expr string) bool {
+	_, err := parseWords(strings.Fields(expr))
+	return err == nil
+}
+
+// forInterval says what to write for @every.
+func forInterval(text string) string {
+	d, _ := time.ParseDuration(strings.TrimSpace(text))
+	divides := func(whole, unit time.Duration) bool { return d > 0 && d%unit == 0 && whole%d == 0 }
+
+	switch {
+	case divides(day, time.Hour):
+		return fmt.Sprintf("write '0 */%d * * *' here and in the scheduler", d/time.Hour)
+	case divides(time.Hour, time.Minute):
+		return fmt.Sprintf("write '*/%d * * * *' here and in the scheduler", d/time.Minute)
+	}
+	return "use */N, or --hold-at-least instead of a schedule"
+}
+
+// fromCalendar translates the common forms of OnCalendar, like "daily" and "Mon..Fri *-*-* 04:00:00".
+func fromCalendar(text string) string {
+	if text == "weekly" {
+		return "0 0 * * mon" // @weekly is on Sunday
+	}
+	if nicknames["@"+text] != "" {
+		return "@" + text
+	}
+
+	const part = `([\d*,./]+)`
+	form := regexp.MustCompile(`^(?:([A-Za-z,.-]+) )?(?:\*-` + part + `-` + part + ` )?` +
+		part + `:` + part + `(?::` + part + `)?$`)
+	m := form.FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+
+	weekday, month, date, hour, minute, second := m[1], m[2], m[3], m[4], m[5], m[6]
+	words := []string{cmp.Or(second, "0"), minute, hour, cmp.Or(date, "*"), cmp.Or(month, "*"), cmp.Or(weekday, "*")}
+
+	// Only with six fields do both day fields have to match, as in systemd.
+	if strings.Trim(second, "0") == "" && (words[3] == "*" || weekday == "") {
+		words = words[1:]
+	}
+
+	expr := strings.ReplaceAll(strings.Join(words, " "), "..", "-")
+	return regexp.MustCompile(`\b0(\d)`).ReplaceAllString(expr, "$1")
+}
+
+// withoutYear translates the seven fields of Quartz and the six of EventBridge. Both count Sunday as 1.
+func withoutYear(text string) string {
+	words := strings.Fields(strings.TrimSuffix(strings.TrimPrefix(text, "cron("), ")"))
+	year := len(words) - 1
+	if year < 5 || words[year] != "*" || !slices.Contains(words, "?") {
+		return ""
+	}
+
+	names := strings.Fields(strings.ToUpper(weekDays.names))
+	words[year-1] = regexp.MustCompile(`(^|[,-])[1-7]`).ReplaceAllStringFunc(words[year-1], func(s string) string {
+		digit := len(s) - 1
+		return s[:digit] + names[s[digit]-'1'][:3]
+	})
+	return strings.Join(words[:year], " ")
+}

@@ -1,0 +1,146 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrNever means that a valid expression has no tick, like February 30.
+var ErrNever = errors.New("never matches; check the day and the month")
+
+// advice is an error that already says what to write instead.
+type advice struct{ error }
+
+var nicknames = map[string]string{
+	"@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
+	"@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
+}
+
+// Parse parses the five fields of crontab(5), the six of Spring, or a nickname like @daily. Times are in the host's
+// zone, unless CRON_TZ=ZONE comes first. An error continues a sentence that starts with the expression.
+func Parse(expr string) (*Schedule, error) { return ParseIn(expr, "") }
+
+// ParseIn is like Parse with zone in place of the host's, unless zone is "".
+func ParseIn(expr, zone string) (*Schedule, error) {
+	prefix, words := split(expr)
+
+	s, err := parseWords(words)
+	if err == nil && prefix != "" {
+		s.loc, err = parseZone(prefix)
+	}
+	if err != nil {
+		return nil, explain(err, words)
+	}
+
+	switch {
+	case s.loc != nil:
+	case zone != "":
+		s.loc, err = loadZone(zone)
+	default:
+		s.loc, err = hostZone()
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	if now := time.Now(); s.After(now).IsZero() && s.Before(now).IsZero() {
+		return nil, ErrNever
+	}
+	return s, nil
+}
+
+// Same reports whether two expressions select the same times on a wall clock, whatever their spelling and zone.
+func Same(exprA, exprB string) bool {
+	_, wordsA := split(exprA)
+	_, wordsB := split(exprB)
+
+	a, errA := parseWords(wordsA)
+	b, errB := parseWords(wordsB)
+	if errA != nil || errB != nil {
+		return slices.Equal(wordsA, wordsB)
+	}
+	return a.times == b.times
+}
+
+// split separates CRON_TZ=ZONE from the fields.
+func split(expr string) (prefix string, words []string) {
+	words = strings.Fields(expr)
+	if len(words) > 0 && strings.Contains(words[0], "=") {
+		return words[0], words[1:]
+	}
+	return "", words
+}
+
+// parseWords returns a schedule without a zone. It is strict, because a typo would silently give runs the wrong names.
+func parseWords(words []string) (*Schedule, error) {
+	switch {
+	case len(words) == 5:
+		return parseCrontab(words)
+	case len(words) == 6:
+		return parseSpring(words)
+	case len(words) != 1 || words[0][0] != '@':
+		return nil, fmt.Errorf("it has %d fields instead of five or six", len(words))
+	}
+
+	same, ok := nicknames[strings.ToLower(words[0])]
+	if !ok {
+		return nil, fmt.Errorf("%.60q is not one of %s", words[0], strings.Join(slices.Sorted(maps.Keys(nicknames)), ", "))
+	}
+	return parseCrontab(strings.Fields(same))
+}
+
+// parseCrontab parses five fields. If neither day field starts with a star, one of them has to match.
+func parseCrontab(words []string) (*Schedule, error) {
+	s, err := parseFields(append([]string{"0"}, words...))
+	if err != nil {
+		return nil, err
+	}
+
+	d := &s.days
+	d.either = !star(words[2]) && !star(words[4])
+	if d.either && (d.ofMonth == everyDay.ofMonth || d.ofWeek == everyDay.ofWeek) {
+		*d = everyDay // one form, for Same
+	}
+	return s, nil
+}
+
+// parseSpring parses six fields. Both day fields have to match, and a step through the week starts on Monday.
+func parseSpring(words []string) (*Schedule, error) {
+	if strings.Contains(words[0]+words[1]+words[2]+words[4], "?") {
+		return nil, errors.New("of six fields the first is the second, and only the days can be ?")
+	}
+
+	words = slices.Clone(words)
+	words[5] = strings.ReplaceAll(words[5], "*/", "1-7/")
+	return parseFields(words)
+}
+
+func parseFields(words []string) (*Schedule, error) {
+	s := &Schedule{fixed: !star(words[1]) && !star(words[2])}
+	fields := []struct {
+		name string
+		add  func(entry string) error
+	}{
+		{name: "second", add: sixty.into(&s.second)},
+		{name: "minute", add: sixty.into(&s.minute)},
+		{name: "hour", add: hours.into(&s.hour)},
+		{name: "day of the month", add: s.days.addOfMonth},
+		{name: "month", add: months.into(&s.month)},
+		{name: "day of the week", add: s.days.addOfWeek},
+	}
+
+	for i, f := range fields {
+		for entry := range strings.SplitSeq(words[i], ",") {
+			if err := f.add(entry); err != nil {
+				return nil, fmt.Errorf("%s: %w", f.name, err)
+			}
+		}
+	}
+	return s, nil
+}
+
+func star(word string) bool { return word[0] == '*' || word[0] == '?' }

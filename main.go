@@ -25,6 +25,7 @@ package main
 import (
 	"fmt"
 	"os"
+	_ "time/tzdata" // for images without a time zone database
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
@@ -93,6 +94,10 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	for _, text := range cfg.Warnings {
 		c.ui.Notice("%s", text)
 	}
+	for _, text := range cfg.Cautions {
+		c.ui.Warn("%s", text)
+	}
+
 	return verbs[cfg.Verb](c)
 }
 

@@ -28,7 +28,10 @@ func parseArgs(argv []string) (commandLine, error) {
 	}
 	named, end := false, len(head)
 	if len(head) > 0 {
-		alias := map[string]string{"--version": "version", "-V": "version", "--help": "help", "-h": "help"}[head[0]]
+		alias := map[string]string{
+			"--version": "version", "-version": "version", "-V": "version",
+			"--help": "help", "-help": "help", "-h": "help",
+		}[head[0]]
 		if v := FindVerb(cmp.Or(alias, head[0])); v != nil {
 			w.verb, named, head = v, true, head[1:]
 		}
@@ -41,9 +44,9 @@ func parseArgs(argv []string) (commandLine, error) {
 		w.args = tail
 	case !w.verb.is(vRun):
 		w.args = append(rest, tail...)
-	case !named && FindVerb(rest[0]) != nil && w.options["key"] != nil:
+	case !named && w.options["key"] != nil && reserved(rest[0]):
 		return w, fmt.Errorf("%q is also a lockrun command; to run it as a job, write -- before it, otherwise start with lockrun %[1]s", rest[0])
-	case !named && FindVerb(rest[0]) != nil:
+	case !named && w.options["key"] == nil && FindVerb(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
 		return parseArgs(slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
 	default:
@@ -53,6 +56,12 @@ func parseArgs(argv []string) (commandLine, error) {
 		w.args = argv[end-len(rest):]
 	}
 	return w, nil
+}
+
+// reserved reports whether word has always been a verb. Any other word after --key is the job's command.
+func reserved(word string) bool {
+	v := FindVerb(word)
+	return v != nil && v.is(vFirst|vVersion|vCompletion|vHelp)
 }
 
 // read collects the options and returns the other words. For run it stops at the first other word, which starts the job's command.

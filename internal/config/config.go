@@ -11,13 +11,15 @@ import (
 type Config struct {
 	Verb    string
 	Keys    []string // arguments of all verbs but run
-	Command []string // arguments of run
+	Command []string // arguments of run, or the shell with the line of -c
 
 	Key              string
 	Backends         []Store // never empty
 	Record, Fallback *Store
 	BackendTimeout   time.Duration
-	Keep             backends.Keep
+	Keep             backends.Keep // only what the user has set
+
+	ExplicitBackendTimeout bool // BackendTimeout was set by the user
 
 	TTL, Heartbeat, Grace time.Duration // for renew, a TTL of 0 keeps the granted length
 	AutoTTL               bool          // the three above are provisional until WithTTL is called
@@ -26,6 +28,8 @@ type Config struct {
 	Named                 bool // Holder was set by the user
 	Schedule, RunID       string
 	Slots                 int
+	Rerun, Replace        bool
+	Standby               time.Duration
 
 	Timeout, Splay time.Duration
 	Retries        int
@@ -37,11 +41,14 @@ type Config struct {
 	ExitCodes   map[string]int // by ExitCode.Name
 	KeepOutput  Size
 	ResultFile  string
+	MetricsFile string
+	Pushgateway string              // secret
 	Hooks       map[string][]string // commands by event; secret
 	Ping        string              // secret
 	HookTimeout time.Duration       // for each observer, and for all of them together at the end
 
-	Token     int64         // unlock, renew, release, logs
+	Token     int64         // unlock, renew, release, logs, stop
+	Status    *int          // release
 	Force     bool          // unlock
 	WhilePID  int           // acquire
 	For       time.Duration // pause
@@ -51,17 +58,30 @@ type Config struct {
 	Since     string        // history; see ParseSince
 	Outcomes  []string      // history; see OutcomesOf
 	Within    time.Duration // check
-	Print     bool          // init
-	Listen    string        // serve
+	Print     bool          // init, prune, migrate
+	Listen    string        // serve, metrics
+	All       bool          // pause, resume
+	Prefix    string        // status, history, metrics, serve, prune, pause, resume; never together with Keys
+	Groups    []string      // metrics, serve
+	Watch     bool          // status
+	Follow    bool          // history
+	Interval  time.Duration // of Watch and Follow
+	Idle      time.Duration // prune
+	From      *Store        // migrate
+	System    bool          // crontab
+	Check     bool          // crontab
 	Conflicts []Problem     // doctor: why a run would reject these settings
 
 	ConfigFile           string
 	Help, Quiet, Verbose bool
 	LogFormat            string   // text, json
-	Warnings             []string // for the caller to print
+	Warnings             []string // for the caller to print on a terminal
+	Cautions             []string // for the caller to print without a terminal too
 
 	backendNames             []string // URLs or names, as written
 	recordName, fallbackName string
+	fromName                 string
+	shellLine                string
 }
 
 // WaitForever is Config.Wait for --wait forever.
@@ -91,9 +111,9 @@ const (
 func Read(argv, env []string, codes []ExitCode) (*Config, []Problem) {
 	w, err := parseArgs(argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: &Config{
-		Verb: w.verb.Name, TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", Listen: defaultListen,
+		Verb: w.verb.Name, TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
 		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
-		Keep: backends.DefaultKeep, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
+		Interval: time.Second, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}}
 	s.resolve()
 	switch {

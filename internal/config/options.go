@@ -29,9 +29,21 @@ const (
 	vHelp
 	vCheck
 	vLogs
+	vStop
+	vCrontab
+	vMigrate
+	vForget
+	vPrune
 
-	vLease = vRun | vAcquire
-	vStore = vLease | vRenew | vRelease | vStatus | vHistory | vUnlock | vInit | vDoctor | vPause | vResume | vServe | vMetrics | vCheck | vLogs
+	vLease  = vRun | vAcquire
+	vReport = vStatus | vHistory | vMetrics | vServe
+
+	// vFirst is the verbs of the first release that use a store, and vNew those that came after 388f6f7. Later names may be
+	// commands of older jobs.
+	vFirst = vLease | vRenew | vRelease | vStatus | vHistory | vUnlock | vInit | vDoctor | vPause | vResume | vMetrics
+	vNew   = vStop | vCrontab | vMigrate | vForget | vPrune
+
+	vStore = vFirst | vServe | vCheck | vLogs | vNew
 	vAny   = vStore | vVersion | vCompletion | vHelp
 )
 
@@ -55,25 +67,33 @@ type Option struct {
 	outer     bool // ignore the variable inside a job, where it belongs to the enclosing run
 	flagOnly  bool
 	notInFile bool
+	flagIn    verbSet // these verbs ignore the variable and the file, which are meant for the others
+	perJob    bool    // crontab does not take it, since no two jobs can share a value
 }
 
 // Options lists all options, in the order of the help.
 var Options = []Option{
-	{Group: "The lock", Name: "key", Short: "k", at: func(c *Config) any { return &c.Key }, verbs: vLease | vRenew | vRelease, Arg: "KEY", Def: "required", outer: true,
+	{Group: "The lock", Name: "key", Short: "k", at: func(c *Config) any { return &c.Key }, verbs: vLease | vRenew | vRelease, Arg: "KEY", Def: "required", outer: true, perJob: true,
 		Help: "name of the lock, up to 255 bytes. Case-sensitive"},
 	{Name: "backend", Short: "b", at: func(c *Config) any { return &c.backendNames }, verbs: vStore, Many: true, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store that keeps the lock. If you repeat it, all of the stores must grant it"},
-	{Name: "record", at: func(c *Config) any { return &c.recordName }, verbs: vRun, Arg: "URL|NAME", Def: "none",
+	{Name: "record", at: func(c *Config) any { return &c.recordName }, verbs: vFirst | vMigrate | vForget | vPrune, Arg: "URL|NAME", Def: "none",
 		Help: "also copy the record of each run to this store"},
 	{Name: "ttl", at: func(c *Config) any { return &c.TTL }, verbs: vLease | vRenew, Arg: "D|auto", Def: "60s",
 		Help: "how long a crashed host blocks the job. A job survives a store outage of nearly half this time. With `auto`, it is derived from past runs"},
 	{Name: "heartbeat", at: func(c *Config) any { return &c.Heartbeat }, verbs: vLease, Arg: "D", Def: "TTL/3",
 		Help: "how often the lease is renewed, at most TTL/2"},
-	{Name: "wait", at: func(c *Config) any { return &c.Wait }, verbs: vLease, zero: true, Arg: "D|forever", Def: "0",
+	{Name: "wait", at: func(c *Config) any { return &c.Wait }, verbs: vLease | vStop | vPause, flagIn: vStop | vPause, zero: true, Arg: "D|forever", Def: "0",
 		Help: "how long to wait if another run has the lock. With 0, skip at once"},
 	{Name: "hold-at-least", at: func(c *Config) any { return &c.HoldAtLeast }, verbs: vLease, zero: true, Arg: "D", Def: "0",
 		Help: "keep the lock this long after the start, even if the job ends sooner"},
-	{Group: "The command", Name: "timeout", at: func(c *Config) any { return &c.Timeout }, verbs: vRun, Arg: "D", Def: "none",
+	{Name: "replace", at: func(c *Config) any { return &c.Replace },
+		verbs: vLease, outer: true,
+		Help: "stop the run that has the lock, and start when it has ended"},
+	{Group: "The command", Name: "command", Short: "c", at: func(c *Config) any { return &c.shellLine },
+		verbs: vRun, Arg: "LINE", flagOnly: true, perJob: true,
+		Help: "run this line with $SHELL or /bin/sh, so that its pipes and redirections are under the lock too"},
+	{Name: "timeout", at: func(c *Config) any { return &c.Timeout }, verbs: vRun, Arg: "D", Def: "none",
 		Help: "stop the command after this time, retries included"},
 	{Name: "grace", at: func(c *Config) any { return &c.Grace }, verbs: vRun, Arg: "D", Def: "10s, at most TTL/6",
 		Help: "time from TERM to KILL when lockrun stops the command. A TERM that you send is only forwarded"},
@@ -83,21 +103,27 @@ var Options = []Option{
 		Help: "how long to wait before the first retry. It doubles each time"},
 	{Name: "splay", at: func(c *Config) any { return &c.Splay }, verbs: vRun, zero: true, Arg: "D", Def: "0",
 		Help: "wait up to D before the start, so that not all hosts ask at once. A host always waits the same time for a job"},
-	{Group: "Who and when", Name: "holder", at: func(c *Config) any { return &c.Holder }, verbs: vLease | vUnlock | vPause, check: backends.CheckHolder, Arg: "NAME", Def: "$HOSTNAME, or the host name",
+	{Group: "Who and when", Name: "holder", at: func(c *Config) any { return &c.Holder }, verbs: vLease | vUnlock | vPause | vStop, check: backends.CheckHolder, Arg: "NAME", Def: "$HOSTNAME, or the host name",
 		Help: "the name that `status` and `history` show for this host"},
-	{Name: "schedule", at: func(c *Config) any { return &c.Schedule }, verbs: vLease, check: checkSchedule, Arg: "CRON", Def: "none",
+	{Name: "schedule", at: func(c *Config) any { return &c.Schedule }, verbs: vLease, perJob: true, check: checkSchedule, Arg: "CRON", Def: "none",
 		Help: "allow one successful run per tick of this cron expression, across all hosts"},
-	{Name: "run-id", at: func(c *Config) any { return &c.RunID }, verbs: vLease, check: backends.CheckRunID, Arg: "ID", Def: "none", outer: true,
+	{Name: "run-id", at: func(c *Config) any { return &c.RunID }, verbs: vLease | vForget, flagIn: vForget, perJob: true, check: backends.CheckRunID, Arg: "ID", Def: "none", outer: true,
 		Help: "allow one successful run with this id, across all hosts"},
+	{Name: "standby", at: func(c *Config) any { return &c.Standby },
+		verbs: vLease, zero: true, Arg: "D", Def: "0", outer: true,
+		Help: "wait up to D while another host runs this tick or run id, and take over if that host dies"},
+	{Name: "rerun", at: func(c *Config) any { return &c.Rerun },
+		verbs: vLease, outer: true, notInFile: true, perJob: true,
+		Help: "run even if this tick or run id has already succeeded"},
 	{Name: "slots", at: func(c *Config) any { return &c.Slots }, verbs: vLease, Arg: "N", Def: "1", min: 1,
 		Help: "how many runs may hold the lock at once"},
 	{Group: "If something goes wrong", Name: "descendants", at: func(c *Config) any { return &c.Descendants }, verbs: vRun, Choices: "leave wait kill", Arg: "leave|wait|kill", Def: "leave",
 		Help: "what to do with processes that the command leaves behind"},
 	{Name: "on-lost", at: func(c *Config) any { return &c.OnLost }, verbs: vRun, Choices: "kill continue", Arg: "kill|continue", Def: "kill",
 		Help: "what to do with the command if the lock is lost"},
-	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavail }, verbs: vRun, Choices: "fail skip run fallback", Arg: "fail|skip|run|fallback", Def: "fail",
+	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavail }, verbs: vRun | vStatus | vHistory | vUnlock, Choices: "fail skip run fallback", Arg: "fail|skip|run|fallback", Def: "fail",
 		Help: "what to do if the store does not answer: exit 69 (`fail`), exit 75 (`skip`), `run` without a lock, or use the lock of `--fallback`"},
-	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, verbs: vRun, Arg: "URL|NAME", Def: "embedded SQLite",
+	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, verbs: vRun | vStatus | vHistory | vUnlock, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store for `--on-unavailable fallback`"},
 	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, verbs: vStore, Arg: "D", Def: backends.DefaultTimeout.String(),
 		Help: "how long one request to the store may take"},
@@ -107,18 +133,36 @@ var Options = []Option{
 		Help: "keep the last SIZE bytes, at most 64KB, that a failed run printed. `lockrun logs` shows them"},
 	{Name: "result-file", at: func(c *Config) any { return &c.ResultFile }, verbs: vRun, Arg: "FILE", Def: "none", outer: true,
 		Help: "write what happened to this file, as JSON"},
+	{Name: "metrics-file", at: func(c *Config) any { return &c.MetricsFile },
+		verbs: vRun, Arg: "FILE", Def: "none", outer: true,
+		Help: "add this run to the metrics in FILE, for node_exporter's textfile collector"},
+	{Name: "pushgateway", at: func(c *Config) any { return &c.Pushgateway },
+		verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
+		Help: "send this host's metrics of the job to a Prometheus Pushgateway"},
 	{Name: "hook", at: func(c *Config) any { return &c.Hooks }, verbs: vRun, Many: true, Arg: "EVENT=COMMAND", Def: "none", outer: true,
 		Help: "run a shell command on an event: started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout. Repeatable"},
 	{Name: "ping", at: func(c *Config) any { return &c.Ping }, verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "report start and end to Healthchecks or a similar service"},
 	{Name: "hook-timeout", at: func(c *Config) any { return &c.HookTimeout }, verbs: vRun, Arg: "D", Def: "10s",
 		Help: "how long hooks and pings may take"},
-	{Name: "token", at: func(c *Config) any { return &c.Token }, verbs: vUnlock | vRenew | vRelease | vLogs, Arg: "N", min: 1, outer: true, notInFile: true,
+	{Name: "token", at: func(c *Config) any { return &c.Token }, verbs: vUnlock | vRenew | vRelease | vLogs | vStop, flagIn: vStop, Arg: "N", min: 1, outer: true, notInFile: true,
 		Help: "token of the lease or run"},
+	{Name: "status", at: func(c *Config) any { return &c.Status },
+		verbs: vRelease, Arg: "N", Def: "0", flagOnly: true,
+		Help: "exit code of the script. Any but 0 records a failure, so the run id can run again"},
 	{Name: "force", at: func(c *Config) any { return &c.Force }, verbs: vUnlock, flagOnly: true,
 		Help: "break the lock, whoever has it"},
 	{Name: "while-pid", at: func(c *Config) any { return &c.WhilePID }, verbs: vAcquire, Arg: "PID", min: 1, Def: "none", flagOnly: true,
 		Help: "renew the lease in the background while this process lives"},
+	{Name: "all", at: func(c *Config) any { return &c.All },
+		verbs: vPause | vResume, flagOnly: true,
+		Help: "every key that the store knows"},
+	{Name: "prefix", at: func(c *Config) any { return &c.Prefix },
+		verbs: vReport | vPrune | vPause | vResume, flagIn: vPause | vResume, check: backends.CheckKey, Arg: "P",
+		Help: "only the keys that start with P"},
+	{Name: "group", at: func(c *Config) any { return &c.Groups },
+		verbs: vMetrics | vServe, Many: true, check: backends.CheckKey, Arg: "P",
+		Help: "show all keys that start with P as one job. Repeatable"},
 	{Name: "for", at: func(c *Config) any { return &c.For }, verbs: vPause, Arg: "D", Def: "until resumed", notInFile: true,
 		Help: "how long to pause"},
 	{Name: "reason", at: func(c *Config) any { return &c.Reason }, verbs: vPause, check: backends.CheckReason, Arg: "TEXT", outer: true, notInFile: true,
@@ -131,11 +175,32 @@ var Options = []Option{
 		Help: "show runs that ended in the last D, or after TIME, like 2026-11-30 or \"2026-11-30 06:15\""},
 	{Name: "outcome", at: func(c *Config) any { return &c.Outcomes }, verbs: vHistory, Many: true, check: checkOutcomes, Arg: "LIST", Def: "all", outer: true, notInFile: true,
 		Help: "show only runs with these outcomes: " + outcomes + ". Separate several with commas"},
-	{Name: "succeeded-within", at: func(c *Config) any { return &c.Within }, verbs: vCheck, Arg: "D", Def: "required",
-		Help: "maximum age of the last success"},
-	{Name: "print", at: func(c *Config) any { return &c.Print }, verbs: vInit, flagOnly: true,
-		Help: "show what would be created, and create nothing"},
-	{Name: "listen", at: func(c *Config) any { return &c.Listen }, verbs: vServe, check: checkListen, Arg: "ADDR", Def: defaultListen,
+	{Name: "follow", at: func(c *Config) any { return &c.Follow },
+		Short: "f", verbs: vHistory, notInFile: true,
+		Help: "show the oldest run first, and go on showing runs as they end"},
+	{Name: "watch", at: func(c *Config) any { return &c.Watch },
+		Short: "w", verbs: vStatus, notInFile: true,
+		Help: "show the status again and again"},
+	{Name: "interval", at: func(c *Config) any { return &c.Interval },
+		verbs: vStatus | vHistory, Arg: "D", Def: "1s", notInFile: true,
+		Help: "how often `--watch` and `--follow` ask the store"},
+	{Name: "succeeded-within", at: func(c *Config) any { return &c.Within }, verbs: vCheck, Arg: "D", Def: "none",
+		Help: "maximum age of the last success. Required with KEY"},
+	{Name: "idle", at: func(c *Config) any { return &c.Idle },
+		verbs: vPrune, Arg: "D", Def: "keep all keys", flagOnly: true,
+		Help: "also remove keys that were not used for this long"},
+	{Name: "from", at: func(c *Config) any { return &c.fromName },
+		verbs: vMigrate, Arg: "URL|NAME", Def: "the store itself", flagOnly: true,
+		Help: "read the old data from this store"},
+	{Name: "system", at: func(c *Config) any { return &c.System },
+		verbs: vCrontab, flagOnly: true,
+		Help: "the lines have a user column, as in /etc/crontab and /etc/cron.d"},
+	{Name: "check", at: func(c *Config) any { return &c.Check },
+		verbs: vCrontab, flagOnly: true,
+		Help: "print only what is wrong with the crontab, and exit 1 if anything is"},
+	{Name: "print", at: func(c *Config) any { return &c.Print }, verbs: vInit | vPrune | vMigrate, flagOnly: true,
+		Help: "show what would be done, and change nothing"},
+	{Name: "listen", at: func(c *Config) any { return &c.Listen }, verbs: vServe | vMetrics, check: checkListen, Arg: "ADDR", Def: defaultListen,
 		Help: "address of the page. `:9170` is port 9170 on all addresses of this host"},
 	{Group: "General", Name: "config", at: func(c *Config) any { return &c.ConfigFile }, verbs: vAny, Arg: "FILE", notInFile: true,
 		Help: "read options from this TOML file"},
@@ -191,13 +256,13 @@ func optionByKey(key string) *Option {
 
 // Defaults and bounds.
 const (
-	defaultTTL    = time.Minute
-	DefaultGrace  = 10 * time.Second
-	defaultListen = "127.0.0.1:9170"
+	defaultTTL      = time.Minute
+	defaultStopWait = 2 * time.Minute
+	DefaultGrace    = 10 * time.Second
+	defaultListen   = "127.0.0.1:9170"
 
 	// MinTTL is the shortest usable lease, since a renewal takes tens of milliseconds on a busy host.
-	MinTTL       = 100 * time.Millisecond
-	minHeartbeat = 10 * time.Millisecond
+	MinTTL = 100 * time.Millisecond
 
 	// maxDuration keeps sums of durations far from overflow.
 	maxDuration = 3650 * 24 * time.Hour

@@ -55,7 +55,7 @@ func (s *resolver) resolve() {
 		s.variables = variableSettings(s.env)
 		s.readFiles()
 	}
-	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 {
+	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.verb.is(vCrontab) {
 		s.job = s.cfg.Keys[0]
 	}
 	for i := range Options {
@@ -103,6 +103,10 @@ func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
 		all = append(all, setting{v, o.Flag(), fromFlag})
 	}
+	if s.verb.is(o.flagIn) {
+		return all
+	}
+
 	if set := s.variables[o.Name]; len(set.values) > 0 {
 		all = append(all, set)
 	}

@@ -13,10 +13,11 @@ import (
 
 // Store is a backend as it was configured.
 type Store struct {
-	URL      string // "" is the embedded default
-	Name     string // of its [backends.NAME]; "" for a bare URL
-	Password string // from its password_file; never printed
-	From     string // where URL was written: "--backend", "LOCKRUN_RECORD", "/etc/lockrun/config.toml:3"; "" without
+	URL          string // "" is the embedded default
+	Name         string // of its [backends.NAME]; "" for a bare URL
+	PasswordFile string // "" for none
+	Password     string // from its password_file; never printed
+	From         string // where URL was written: "--backend", "LOCKRUN_RECORD", "/etc/lockrun/config.toml:3"; "" without
 }
 
 // Shown returns the store's name for messages, without secrets.
@@ -55,6 +56,9 @@ func (s *resolver) resolveStores() {
 			c.Record = &st
 		}
 	}
+	if c.fromName != "" {
+		c.From = new(s.store("from", c.fromName))
+	}
 	if c.OnUnavail == "fallback" {
 		c.Fallback = &Store{}
 		if c.fallbackName != "" {
@@ -75,7 +79,7 @@ func (s *resolver) store(option, raw string) Store {
 	names := map[string]bool{}
 	for _, f := range s.files {
 		if b, ok := f.backends[raw]; ok {
-			return Store{URL: b.url, Name: raw, Password: s.readPassword(b), From: b.from}
+			return Store{URL: b.url, Name: raw, PasswordFile: b.passwordFile, Password: s.readPassword(b), From: b.from}
 		}
 		for name := range f.backends {
 			names[name] = true

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -13,25 +14,54 @@ import (
 func (s *resolver) validate() {
 	c := s.cfg
 	s.validateArguments()
+	s.validateSelection()
+	s.validateNeeds()
 	s.validateTimes()
 	s.validateStores()
+
 	s.exclusive("schedule", "run-id", c.Schedule != "" && c.RunID != "", func() { c.Schedule = "" }, func() { c.RunID = "" })
 	s.exclusive("quiet", "verbose", c.Quiet && c.Verbose, func() { c.Quiet = false }, func() { c.Verbose = false })
-	if c.Named = c.Holder != ""; !c.Named {
+	s.validateStandby()
+
+	s.fillDefaults()
+}
+
+func (s *resolver) given(option string) bool { return s.chosen[option].level > fromDefault }
+
+func (s *resolver) flagged(option string) bool { return s.chosen[option].level == fromFlag }
+
+// fillDefaults sets what depends on the verb, the host or other options.
+func (s *resolver) fillDefaults() {
+	c, v := s.cfg, s.verb
+	c.ExplicitBackendTimeout = s.given("backend-timeout")
+
+	c.Named = c.Holder != ""
+	if !c.Named {
 		c.Holder = s.hostname()
 	}
-	if s.verb.is(vHistory) && c.Limit == 0 && !c.JSON {
+
+	switch {
+	case c.shellLine != "":
+		c.Command = []string{cmp.Or(Variable(s.env, "SHELL"), "/bin/sh"), "-c", c.shellLine}
+	case v.is(vHistory) && c.Limit == 0 && !c.JSON:
 		c.Limit = 20
+	case v.is(vServe) && c.Listen == "":
+		c.Listen = defaultListen
+	case v.is(vStop) && !s.given("wait"):
+		c.Wait = defaultStopWait
+	case c.Force:
+		c.Token = 0
 	}
 }
 
 func (s *resolver) validateArguments() {
 	c, v := s.cfg, s.verb
-	given := func(option string) bool { return s.chosen[option].level > fromDefault }
 	switch {
+	case c.shellLine != "" && len(c.Command) > 0:
+		s.reject(exitUsage, "-c takes the whole line as one argument, and no other command; write -c 'COMMAND ARG...'")
 	case s.unknown != "" && c.Key == "":
 		s.reject(exitUsage, "unknown command %s; to run it as a job: lockrun --key KEY -- %s", ui.Quoted(s.unknown), ui.OneLine(s.unknown))
-	case v.is(vRun) && (len(c.Command) == 0 || c.Command[0] == ""):
+	case v.is(vRun) && c.shellLine == "" && (len(c.Command) == 0 || c.Command[0] == ""):
 		s.reject(exitUsage, "no command given; write it last: lockrun --key KEY -- COMMAND")
 	case len(c.Keys) < v.minArgs:
 		s.reject(exitUsage, "an argument is missing; write %s", v.Usage(""))
@@ -39,29 +69,69 @@ func (s *resolver) validateArguments() {
 		s.reject(exitUsage, "lockrun %s does not take the argument %s; write %s", v.Name, ui.Quoted(c.Keys[v.maxArgs]), v.Usage(""))
 	case v.is(vLease|vRenew|vRelease) && c.Key == "":
 		s.reject(exitUsage, "no key given; name the lock with --key KEY")
-	case v.is(vUnlock) && c.Force && s.chosen["token"].level == fromFlag:
-		s.reject(exitUsage, "--force breaks any lease and --token only one; leave one of them out")
-	case v.is(vUnlock) && !c.Force && !given("token"):
-		s.reject(exitUsage, "no lease given; add --token N (see lockrun status), or --force to break any lease")
-	case v.is(vCheck) && !given("succeeded-within"):
-		s.reject(exitUsage, "no time limit given; add one like --succeeded-within 26h")
-	case v.is(vRenew|vRelease) && !given("token"):
-		s.reject(exitUsage, "no token given; write --token and the number that lockrun acquire printed")
-	case v.is(vAcquire) && !given("while-pid") && s.chosen["heartbeat"].level == fromFlag:
-		s.reject(exitUsage, "--heartbeat needs --while-pid, or nothing renews the lease")
 	}
-	if c.Force {
-		c.Token = 0
-	}
+
 	keys := c.Keys
 	if c.Key != "" {
 		keys = []string{c.Key}
 	}
 	for _, key := range keys {
-		if err := backends.CheckKey(key); err != nil && v.is(vStore) {
+		if err := backends.CheckKey(key); err != nil && v.is(vStore&^vCrontab) {
 			s.reject(exitUsage, "%v", err)
 		}
 	}
+}
+
+// validateSelection allows one way to select keys: by name, with --prefix or with --all.
+func (s *resolver) validateSelection() {
+	c, named := s.cfg, len(s.cfg.Keys) > 0
+	switch {
+	case c.All && (named || c.Prefix != ""):
+		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; leave one of them out")
+	case named && s.flagged("prefix"):
+		s.reject(exitUsage, "--prefix cannot be combined with a key; leave one of them out")
+	case named:
+		c.Prefix = ""
+	case s.verb.is(vPause|vResume) && !c.All && c.Prefix == "":
+		s.reject(exitUsage, "an argument is missing; write %s", s.verb.Usage(""))
+	case s.flagged("succeeded-within"): // a script's $KEY may be empty
+		s.reject(exitUsage, "an argument is missing; write lockrun check KEY... --succeeded-within D")
+	}
+}
+
+// validateNeeds checks for options that the verb, or another option, needs.
+func (s *resolver) validateNeeds() {
+	c, v := s.cfg, s.verb
+	switch {
+	case len(s.problems) > 0: // the usage line has said it
+	case v.is(vUnlock) && c.Force && s.flagged("token"):
+		s.reject(exitUsage, "--force breaks any lease and --token only one; leave one of them out")
+	case v.is(vUnlock) && !c.Force && !s.given("token"):
+		s.reject(exitUsage, "no lease given; add --token N (see lockrun status), or --force to break any lease")
+	case v.is(vCheck) && len(c.Keys) > 0 && !s.given("succeeded-within"):
+		s.reject(exitUsage, "no time limit given; add one like --succeeded-within 26h")
+	case v.is(vRenew|vRelease) && !s.given("token"):
+		s.reject(exitUsage, "no token given; write --token and the number that lockrun acquire printed")
+	case v.is(vAcquire) && !s.given("while-pid") && s.flagged("heartbeat"):
+		s.reject(exitUsage, "--heartbeat needs --while-pid, or nothing renews the lease")
+	case v.is(vStatus) && !c.Watch && s.flagged("interval"):
+		s.reject(exitUsage, "--interval needs --watch")
+	case v.is(vHistory) && !c.Follow && s.flagged("interval"):
+		s.reject(exitUsage, "--interval needs --follow")
+	}
+}
+
+// validateStandby needs a run with a name. A variable or a file may set standby for all jobs, also those without one.
+func (s *resolver) validateStandby() {
+	c := s.cfg
+	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && !s.verb.is(vCrontab) {
+		c.Standby = 0
+		if s.flagged("standby") {
+			s.conflict("--standby needs to know which run to finish; add --schedule or --run-id", []string{"standby"})
+		}
+	}
+
+	s.exclusive("standby", "replace", c.Standby > 0 && c.Replace, func() { c.Standby = 0 }, func() { c.Replace = false })
 }
 
 // validateTimes rejects a lease that cannot be kept, or that could expire before the job is stopped. With --ttl auto it assumes the
@@ -85,8 +155,6 @@ func (s *resolver) validateTimes() {
 	switch {
 	case ttl < MinTTL:
 		s.conflict("%s is too short; use at least %s", []string{"ttl"}, lease, ui.Duration(MinTTL))
-	case w.Heartbeat < minHeartbeat:
-		s.conflict("%s would keep the store busy; use at least %s", []string{"heartbeat"}, s.describe("heartbeat", w.Heartbeat), ui.Duration(minHeartbeat))
 	case w.Heartbeat > ttl/2:
 		s.conflict("%s is more than half of %s, so one failed renewal would lose the lease; use at most %s", []string{"heartbeat", "ttl"},
 			s.describe("heartbeat", w.Heartbeat), lease, ui.Duration(roundDown(ttl/2)))

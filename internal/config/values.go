@@ -41,6 +41,9 @@ func (s *resolver) put(o *Option, text string, from level) (err error) {
 	case *int:
 		n, err = o.number(text, 1<<30)
 		*at = int(n)
+	case **int:
+		n, err = o.number(text, 255)
+		*at = new(int(n))
 	case *days:
 		n, err = o.number(text, 1<<30)
 		*at = days(min(n, 36500)) * days(24*time.Hour) // capped to avoid overflow
@@ -164,7 +167,7 @@ func (s *resolver) putHook(pair string, from level) error {
 func (c *Config) Watched() bool { return len(c.Hooks) > 0 || c.Ping != "" }
 
 // outcomes is backends.Outcomes for help and messages.
-const outcomes = "succeeded, failed, skipped, done, lost, timeout, unavailable, not-started, unlocked, crashed"
+const outcomes = "succeeded, failed, skipped, done, lost, timeout, unavailable, not-started, unlocked, crashed, stopped"
 
 // checkOutcomes refuses a word that would select nothing.
 func checkOutcomes(list string) error {

@@ -25,14 +25,23 @@ func (v *Verb) Usage(optional string) string {
 
 func (v *Verb) is(set verbSet) bool { return v.bit&set != 0 }
 
-// Has reports whether the verb takes the option. doctor takes those of run, so that it can check a crontab line.
-func (v *Verb) Has(o *Option) bool { return v.is(o.verbs) || v.is(vDoctor) && o.verbs&vRun != 0 }
+// Has reports whether the verb takes the option. doctor takes those of run to check them, and crontab to pass them on.
+func (v *Verb) Has(o *Option) bool {
+	ofRun := o.verbs&vRun != 0
+	return v.is(o.verbs) || ofRun && v.is(vDoctor) || ofRun && v.is(vCrontab) && !o.perJob
+}
 
 // Verbs lists all verbs in the order of the help, starting with run.
 var Verbs = []*Verb{
 	{Name: "run", bit: vRun, needs: "--key KEY", Args: "-- COMMAND [ARG...]", maxArgs: -1,
 		Help: "run a command unless it is already running",
-		Long: "Always write -- before the command. lockrun starts it directly, without a shell. You can leave out the word run."},
+		Long: "Always write -- before the command. lockrun starts it directly, without a shell. You can leave out the word run.\n" +
+			"For pipes and redirections, give a shell line instead: lockrun --key KEY -c 'dump | gzip >file'"},
+	{Name: "crontab", bit: vCrontab, Args: "[FILE]", maxArgs: 1,
+		Help: "print a crontab with each job under a lock",
+		Long: "It reads FILE or stdin, and changes nothing. Each job gets a key, its schedule, and the options that you give:\n" +
+			"crontab -l | lockrun crontab -b prod --standby 1h >new && crontab new\n" +
+			"It leaves alone @reboot, lines that use lockrun, and a line below \"# lockrun: skip\"."},
 	{Name: "status", bit: vStatus, Args: "[KEY...]", maxArgs: -1,
 		Help: "show who runs what, since when, and until when",
 		Long: "Without KEY it shows all keys. With KEY it exits 0 if all of them are held, and otherwise 1."},
@@ -41,13 +50,19 @@ var Verbs = []*Verb{
 	{Name: "logs", bit: vLogs, Args: "KEY", minArgs: 1, maxArgs: 1,
 		Help: "show the last output of a failed run",
 		Long: "It shows the newest run that kept some (see --keep-output), or the one with this token."},
-	{Name: "check", bit: vCheck, Args: "KEY... --succeeded-within D", minArgs: 1, maxArgs: -1,
-		Help: "exit 0 if each key has succeeded recently, or say why not and exit 1",
-		Long: "Use it in monitoring, or before a job that needs the result of another:\n" +
+	{Name: "check", bit: vCheck, Args: "[KEY... --succeeded-within D]", maxArgs: -1,
+		Help: "exit 0 if the jobs are healthy, or say why not and exit 1",
+		Long: "Without KEY it names each job that needs a look, as the page does. With KEY it asks for a recent success.\n" +
+			"Use it in monitoring, or before a job that needs the result of another:\n" +
 			"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load"},
+	{Name: "stop", bit: vStop, Args: "KEY", minArgs: 1, maxArgs: 1,
+		Help: "stop a running job, on whichever host it runs",
+		Long: "The job gets TERM, then KILL after its grace. It keeps the lock until its processes are gone.\n" +
+			"stop exits 1 if nothing ran, or if the job did not stop in time."},
 	{Name: "unlock", bit: vUnlock, Args: "KEY --token N|--force", minArgs: 1, maxArgs: 1,
-		Help: "break a lock",
-		Long: "The job is stopped at its next heartbeat. Another host may start it before that. " +
+		Help: "break the lock of a host that is gone",
+		Long: "A job that still runs is stopped at its next heartbeat. Another host may start it before that, " +
+			"so use lockrun stop if the host is alive. " +
 			"It exits 1 if there was nothing to break."},
 	{Name: "acquire", bit: vAcquire, needs: "--key KEY",
 		Help: "take the lock for a shell script, and print its token",
@@ -61,16 +76,27 @@ var Verbs = []*Verb{
 		Long: "It exits 79 if the lease is gone. --ttl takes a duration here, not auto."},
 	{Name: "release", bit: vRelease, needs: "--key KEY --token N",
 		Help: "release a lease taken with acquire",
-		Long: "It exits 79 if the lease was gone."},
+		Long: "Add --status $? so that a failed script is recorded as failed. It exits 79 if the lease was gone."},
 	{Name: "init", bit: vInit,
 		Help: "create the table, topic or bucket that a store needs"},
 	{Name: "doctor", bit: vDoctor,
 		Help: "check the store and this host, and say how to fix problems",
 		Long: "Give it a job's key and options to check those too. It exits 1 if a check fails."},
-	{Name: "pause", bit: vPause, Args: "KEY", minArgs: 1, maxArgs: 1,
+	{Name: "pause", bit: vPause, Args: "KEY|--all|--prefix P", maxArgs: 1,
 		Help: "skip all runs of a key from now on. A running job continues"},
-	{Name: "resume", bit: vResume, Args: "KEY", minArgs: 1, maxArgs: 1,
-		Help: "end a pause"},
+	{Name: "resume", bit: vResume, Args: "KEY|--all|--prefix P", maxArgs: 1,
+		Help: "end a pause",
+		Long: "--all and --prefix end only the pauses that were set in that way. A key that was paused by name stays paused."},
+	{Name: "forget", bit: vForget, Args: "KEY", minArgs: 1, maxArgs: 1,
+		Help: "remove a key with its history",
+		Long: "It exits 1 if the key is held or unknown."},
+	{Name: "prune", bit: vPrune,
+		Help: "remove what is past its retention",
+		Long: "It never removes a lease, a pause, a waiter, or a done-mark within done_days."},
+	{Name: "migrate", bit: vMigrate,
+		Help: "take over the data of an older lockrun",
+		Long: "It locks the old binaries out for good, and exits 75 while one of them runs a job. " +
+			"It deletes nothing, and you can repeat it."},
 	{Name: "serve", bit: vServe,
 		Help: "show all jobs on a web page",
 		Long: "The page shows what runs, what failed and what is late, on all hosts that use the store. It is read-only and has no " +

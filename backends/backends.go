@@ -31,7 +31,9 @@ type Backend interface {
 	// it sent the request that was answered.
 	Acquire(ctx context.Context, r Request) (Lease, error)
 
-	// Wait returns nil when it is worth repeating the refused request r. Status counts r as waiting meanwhile.
+	// Wait returns nil when it is worth repeating the refused request r. It gives r a place in the key's queue.
+	// The place outlasts the call, also one that fails: it ends with a grant, a last refusal, Abandon or Close. Others
+	// pass it if Wait is not called again within a few seconds.
 	Wait(ctx context.Context, r Request) error
 
 	// Abandon undoes an Acquire whose answer is unknown or no longer wanted. It leaves no minimum hold, attempt or record.

@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"iter"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +63,60 @@ func Conflict(ctx context.Context, s Store, name string) (Item, time.Time, error
 		return Item{}, now, err
 	}
 	return items[0], now, ErrConflict
+}
+
+// ListFrom is [Pager.ListFrom] for any store. One that cannot page lists the whole folder, so use [Batches] to go
+// through all names.
+func ListFrom(ctx context.Context, s Store, prefix, after string, limit int) ([]string, error) {
+	if p, ok := s.(Pager); ok {
+		return p.ListFrom(ctx, prefix, after, limit)
+	}
+
+	names, err := listSorted(ctx, s, prefix, after)
+	return names[:min(len(names), limit)], err
+}
+
+// Batches yields the names that begin with prefix, in byte order, up to size at a time. timeout bounds each request.
+func Batches(ctx context.Context, s Store, prefix string, size int, timeout time.Duration) iter.Seq2[[]string, error] {
+	pager, pages := s.(Pager)
+
+	return func(yield func([]string, error) bool) {
+		for after := ""; ; {
+			names, err := Within(ctx, timeout, func(ctx context.Context) ([]string, error) {
+				if pages {
+					return pager.ListFrom(ctx, prefix, after, size)
+				}
+				return listSorted(ctx, s, prefix, after)
+			})
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+
+			last := !pages || len(names) < size
+			if !last {
+				after = names[len(names)-1]
+			}
+
+			for batch := range slices.Chunk(names, size) {
+				if !yield(batch, nil) {
+					return
+				}
+			}
+			if last {
+				return
+			}
+		}
+	}
+}
+
+func listSorted(ctx context.Context, s Store, prefix, after string) ([]string, error) {
+	folder := prefix[:strings.LastIndexByte(prefix, '/')+1]
+	names, err := s.List(ctx, folder)
+
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= after || !strings.HasPrefix(name, prefix) })
+	slices.Sort(names)
+	return names, err
 }
 
 // Stamp puts a line with a random version before data, for servers whose own versions may repeat.

@@ -36,14 +36,21 @@ type HeldError struct {
 	Until       time.Time // zero: until resumed
 	Left        time.Duration
 	Paused      bool
-	Reason      string // MinimumHold, SameRun, NotLoose, or the operator's words
+	Reason      string // MinimumHold, SameRun, Waiting, NotLoose, why it is Final, or the operator's words
 	Final       bool   // waiting is useless: a standby's run id has failed, or a newer run replaces this one
-	Place       int    // of the request in the queue, from 1; 0 if it has none
+	Place       int    // that the request has in the queue, or gets by waiting, from 1; 0 if it does not wait
 	Unstoppable bool   // the holder cannot be asked to stop, so Request.Replace only waits
 }
 
 // Error names the holder, since when, and until when.
 func (e *HeldError) Error() string {
+	switch {
+	case e.Final:
+		return fmt.Sprintf("%q: %s", e.Key, e.Reason)
+	case e.Reason == Waiting && !e.Paused:
+		return fmt.Sprintf("%q goes to %s, which has waited since %s", e.Key, e.Holder, e.Since.UTC().Format(time.RFC3339))
+	}
+
 	verb, until := "held", "until resumed"
 	if e.Paused {
 		verb = "paused"
@@ -62,7 +69,7 @@ func (e *HeldError) Error() string {
 type DoneError struct {
 	Key   string
 	RunID string
-	At    time.Time // the store's clock
+	At    time.Time // the store's clock; for all but the newest ticks of a schedule, the time of the tick
 
 	Schedule, Zone string // of the run that succeeded; "" if it had none, or they are not known
 }

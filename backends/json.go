@@ -27,6 +27,8 @@ type recordJSON struct {
 	Duration  *float64 `json:"duration_s"`
 	Output    *string  `json:"output"`
 	Backend   *string  `json:"backend"`
+	Zone      *string  `json:"zone"`
+	Signal    *string  `json:"signal"`
 }
 
 // stateJSON is the same for status.
@@ -54,6 +56,7 @@ func (r Record) MarshalJSON() ([]byte, error) {
 		PID: some(r.PID), Token: some(r.Token), Slot: r.Slot, Outcome: some(r.Outcome), Reason: some(r.Reason),
 		ExitCode: r.ExitCode, StartedAt: stamp(&r.StartedAt), EndedAt: stamp(&r.EndedAt),
 		Waited: inSeconds(r.Waited), Duration: seconds(r.Duration), Output: some(r.Output), Backend: some(r.Backend),
+		Zone: some(r.Zone), Signal: some(r.Signal),
 	})
 }
 
@@ -67,6 +70,7 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 		Key: j.Key, RunID: value(j.RunID), Schedule: value(j.Schedule), Attempt: value(j.Attempt), Tries: value(j.Tries), Holder: value(j.Holder), Host: value(j.Host),
 		PID: value(j.PID), Token: value(j.Token), Slot: j.Slot, Outcome: value(j.Outcome), Reason: value(j.Reason),
 		ExitCode: j.ExitCode, Waited: fromSeconds(j.Waited), Output: value(j.Output), Backend: value(j.Backend),
+		Zone: value(j.Zone), Signal: value(j.Signal),
 	}
 	if j.Duration != nil {
 		d := fromSeconds(*j.Duration)

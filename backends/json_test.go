@@ -18,14 +18,14 @@ var (
 func TestRecordJSON(t *testing.T) {
 	full := Record{Key: "a\nb", RunID: "r", Schedule: "@daily", Attempt: 2, Tries: 3, Holder: "h", Host: "o", PID: 7, Token: 9, Slot: &slot, Outcome: Failed,
 		Reason: "why", ExitCode: &code, StartedAt: at, EndedAt: at.Add(took), Waited: 250 * time.Millisecond, Duration: &took, Output: "o",
-		Backend: "memory:"}
+		Backend: "memory:", Zone: "UTC", Signal: "TERM"}
 	got, err := json.Marshal(full)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := `{"key":"a\nb","run_id":"r","schedule":"@daily","attempt":2,"tries":3,"holder":"h","host":"o","pid":7,"token":9,"slot":0,"outcome":"failed",` +
 		`"reason":"why","exit_code":3,"started_at":"2026-11-30T11:02:03.456789Z","ended_at":"2026-11-30T11:02:04.956789Z",` +
-		`"waited_s":0.25,"duration_s":1.5,"output":"o","backend":"memory:"}`
+		`"waited_s":0.25,"duration_s":1.5,"output":"o","backend":"memory:","zone":"UTC","signal":"TERM"}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -42,7 +42,8 @@ func TestRecordJSON(t *testing.T) {
 func TestRecordJSONIsNullWhereNothingApplies(t *testing.T) {
 	got, _ := json.Marshal(Record{Key: "k", Outcome: Skipped})
 	want := `{"key":"k","run_id":null,"schedule":null,"attempt":null,"tries":null,"holder":null,"host":null,"pid":null,"token":null,"slot":null,"outcome":"skipped",` +
-		`"reason":null,"exit_code":null,"started_at":null,"ended_at":null,"waited_s":0,"duration_s":null,"output":null,"backend":null}`
+		`"reason":null,"exit_code":null,"started_at":null,"ended_at":null,"waited_s":0,"duration_s":null,"output":null,"backend":null,` +
+		`"zone":null,"signal":null}`
 	if string(got) != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -1,6 +1,9 @@
 package backends
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // What a Backend or a Lease may offer besides its own methods. Those of package lease offer all of it.
 
@@ -27,4 +30,37 @@ type Stoppable interface {
 type BulkResumer interface {
 	// ResumeBulk is Resume for a pause with Bulk set. For any other it returns ErrNotHeld.
 	ResumeBulk(ctx context.Context, key string) error
+}
+
+// Cleaner removes what is no longer wanted. Runs may start meanwhile, and their tokens still rise. Its methods send many
+// requests, each bounded by Options.Timeout, and may be repeated after an error.
+type Cleaner interface {
+	// Forget removes a key with its history, done-marks and pause. It returns *HeldError if a run holds the key or waits
+	// for it, and ErrNotHeld if the store does not know the key.
+	Forget(ctx context.Context, key string) error
+
+	// ForgetRun removes one done-mark. It returns *HeldError while that run id runs, and ErrNotHeld if it is not done.
+	ForgetRun(ctx context.Context, key, runID string) error
+
+	// Prune removes what is past its retention. With an error it returns how far it got.
+	Prune(ctx context.Context, o PruneOptions) (Pruned, error)
+}
+
+// PruneOptions say what to prune. The functions may be nil, and are called one at a time.
+type PruneOptions struct {
+	Prefix string        // only keys that begin with it
+	Idle   time.Duration // also remove keys unused for so long that have no lease, pause, waiter or done-mark; 0: none
+	DryRun bool          // count, but change nothing
+
+	Keep     func(key string) Keep // the settings of one key, instead of Options.Keep
+	OnIdle   func(key string)      // called for each key that is removed
+	Progress func(Pruned)          // called now and then
+}
+
+// Pruned counts the work of Prune.
+type Pruned struct {
+	Keys      int // examined
+	Idle      int // keys removed
+	Documents int // other documents removed or shortened
+	Skipped   int // keys left alone, because a newer lockrun or another program wrote them
 }

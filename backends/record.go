@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -27,7 +28,7 @@ const (
 
 // The outcomes of runs that had a lease, of those that were refused one, and all of them.
 var (
-	Runs     = []Outcome{Succeeded, Failed, Lost, TimedOut, NotStarted, Unlocked, Crashed}
+	Runs     = []Outcome{Succeeded, Failed, Lost, TimedOut, NotStarted, Unlocked, Crashed, Stopped}
 	Refusals = []Outcome{Unavailable, Skipped, Done}
 	Outcomes = slices.Concat(Runs, Refusals)
 )
@@ -99,6 +100,8 @@ type State struct {
 	Pause      *State      // of a key that is held and paused
 	Pauses     []PastPause // the last few that have ended, oldest first
 
+	Schedule  string   // of the holder; see Request.Schedule
+	Zone      string   // see Request.Zone
 	Stoppable bool     // see Request.Stoppable
 	Queue     []Queued // the waiting runs, the next one first
 }
@@ -123,6 +126,12 @@ const MinimumHold = "minimum hold"
 // SameRun is the reason given if the holder has the run id that was asked for, so that no other slot helps.
 const SameRun = "this tick or run id is already running"
 
+// Waiting is the reason given if a slot is free, but a run that came earlier waits for it. That run is named as the holder.
+const Waiting = "it came first and is about to start"
+
+// Replaced is the reason given to a request with Replace that a newer one has overtaken.
+const Replaced = "a newer run replaces this one"
+
 // NotLoose is the reason why Attach refuses a live lease. If somebody else released it, the key would pass on while COMMAND still
 // runs, and the run would count as done however it ends.
 const NotLoose = "it belongs to a running lockrun, which renews and releases it itself"
@@ -130,7 +139,7 @@ const NotLoose = "it belongs to a running lockrun, which renews and releases it 
 // Refused is the record of a request that was refused with err, a *HeldError or *DoneError, at the store's time at.
 func (r Request) Refused(err error, at time.Time) Record {
 	rec := Record{Key: r.Key, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID, Outcome: Skipped,
-		StartedAt: at, EndedAt: at, Waited: r.Waited}
+		StartedAt: at, EndedAt: at, Waited: r.Waited, Zone: r.Zone}
 	var held *HeldError
 	var done *DoneError
 	switch {
@@ -145,6 +154,10 @@ func (r Request) Refused(err error, at time.Time) Record {
 
 // why is Error without the key, which a record of the key need not repeat.
 func (e *HeldError) why() string {
+	if e.Final {
+		return e.Reason
+	}
+
 	s := "held by " + e.Holder
 	if e.Paused {
 		s = "paused by " + e.Holder
@@ -181,6 +194,7 @@ func Complete(old, new Record) Record {
 	default:
 		return old
 	}
+	old.Signal = cmp.Or(new.Signal, old.Signal)
 	old.Tries = cmp.Or(new.Tries, old.Tries)
 	old.Output = cmp.Or(new.Output, old.Output)
 	old.ExitCode = cmp.Or(new.ExitCode, old.ExitCode)
@@ -193,12 +207,13 @@ func Complete(old, new Record) Record {
 
 // Released reports whether only the holder's own release writes this outcome. That is how a repeated release is recognised.
 func (o Outcome) Released() bool {
-	return o == Succeeded || o == Failed || o == TimedOut || o == NotStarted
+	return o == Succeeded || o == Failed || o == TimedOut || o == NotStarted || o == Stopped
 }
 
 // Matches reports whether q asks for r, ignoring the limit.
 func (q Query) Matches(r Record) bool {
-	return (q.Key == "" || q.Key == r.Key) && !r.EndedAt.Before(q.Since) && (q.Outcomes == nil || slices.Contains(q.Outcomes, r.Outcome))
+	return (q.Key == "" || q.Key == r.Key) && strings.HasPrefix(r.Key, q.Prefix) &&
+		!r.EndedAt.Before(q.Since) && (q.Outcomes == nil || slices.Contains(q.Outcomes, r.Outcome))
 }
 
 // Select returns the records that q asks for, in order and up to its limit. It reuses the slice.

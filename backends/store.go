@@ -67,6 +67,12 @@ type Watcher interface {
 	Watch(ctx context.Context, name, version string) error
 }
 
+// Follower is implemented by Watchers whose reports carry the document. It saves a waiting run one round trip.
+type Follower interface {
+	// Next is Watch, and returns the document after the change. That may be out of date already.
+	Next(ctx context.Context, name, version string) (Item, error)
+}
+
 // Pager is implemented by stores that can list a part of their names without reading all of them.
 type Pager interface {
 	// ListFrom returns, in byte order, the first limit names that begin with prefix and are greater than after. Fewer than

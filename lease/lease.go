@@ -76,6 +76,17 @@ func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	return nil
 }
 
+// Scope implements backends.Scoped. For a store that cannot say more, it is the name.
+func (b *backend) Scope(ctx context.Context) (string, error) {
+	s, ok := b.store.(backends.Scoped)
+	if !ok {
+		return b.Name(), nil
+	}
+
+	scope, err := s.Scope(ctx)
+	return scope, b.fail("find out who shares the locks", err)
+}
+
 // fail adds what was tried, and on which store, to an error that means "not known". Refusals stay as they are.
 func (b *backend) fail(op string, err error) error {
 	if err == nil || backends.Positive(err) {

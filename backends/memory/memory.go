@@ -4,6 +4,7 @@ package memory
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -103,4 +104,31 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	names, err := s.List(ctx, prefix)
+
+	names = slices.DeleteFunc(names, func(name string) bool { return name <= after })
+	slices.Sort(names)
+	return names[:min(len(names), limit)], err
+}
+
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	is, found := s.items[name]
+	switch {
+	case ctx.Err() != nil || !found:
+		return ctx.Err()
+	case is.Version != version:
+		return backends.ErrConflict
+	}
+
+	delete(s.items, name)
+	s.change()
+	return nil
 }

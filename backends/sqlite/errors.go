@@ -51,6 +51,9 @@ func (s *Store) explain(err error) error {
 			e.Err = whyNoTable(s.c)
 		}
 		e.Remedy = "name another file; if this one was lockrun's, " + restore
+		if errors.Is(e.Err, backends.ErrVersion) {
+			e.Remedy = "upgrade lockrun"
+		}
 	case errors.Is(err, fs.ErrNotExist):
 		e.Err = backends.InWords("the folder "+dir+" does not exist", err)
 		e.Remedy = "create it for its users, like: install -d -m 2770 -g GROUP " + dir
@@ -65,12 +68,12 @@ func (s *Store) explain(err error) error {
 
 // whyNoTable says why the table is not there.
 func whyNoTable(c *conn) error {
-	tables, err := c.query(`SELECT name, '', '' FROM sqlite_master WHERE type='table'`)
+	tables, err := c.query(`SELECT name, '', '' FROM sqlite_master WHERE type='table' ORDER BY name NOT LIKE 'lockrun%'`)
 	switch {
 	case err != nil || len(tables) == 0:
 		return errors.New("lockrun's table is gone from the database")
 	case strings.HasPrefix(tables[0].Name, "lockrun"):
-		return errors.New("the database was made by another version of lockrun")
+		return backends.InWords("the database was made by another version of lockrun", backends.ErrVersion)
 	}
 	return errors.New("the file is another program's database")
 }

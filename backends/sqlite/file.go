@@ -150,7 +150,7 @@ func (s *Store) file() string {
 func checkLocation(path string) error {
 	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
-			Remedy: "name a file on a local disk, or use a server as backend", Permanent: true}
+			Remedy: "name a file on a local disk with --backend sqlite:///PATH or XDG_STATE_HOME, or use a server", Permanent: true}
 	}
 	if mountedAlone(path) {
 		return backends.Permanent("the file is mounted without its folder, where SQLite keeps a part of the database",

@@ -6,6 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+const hasProofs = true
+
 // lock locks n bytes for as long as anybody has this open file.
 func lock(f *os.File, at, n int64) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: at, Len: n})

@@ -26,32 +26,93 @@ func (s *Store) InitPlan() string {
 
 // Doctor looks for what keeps runs from working now, or will soon.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	var st unix.Statfs_t
-	var full error
-	if unix.Statfs(filepath.Dir(s.file()), &st) == nil && uint64(st.Bavail)*uint64(st.Bsize) < 16<<20 {
-		full = unix.ENOSPC
+	write := s.explain(s.tryWrite(ctx))
+	_, schemaErr := s.value(ctx, `SELECT name, version, data FROM `+table+` LIMIT 0`)
+
+	return []backends.Check{
+		backends.Checked(s, "write", "this user may run jobs", write),
+		backends.Checked(s, "space", "there is enough", s.explain(s.checkSpace())),
+		backends.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
+		backends.Checked(s, "path", s.file(), s.explain(s.checkPath())),
+		backends.Checked(s, "file system", "it is not known to be shared with other hosts", checkLocation(s.file())),
+		backends.Checked(s, "write lock", "it can be taken", write),
+		backends.Checked(s, "schema", "table "+table, schemaErr),
+		s.checkJournal(ctx),
+		s.checkDeadHolders(),
 	}
+}
+
+// value returns the first column of a statement's first row, or "".
+func (s *Store) value(ctx context.Context, text string) (string, error) {
 	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
-		a.items, err = c.query("PRAGMA quick_check(1)")
+		a.items, err = c.query(text)
 		return err
 	})
-	if len(a.items) > 0 && a.items[0].Name != "ok" {
-		err = &backends.Error{Err: errors.New(a.items[0].Name), Remedy: restore}
+	if len(a.items) == 0 {
+		return "", err
 	}
-	return []backends.Check{
-		backends.Checked(s, "write", "this user may run jobs", s.explain(s.tryWrite(ctx))),
-		backends.Checked(s, "space", "there is enough", s.explain(full)),
-		backends.Checked(s, "integrity", "the database is intact", err),
+	return a.items[0].Name, err
+}
+
+func (s *Store) checkSpace() error {
+	var st unix.Statfs_t
+	err := unix.Statfs(filepath.Dir(s.file()), &st)
+	if err == nil && uint64(st.Bavail)*uint64(st.Bsize) < 16<<20 {
+		return unix.ENOSPC
 	}
+	return nil
+}
+
+func (s *Store) checkIntegrity(ctx context.Context) error {
+	found, err := s.value(ctx, "PRAGMA quick_check(1)")
+	if found != "" && found != "ok" {
+		return &backends.Error{Err: errors.New(found), Remedy: restore}
+	}
+	return err
+}
+
+// checkPath says why this user can neither write the database nor make it.
+func (s *Store) checkPath() error {
+	err := unix.Access(s.path, unix.R_OK|unix.W_OK)
+	switch {
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	case s.isDefault():
+		return nil // the first run makes the folder too
+	}
+	return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)
+}
+
+// checkJournal only advises, since runs without a run id work in any mode.
+func (s *Store) checkJournal(ctx context.Context) backends.Check {
+	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
+		if !s.frozen { // such a connection uses no journal
+			a.items, err = c.query("PRAGMA main.journal_mode")
+		}
+		return err
+	})
+
+	check := backends.Checked(s, "journal", "WAL", err)
+	if len(a.items) > 0 && a.items[0].Name != "wal" {
+		check.Cause = "its mode is " + a.items[0].Name
+		check.Remedy = "run PRAGMA journal_mode=WAL on the database while no job runs"
+	}
+	return check
+}
+
+func (s *Store) checkDeadHolders() backends.Check {
+	check := backends.Checked(s, "dead holders", "the next run notices them at once", nil)
+	if !hasProofs {
+		check.Cause = "on this system their leases last until they expire"
+		check.Remedy = "keep --ttl short"
+	}
+	return check
 }
 
 // tryWrite takes the lock of a writer and gives it back. It makes nothing.
 func (s *Store) tryWrite(ctx context.Context) error {
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
-		if s.isDefault() {
-			return nil // the first run makes the folder too
-		}
-		return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)
+		return s.checkPath()
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -14,6 +14,7 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -50,6 +51,9 @@ var (
 	_ backends.Witness = (*Store)(nil)
 	_ backends.Initer  = (*Store)(nil)
 	_ backends.Doctor  = (*Store)(nil)
+	_ backends.Pager   = (*Store)(nil)
+	_ backends.Remover = (*Store)(nil)
+	_ backends.Scoped  = (*Store)(nil)
 )
 
 // Open returns the store of sqlite:///absolute/path. The first operation opens the file, and makes it unless o.ReadOnly is set.
@@ -64,6 +68,15 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 }
 
 func (s *Store) Name() string { return "sqlite:" + s.path }
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	info, err := os.Stat(s.path)
+	if err == nil && info.Mode()&0o022 != 0 {
+		return "this host, and the users who may write " + s.file(), nil
+	}
+	return "this host and user (" + s.file() + ")", nil
+}
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	a, err := s.do(ctx, func(c *conn, a *answer) error { return s.load(c, a, names...) })
@@ -106,14 +119,38 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 }
 
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
+	return s.ListFrom(ctx, prefix, "", math.MaxInt)
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
+	const text = `SELECT name FROM ` + table + ` WHERE name>=? AND name<? AND name<>? ORDER BY name LIMIT ?`
 	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
-		a.items, err = c.query(`SELECT name, '', '' FROM `+table+` WHERE name>? AND name<?`, prefix, prefix+"\x7f")
+		a.items, err = c.query(text, max(prefix, after), prefix+"\x7f", after, int64(limit))
 		return err
 	})
+
 	for _, it := range a.items {
 		names = append(names, it.Name)
 	}
 	return names, err
+}
+
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	_, err := s.do(ctx, func(c *conn, _ *answer) error {
+		removed, err := c.query(`DELETE FROM `+table+` WHERE name=? AND version=? RETURNING name`, name, version)
+		if err != nil || len(removed) > 0 {
+			return err
+		}
+
+		other, err := c.query(`SELECT name FROM `+table+` WHERE name=?`, name)
+		if len(other) > 0 {
+			return backends.ErrConflict
+		}
+		return err
+	})
+	return err
 }
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {

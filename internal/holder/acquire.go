@@ -1,0 +1,244 @@
+package holder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+const (
+	// AbandonTime limits the cleanup after a request that is no longer wanted.
+	AbandonTime = time.Second
+
+	// quickAbandon limits it after an unanswered request, so that the attempt ends within the timeout plus a second.
+	quickAbandon = 700 * time.Millisecond
+)
+
+// Answer is the result of Acquire.
+type Answer struct {
+	Lease  *Lease        // nil with an error
+	Waited time.Duration // also with an error
+}
+
+// Acquire returns a lease, a refusal, or an error that means "not known". If ctx ends, there is no lease. It tries to abandon
+// whatever an unanswered request may have taken.
+//
+// It gives up if the first request gets no answer. Once it is waiting, it keeps waiting through an outage.
+func Acquire(ctx context.Context, store backends.Backend, req backends.Request, o Options) (Answer, error) {
+	if err := ctx.Err(); err != nil {
+		return Answer{}, err
+	}
+
+	req.Standby = o.Standby > 0
+	a := &asker{Options: o, store: store, req: req, limit: o.Wait}
+	a.began = o.now() - req.Waited // the wait for another store counts
+
+	answer, err := detached(ctx, AbandonTime+200*time.Millisecond, func(ctx context.Context) (Answer, error) {
+		lease, err := a.acquire(ctx)
+		return Answer{Lease: lease, Waited: a.req.Waited}, err
+	})
+	if ctx.Err() != nil && errors.Is(err, ErrNoAnswer) {
+		err = AbandonError{err}
+	}
+
+	return answer, err
+}
+
+// asker is the state of one call of Acquire.
+type asker struct {
+	Options
+	store backends.Backend
+	req   backends.Request
+
+	began   time.Duration
+	limit   time.Duration       // of the wait
+	refusal *backends.HeldError // the latest; nil before the first
+	waiting bool
+	outage  bool // OnOutage was called
+}
+
+func (a *asker) acquire(ctx context.Context) (*Lease, error) {
+	ctx, stopReports := context.WithCancel(ctx)
+	defer stopReports()
+
+	delays := backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}
+	for {
+		lease, err := a.ask(ctx)
+		refusal, held := errors.AsType[*backends.HeldError](err)
+
+		switch {
+		case ctx.Err() != nil && (err == nil || unknown(err)):
+			return nil, cmp.Or(a.withdraw(), err, ctx.Err())
+		case unknown(err) && a.outlasts(err):
+			a.reportOutage(err)
+			backends.Sleep(ctx, min(delays.Next(), a.left()))
+		case unknown(err):
+			_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
+			return nil, err
+		case !held || refusal.Final || a.req.Last:
+			return lease, err
+		default:
+			a.refusal = refusal
+			a.limit = a.limitFor(refusal)
+			a.wait(ctx, delays.Next())
+		}
+
+		if ctx.Err() != nil {
+			return nil, cmp.Or(a.withdraw(), err)
+		}
+	}
+}
+
+// ask repeats a request until it is answered, within the timeout. The owner stays the same, so a repetition finds the lease
+// that an unanswered request has taken.
+func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
+	if a.waiting {
+		a.req.Waited = a.now() - a.began
+	}
+	limitKnown := a.refusal != nil || !a.req.Standby && !a.req.Replace
+	a.req.Last = limitKnown && a.left() == 0
+
+	ctx, cancel := context.WithTimeout(ctx, a.timeout())
+	defer cancel()
+
+	err = backends.UntilAnswered(ctx, func() error {
+		lease, err = a.askOnce(ctx)
+		return err
+	})
+	return lease, err
+}
+
+// askOnce sends one request. It rejects a lease that expired before the answer arrived.
+func (a *asker) askOnce(ctx context.Context) (*Lease, error) {
+	sentAt := a.now()
+	granted, err := a.store.Acquire(ctx, a.req)
+	if err != nil {
+		return nil, err
+	}
+
+	took, grant := a.now()-sentAt, granted.Grant()
+	if took >= grant.TTL-grant.Drift {
+		slow := fmt.Errorf("the answer took %s, longer than the lease of %s", took.Round(time.Millisecond), grant.TTL)
+		return nil, &backends.Error{Op: "take the lease", Backend: a.store.Name(), Err: slow, Remedy: "use a longer TTL"}
+	}
+
+	return newLease(a.store, a.req, granted, sentAt, a.Options), nil
+}
+
+// limitFor returns how long to wait in all, now that it is known what is in the way.
+func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
+	switch {
+	case a.req.Replace && a.Wait == 0 && !refusal.Paused && !refusal.Unstoppable:
+		return Forever // the holder stops, or its lease expires
+	case a.req.Replace:
+		return a.Wait
+	case !refusal.Paused && strings.HasPrefix(refusal.Reason, backends.SameRun):
+		return max(a.Wait, a.Standby)
+	}
+	return a.limit
+}
+
+// left returns how much longer to wait.
+func (a *asker) left() time.Duration {
+	if a.limit == Forever {
+		return Forever
+	}
+	return max(a.limit-(a.now()-a.began), 0)
+}
+
+// outlasts reports whether to keep waiting although the store has not answered. A store that throttles is known to be there.
+func (a *asker) outlasts(err error) bool {
+	seen := a.refusal != nil || errors.Is(err, backends.ErrThrottled)
+	return seen && a.OnOutage != nil && !backends.IsPermanent(err) && a.left() > 0
+}
+
+func (a *asker) reportOutage(err error) {
+	if !a.outage {
+		a.OnOutage(err)
+	}
+	a.outage = true
+}
+
+// wait returns when the key may be free, the wait is over, or ctx ends. If the store fails, it sleeps for the delay.
+func (a *asker) wait(ctx context.Context, delay time.Duration) {
+	left := a.left()
+	if left == 0 {
+		return
+	}
+
+	if !a.waiting && a.OnWait != nil {
+		a.OnWait(a.refusal)
+		go reportWait(ctx, a.store, a.req, a.Options)
+	}
+	a.waiting = true
+
+	if left != Forever {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, left)
+		defer cancel()
+	}
+	if err := a.store.Wait(ctx, a.req); err != nil {
+		backends.Sleep(ctx, delay)
+	}
+}
+
+// reportWait calls OnWait every minute until ctx ends.
+func reportWait(ctx context.Context, store backends.Backend, req backends.Request, o Options) {
+	for backends.Sleep(ctx, time.Minute) {
+		if refusal, held := errors.AsType[*backends.HeldError](Probe(ctx, store, req, o)); held {
+			o.OnWait(refusal)
+		}
+	}
+}
+
+// Probe returns the refusal that the store has for the request now, if it can tell. It changes nothing.
+func Probe(ctx context.Context, store backends.Backend, req backends.Request, o Options) error {
+	prober, ok := store.(backends.Prober)
+	if !ok {
+		return nil
+	}
+
+	_, err := Call(ctx, o.timeout(), func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, prober.Probe(ctx, req)
+	})
+	return err
+}
+
+// withdraw leaves the queue, and frees whatever was granted. A run that had been waiting goes into the history.
+func (a *asker) withdraw() error {
+	ctx, cancel := context.WithTimeout(context.Background(), AbandonTime)
+	defer cancel()
+
+	err := abandon(a.store, a.req, AbandonTime)
+	if err != nil || !a.waiting {
+		return err
+	}
+
+	a.req.Waited = a.now() - a.began
+	record := a.req.Refused(a.refusal, time.Time{})
+	record.Reason = "interrupted while waiting; " + record.Reason
+	_ = a.store.Record(ctx, record) // nothing depends on it
+
+	return nil
+}
+
+// abandon frees whatever a request may have taken, whether it was answered or not.
+func abandon(store backends.Backend, req backends.Request, limit time.Duration) error {
+	_, err := Retry(context.Background(), limit, func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, store.Abandon(ctx, req)
+	})
+	if err != nil {
+		return AbandonError{err}
+	}
+	return nil
+}
+
+// AbandonError means that an unwanted lease may stay taken until it expires.
+type AbandonError struct{ Err error }
+
+func (e AbandonError) Error() string { return e.Err.Error() }

@@ -1,0 +1,359 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// sharedStore is a store in memory that several hosts share.
+type sharedStore struct{ *memory.Store }
+
+func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
+
+// Open connects one host.
+func (s *sharedStore) Open() backends.Backend { return lease.New(s.Store, backends.Options{}) }
+
+// noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. Its Wait always fails.
+type noisy struct {
+	backends.Backend
+	before    func(ctx context.Context, n int) error
+	after     func(n int) error
+	n         int
+	abandoned int
+}
+
+func (f *noisy) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+	f.n++
+	if f.before != nil {
+		if err := f.before(ctx, f.n); err != nil {
+			return nil, err
+		}
+	}
+	l, err := f.Backend.Acquire(ctx, r)
+	if f.after != nil && err == nil {
+		if err := f.after(f.n); err != nil {
+			return nil, err
+		}
+	}
+	return l, err
+}
+
+func (*noisy) Wait(context.Context, backends.Request) error { return errSilence }
+
+func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
+	f.abandoned++
+	return f.Backend.Abandon(ctx, r)
+}
+
+// virtualClock is a clock of the bubble, for a host and its store.
+func virtualClock() func() time.Duration {
+	start := time.Now()
+	return func() time.Duration { return time.Since(start) }
+}
+
+var errSilence = errors.New("no answer")
+
+// attempt has the arguments of Acquire.
+type attempt struct {
+	Options
+	Backend backends.Backend
+	Request backends.Request
+}
+
+func (a *attempt) Acquire(ctx context.Context) (Answer, error) {
+	return Acquire(ctx, a.Backend, a.Request, a.Options)
+}
+
+func askFor(b backends.Backend, ttl, wait time.Duration) *attempt {
+	return &attempt{Backend: b, Options: Options{Wait: wait, clock: virtualClock()},
+		Request: backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: ttl, Slots: 1}}
+}
+
+func hold(t *testing.T, b backends.Backend, ttl time.Duration) backends.Lease {
+	t.Helper()
+	l, err := b.Acquire(t.Context(), askFor(b, ttl, 0).Request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func wantFree(t *testing.T, b backends.Backend) {
+	t.Helper()
+	s, err := b.Status(t.Context(), "k")
+	if err != nil || s[0].State != backends.Free {
+		t.Errorf("key is %q, %v; want free", s[0].State, err)
+	}
+}
+
+func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		b := &noisy{Backend: store.Open(), after: func(n int) error {
+			if n == 1 {
+				time.Sleep(2 * time.Second)
+				return errSilence
+			}
+			return nil
+		}}
+		a := askFor(b, time.Minute, 0)
+		g, err := a.Acquire(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g.Lease.AskedAt < 2*time.Second {
+			t.Errorf("counted from %v, before the request that was answered", g.Lease.AskedAt)
+		}
+		if g.Lease.Grant.Token == 0 || b.n != 2 {
+			t.Errorf("grant %+v after %d requests", g.Lease.Grant, b.n)
+		}
+	})
+}
+
+// An unknown answer is never a skip, leaves nothing behind, and ends in time however long the run would wait.
+func TestUnknownAnswer(t *testing.T) {
+	hangs := func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }
+	for says, b := range map[string]*noisy{
+		"no answer":         {after: func(int) error { return errSilence }},
+		"deadline exceeded": {before: hangs},
+		"connection refused": {before: func(ctx context.Context, n int) error { // the timeout of the last try must not hide it
+			if n < 3 {
+				return errors.New("connection refused")
+			}
+			return hangs(ctx, n)
+		}},
+		"no table": {after: func(int) error { return &backends.Error{Err: errors.New("no table"), Permanent: true} }},
+		"the answer took 1s, longer than the lease of 900ms; use a longer TTL": {after: func(int) error { time.Sleep(time.Second); return nil }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b.Backend = newStore().Open()
+			a := askFor(b, 900*time.Millisecond, Forever)
+			a.OnOutage = func(error) { t.Fatal("it waits for a store that has never answered") }
+			_, err := a.Acquire(t.Context())
+			if !unknown(err) || !strings.Contains(err.Error(), says) || a.now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
+				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.now(), b.n, b.abandoned)
+			}
+			wantFree(t, b)
+		})
+	}
+}
+
+func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		l := hold(t, store.Open(), time.Hour)
+		go func() {
+			time.Sleep(90 * time.Second)
+			_ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded})
+		}()
+		a := askFor(store.Open(), time.Minute, Forever)
+		var told atomic.Int32
+		a.OnWait = func(*backends.HeldError) { told.Add(1) }
+		if _, err := a.Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if a.now() != 90*time.Second || told.Load() != 2 { // at the start, and after a minute
+			t.Errorf("granted after %v, told %d times", a.now(), told.Load())
+		}
+	})
+}
+
+func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		hold(t, store.Open(), time.Hour)
+		b := &noisy{Backend: store.Open()}
+		a := askFor(b, time.Minute, 3*time.Minute)
+		a.Request.Waited = time.Minute // for another store
+		_, err := a.Acquire(t.Context())
+		if !errors.As(err, new(*backends.HeldError)) || a.now() != 2*time.Minute {
+			t.Errorf("%v after %v, want a skip after two minutes", err, a.now())
+		}
+		if b.n < 120 || b.n > 270 {
+			t.Errorf("asked %d times in two minutes, want about once a second", b.n)
+		}
+		recs, err := b.History(t.Context(), backends.Query{})
+		if err != nil || len(recs) != 1 || recs[0].Waited != 3*time.Minute {
+			t.Errorf("history %+v, %v; want one skip that waited three minutes", recs, err)
+		}
+	})
+}
+
+// outage is a store whose answers are lost from the second acquire on, until it is back.
+func outage(b backends.Backend, back time.Duration) *noisy {
+	now := virtualClock()
+	return &noisy{Backend: b, before: func(ctx context.Context, n int) error {
+		switch {
+		case n == 1 || now() >= back:
+			return nil
+		case n%2 == 0:
+			return errSilence
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	}}
+}
+
+func TestWaitOutlastsAnOutage(t *testing.T) {
+	for _, wait := range []time.Duration{10 * time.Minute, Forever} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newStore()
+			l := hold(t, store.Open(), time.Hour)
+			b := outage(store.Open(), 2*time.Minute)
+			time.AfterFunc(time.Minute, func() { _ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}) })
+			a := askFor(b, time.Minute, wait)
+			told := 0
+			a.OnOutage = func(error) { told++ }
+			if _, err := a.Acquire(t.Context()); err != nil {
+				t.Fatalf("wait %v: %v after %v", wait, err, a.now())
+			}
+			if a.now() < 2*time.Minute || a.now() > 2*time.Minute+10*time.Second || told != 1 || b.abandoned != 0 {
+				t.Errorf("granted after %v, told %d times, abandoned %d times", a.now(), told, b.abandoned)
+			}
+		})
+	}
+}
+
+func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		hold(t, store.Open(), time.Hour)
+		b := outage(store.Open(), time.Hour)
+		a := askFor(b, time.Minute, time.Minute)
+		a.OnOutage = func(error) {}
+		_, err := a.Acquire(t.Context())
+		if !unknown(err) || !errors.Is(err, errSilence) || a.now() < time.Minute || a.now() > 66*time.Second || b.abandoned != 1 {
+			t.Errorf("%v after %v, abandoned %d times", err, a.now(), b.abandoned)
+		}
+	})
+}
+
+func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
+	permanent := &backends.Error{Op: "acquire", Backend: "b", Err: errors.New("no table"), Permanent: true}
+	for name, c := range map[string]struct {
+		why      error
+		signalAt time.Duration // until a signal ends it
+		other    bool          // --on-unavailable says what else to do
+		within   time.Duration
+	}{
+		"permanent":      {why: permanent, signalAt: time.Hour, within: 2 * time.Second},
+		"signal":         {why: errSilence, signalAt: 20 * time.Second, within: 20 * time.Second},
+		"something else": {why: errSilence, signalAt: time.Hour, other: true, within: 8 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newStore()
+			hold(t, store.Open(), time.Hour)
+			b := &noisy{Backend: store.Open(), before: func(_ context.Context, n int) error {
+				if n == 1 {
+					return nil
+				}
+				return c.why
+			}}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer time.AfterFunc(c.signalAt, cancel).Stop()
+			a := askFor(b, time.Minute, Forever)
+			if !c.other {
+				a.OnOutage = func(error) {}
+			}
+			_, err := a.Acquire(ctx)
+			if !errors.Is(err, c.why) || a.now() > c.within || b.abandoned != 1 {
+				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.now(), b.abandoned)
+			}
+		})
+	}
+}
+
+func TestCancelEndsTheWaitAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		hold(t, store.Open(), time.Hour)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Second, cancel)
+		a := askFor(store.Open(), time.Minute, Forever)
+		if _, err := a.Acquire(ctx); !errors.As(err, new(*backends.HeldError)) || a.now() != 10*time.Second {
+			t.Errorf("%v after %v", err, a.now())
+		}
+
+		if rec := lastRecord(t, store); rec.Outcome != backends.Skipped || rec.Waited != 10*time.Second {
+			t.Errorf("the wait was recorded as %+v", rec)
+		}
+	})
+}
+
+// A store that is slow to connect to may be ready only when lockrun has already been told to end.
+func TestCancelBeforeTheFirstRequestAsksNothing(t *testing.T) {
+	b := &noisy{Backend: newStore().Open()}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	g, err := askFor(b, time.Minute, 0).Acquire(ctx)
+	if g.Lease != nil || err == nil || b.n != 0 || b.abandoned != 0 {
+		t.Errorf("lease %v, %v after %d requests, abandoned %d times", g.Lease, err, b.n, b.abandoned)
+	}
+}
+
+func lastRecord(t *testing.T, store *sharedStore) backends.Record {
+	t.Helper()
+
+	records, err := store.Open().History(t.Context(), backends.Query{Limit: 1})
+	if err != nil || len(records) == 0 {
+		t.Fatalf("the history is %v, %v", records, err)
+	}
+	return records[0]
+}
+
+func TestWaitOutlastsThrottlingFromTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := virtualClock()
+		throttled := &noisy{Backend: newStore().Open(), before: func(context.Context, int) error {
+			if now() < 15*time.Second {
+				return backends.ErrThrottled
+			}
+			return nil
+		}}
+
+		a := askFor(throttled, time.Minute, 20*time.Second)
+		a.OnOutage = func(error) {}
+		if _, err := a.Acquire(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestStandbyWaitsOnlyForItsOwnRunID(t *testing.T) {
+	for running, wait := range map[string]time.Duration{"tonight": time.Minute, "last night": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newStore()
+			mustAcquire(t, store.Open(), time.Hour, running)
+
+			standby := askFor(store.Open(), time.Minute, 0)
+			standby.Standby = time.Minute
+			standby.Request.RunID = "tonight"
+			_, err := standby.Acquire(t.Context())
+
+			if !errors.As(err, new(*backends.HeldError)) || standby.now() != wait || lastRecord(t, store).Outcome != backends.Skipped {
+				t.Errorf("while %s runs: %v after %v", running, err, standby.now())
+			}
+		})
+	}
+}
+
+func mustAcquire(t *testing.T, store backends.Backend, ttl time.Duration, runID string) *Lease {
+	t.Helper()
+
+	a := askFor(store, ttl, 0)
+	a.Request.RunID = runID
+	answer, err := a.Acquire(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return answer.Lease
+}

@@ -1,0 +1,101 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Advisory returns a store that can refuse a run, but whose failure stops nothing. Combine it with the stores that decide.
+//
+// A fallback is held like this while the main store works. Otherwise a run that has fallen back and one that has not would
+// know nothing of each other. note goes into the records, and onFailure is told of the first failure.
+func Advisory(store backends.Backend, note string, onFailure func(error)) backends.Backend {
+	return &advisory{Backend: store, note: note, onFailure: onFailure}
+}
+
+type advisory struct {
+	backends.Backend
+	note      string
+	onFailure func(error)
+	reported  sync.Once
+}
+
+// try leaves half of the time to the stores that decide.
+func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
+	half, cancel := share(ctx, 2)
+	defer cancel()
+
+	if err := request(half); unknown(err) && ctx.Err() == nil {
+		a.reported.Do(func() { a.onFailure(err) })
+	}
+}
+
+func (a *advisory) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+	var granted backends.Lease
+	var refusal error
+
+	a.try(ctx, func(ctx context.Context) (err error) {
+		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the other leases are running out meanwhile
+		defer cancel()
+
+		granted, err = a.Backend.Acquire(ctx, r)
+		if backends.Positive(err) || errors.Is(err, backends.ErrVersion) {
+			refusal = err
+			return nil
+		}
+		return err
+	})
+
+	switch {
+	case refusal != nil:
+		return nil, refusal
+	case granted == nil:
+		return noLease{store: a, req: r}, nil
+	}
+	return advisoryLease{Lease: granted, store: a}, nil
+}
+
+func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
+	a.try(ctx, func(ctx context.Context) error { return a.Backend.Abandon(ctx, r) })
+	return nil
+}
+
+// advisoryLease is never lost.
+type advisoryLease struct {
+	backends.Lease
+	store *advisory
+}
+
+func (l advisoryLease) Renew(ctx context.Context, ttl time.Duration) error {
+	l.store.try(ctx, func(ctx context.Context) error { return l.Lease.Renew(ctx, ttl) })
+	return nil
+}
+
+func (l advisoryLease) Release(ctx context.Context, end backends.End) error {
+	end.Reason = strings.TrimSuffix(l.store.note+"; "+end.Reason, "; ")
+	l.store.try(ctx, func(ctx context.Context) error { return l.Lease.Release(ctx, end) })
+	return nil
+}
+
+func (l advisoryLease) AwaitStop(ctx context.Context) (string, error) { return awaitStop(ctx, l.Lease) }
+
+// noLease stands in for the lease of an advisory store that did not answer.
+type noLease struct {
+	store *advisory
+	req   backends.Request
+}
+
+func (l noLease) Grant() backends.Grant                    { return backends.Grant{Slot: l.req.FirstSlot} }
+func (noLease) Files() []*os.File                          { return nil }
+func (noLease) Renew(context.Context, time.Duration) error { return nil }
+
+// Release frees what the unanswered request may have taken.
+func (l noLease) Release(ctx context.Context, _ backends.End) error {
+	return l.store.Abandon(ctx, l.req)
+}

@@ -1,0 +1,274 @@
+package holder
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// scripted is a lease whose renewals answer as a test wants, in virtual time; real stores cannot be made to answer at a
+// chosen nanosecond.
+type scripted struct {
+	backends.Lease
+	renew func(ctx context.Context, n int) error // n counts from 1
+	n     int
+	ttl   time.Duration
+}
+
+func (s *scripted) Grant() backends.Grant { return backends.Grant{TTL: s.ttl} }
+
+func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
+	s.n++
+	return s.renew(ctx, s.n)
+}
+
+// keptLease is a lease in virtual time, with a log of its callbacks.
+type keptLease struct {
+	*Lease
+	lease   *scripted
+	suspend atomic.Int64 // added to the clock: what a suspend adds to boot time and not to Go's timers
+
+	mu     sync.Mutex
+	states []State
+	kills  []time.Duration
+	lost   int
+}
+
+// reported is what the lease has reported so far: its states, the KILL of each new deadline, and how often it said lost.
+func (b *keptLease) reported() (states []State, kills []time.Duration, lost int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clone(b.states), slices.Clone(b.kills[1:]), b.lost
+}
+
+// settings are those of a lease under test.
+type settings struct{ TTL, Heartbeat, Grace, BackendTimeout time.Duration }
+
+// keep starts the renewals inside a synctest bubble.
+func keep(t *testing.T, cfg settings, renew func(ctx context.Context, n int) error) *keptLease {
+	t.Helper()
+
+	b := &keptLease{lease: &scripted{ttl: cfg.TTL, renew: renew}}
+	start := time.Now()
+	now := func() time.Duration { return time.Since(start) + time.Duration(b.suspend.Load()) }
+	options := Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, Timeout: cfg.BackendTimeout, clock: now}
+	b.Lease = newLease(nil, backends.Request{}, b.lease, 0, options)
+
+	t.Cleanup(b.Keep(Listener{State: b.logState, Deadlines: b.logDeadlines}))
+	synctest.Wait()
+	return b
+}
+
+func (b *keptLease) logState(s State, _ error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.states = append(b.states, s)
+	if s == Lost {
+		b.lost++
+	}
+}
+
+func (b *keptLease) logDeadlines(d Deadlines) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.kills = append(b.kills, d.Kill)
+}
+
+func (b *keptLease) wantStates(t *testing.T, want ...State) {
+	t.Helper()
+	if got, _, _ := b.reported(); !slices.Equal(got, want) {
+		t.Fatalf("states %v, want %v", got, want)
+	}
+}
+
+// wantReported checks how many new deadlines were reported, and how often the loss was.
+func (b *keptLease) wantReported(t *testing.T, deadlines, lost int) {
+	t.Helper()
+	if _, kills, n := b.reported(); len(kills) != deadlines || n != lost {
+		t.Errorf("reported deadlines %v and lost %d times, want %d and %d", kills, n, deadlines, lost)
+	}
+}
+
+// longLease is a TTL of 45 minutes with the default heartbeat and grace.
+func longLease() settings {
+	return settings{TTL: 45 * time.Minute, Heartbeat: 15 * time.Minute, Grace: 10 * time.Second}
+}
+
+// pass lets virtual time pass, and the lease catch up.
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func TestRenewals(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers               []error // the last one repeats
+		suspend, runs         time.Duration
+		states                []State
+		sent, deadlines, lost int
+	}{
+		"every third of the TTL, for days": {[]error{nil}, 0, 72*time.Hour + time.Minute, nil, 72 * 4, 72 * 4, 0},
+		"no answer is only a doubt":        {[]error{ErrNoAnswer, ErrNoAnswer, nil}, 0, 16 * time.Minute, []State{Doubtful, Held}, 3, 1, 0},
+		"a loss counts at once":            {[]error{backends.ErrLost}, 0, 15*time.Minute + 1, []State{Lost}, 1, 0, 1},
+		"a loss is final":                  {[]error{backends.ErrLost, nil}, 0, time.Hour, []State{Lost}, 1, 0, 1},
+		"none after a long suspend":        {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []State{Lost}, 0, 0, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := keep(t, longLease(), func(_ context.Context, n int) error { return c.answers[min(n, len(c.answers))-1] })
+			b.suspend.Store(int64(c.suspend))
+			pass(c.runs)
+			if states, kills, lost := b.reported(); !slices.Equal(states, c.states) || b.lease.n != c.sent || len(kills) != c.deadlines || lost != c.lost {
+				t.Errorf("%s: states %v, %d renewals, %d deadlines, lost %d times", name, states, b.lease.n, len(kills), lost)
+			}
+		})
+	}
+}
+
+func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := keep(t, longLease(), func(ctx context.Context, n int) error {
+			time.Sleep(3 * time.Second) // the answer is slow; the store may have counted from any moment since
+			return nil
+		})
+		pass(15*time.Minute + 4*time.Second)
+		d := b.Deadlines()
+		term, kill, until := d.Stop, d.Kill, d.Expiry
+		if want := 60 * time.Minute; until != want {
+			t.Errorf("ours until %v, want %v", until, want)
+		}
+		if kill >= until || term != kill-10*time.Second {
+			t.Errorf("term %v, kill %v, until %v", term, kill, until)
+		}
+		if _, kills, _ := b.reported(); len(kills) != 1 || kills[0] != kill {
+			t.Errorf("reported kill %v, want one at %v", kills, kill)
+		}
+	})
+}
+
+func TestSilenceIsLostOnlyAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := keep(t, longLease(), func(context.Context, int) error { return ErrNoAnswer })
+		pass(45*time.Minute - time.Millisecond)
+		b.wantStates(t, Doubtful)
+		pass(16 * time.Minute)
+		b.wantStates(t, Doubtful, Lost)
+		b.wantReported(t, 0, 1)
+		if n := b.lease.n; n < 10 {
+			t.Errorf("only %d renewals were tried in half an hour", n)
+		}
+	})
+}
+
+func TestRenewalThatHangsLeavesTimeForAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := settings{TTL: 10 * time.Second, Heartbeat: 3 * time.Second, Grace: time.Second, BackendTimeout: time.Minute}
+		b := keep(t, cfg, func(ctx context.Context, n int) error {
+			if n == 1 {
+				<-ctx.Done() // a reply that is lost, on a connection that stays
+				return ctx.Err()
+			}
+			return nil
+		})
+		pass(8 * time.Second)
+		b.wantStates(t, Doubtful, Held)
+	})
+}
+
+func TestRenewalThatNeverReturnsIsLostAtTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stuck := make(chan struct{})
+		b := keep(t, longLease(), func(context.Context, int) error { <-stuck; return nil })
+		time.Sleep(46 * time.Minute)
+		if b.State() != Lost {
+			t.Errorf("state %v, want lost", b.State())
+		}
+		b.wantReported(t, 0, 1)
+		close(stuck) // and its late success brings nothing back
+		synctest.Wait()
+		b.wantStates(t, Lost)
+		b.wantReported(t, 0, 1)
+	})
+}
+
+// Go's timers stop during a suspend. A renewal that fell due meanwhile must still be sent soon after waking up.
+func TestShortSuspendKeepsTheLease(t *testing.T) {
+	for _, c := range []struct {
+		cfg   settings
+		awake time.Duration // before the suspend
+		lasts time.Duration
+	}{
+		{longLease(), 0, 20 * time.Minute},
+		{longLease(), time.Minute, 38 * time.Minute},
+		{longLease(), 16 * time.Minute, 40 * time.Minute},
+		{settings{TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second}, time.Second, 40 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := keep(t, c.cfg, func(context.Context, int) error { return nil })
+			pass(c.awake)
+			beats := b.lease.n
+			b.suspend.Store(int64(c.lasts))
+			pass(c.cfg.Heartbeat / 4)
+			term := b.Deadlines().Stop
+			if now := b.options.now(); b.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
+				t.Errorf("suspended for %v after %v: %d renewals since, TERM is due in %v", c.lasts, c.awake, b.lease.n-beats, term-now)
+			}
+			b.wantStates(t)
+		})
+	}
+}
+
+func TestAnswerAfterStopChangesNothing(t *testing.T) {
+	for _, late := range []error{nil, backends.ErrLost, ErrNoAnswer} {
+		synctest.Test(t, func(t *testing.T) {
+			b := keep(t, longLease(), func(context.Context, int) error {
+				time.Sleep(2 * time.Second)
+				return late
+			})
+			time.Sleep(15*time.Minute + time.Second)
+			if was := b.StopRenewing(); was != Held {
+				t.Errorf("stop found %v, want held", was)
+			}
+			pass(time.Hour)
+			b.wantStates(t, Done)
+			b.wantReported(t, 0, 0)
+		})
+	}
+}
+
+func TestStopFindsADeadlineThatHasPassed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := keep(t, longLease(), func(context.Context, int) error { return nil })
+		b.suspend.Store(int64(time.Hour))
+		if was := b.StopRenewing(); was != Lost {
+			t.Errorf("stop found %v, want lost", was)
+		}
+	})
+}
+
+// TestTimingsAlwaysFit goes over all leases that the configuration allows, explicit graces to the limit included.
+func TestTimingsAlwaysFit(t *testing.T) {
+	for ttl := 100 * time.Millisecond; ttl <= 48*time.Hour; ttl = ttl * 5 / 4 {
+		for _, drift := range []time.Duration{0, ttl/100 + 2*time.Millisecond} {
+			for beat := ttl / 2; beat > ttl/1000; beat = beat * 2 / 3 {
+				rest := ttl - beat - drift
+				for _, grace := range []time.Duration{min(10*time.Second, ttl/6), rest / 2, rest - 1, ttl - beat - 1} {
+					tm := NewTiming(backends.Grant{TTL: ttl, Drift: drift}, Options{Heartbeat: beat, Grace: grace})
+					d := tm.Deadlines(0)
+					term, kill, until := d.Stop, d.Kill, d.Expiry
+					if tm.Heartbeat <= 0 || tm.Heartbeat >= term || kill-term != min(grace, rest) || kill > until || until > ttl {
+						t.Fatalf("ttl %v drift %v beat %v grace %v: every %v, term %v, kill %v, until %v",
+							ttl, drift, beat, grace, tm.Heartbeat, term, kill, until)
+					}
+				}
+			}
+		}
+	}
+}

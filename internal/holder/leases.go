@@ -1,0 +1,127 @@
+package holder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// leases has one lease for each of several stores, in order. Losing one loses all.
+type leases struct {
+	req     backends.Request
+	all     []heldIn
+	confirm sync.Once // a repeated release must not take the leases that it has released for lost
+}
+
+type heldIn struct {
+	backends.Lease
+	store string
+}
+
+// on adds the store's name to ErrLost.
+func (h heldIn) on(err error) error {
+	if errors.Is(err, backends.ErrLost) {
+		return fmt.Errorf("%w (on %s)", err, h.store)
+	}
+	return err
+}
+
+// Grant returns the first store's grant, with the largest drift of all, and with what any of them has to warn of.
+func (l *leases) Grant() backends.Grant {
+	grant := l.all[0].Grant()
+	for _, h := range l.all[1:] {
+		other := h.Grant()
+		grant.Drift = max(grant.Drift, other.Drift)
+		grant.Warning = cmp.Or(grant.Warning, other.Warning)
+		if other.LastZone != "" && other.LastZone != l.req.Zone {
+			grant.LastZone = other.LastZone
+		}
+	}
+
+	return grant
+}
+
+// Files are those of all leases.
+func (l *leases) Files() (files []*os.File) {
+	for _, h := range l.all {
+		files = append(files, h.Files()...)
+	}
+	return files
+}
+
+// Renew goes on after a store that does not answer, so that it still notices a loss in another.
+func (l *leases) Renew(ctx context.Context, ttl time.Duration) (unanswered error) {
+	for i, h := range l.all {
+		ctx, cancel := share(ctx, len(l.all)-i)
+		err := h.on(h.Renew(ctx, ttl))
+		cancel()
+
+		if errors.Is(err, backends.ErrLost) {
+			return err
+		}
+		unanswered = cmp.Or(err, unanswered)
+	}
+
+	return unanswered
+}
+
+// Release gives the leases back in reverse order, so that whoever gets the first finds the others free.
+//
+// A done-mark cannot be undone if another store then reports the lease as lost. So before one is set, a renewal asks them all.
+func (l *leases) Release(ctx context.Context, end backends.End) error {
+	var lost, unanswered error
+	noteLoss := func(err error) {
+		if errors.Is(err, backends.ErrLost) {
+			lost = err
+			end.Outcome, end.Reason = backends.Lost, err.Error()
+		}
+	}
+
+	if setsDoneMark(l.req, end) {
+		l.confirm.Do(func() {
+			ctx, cancel := share(ctx, 2)
+			defer cancel()
+			noteLoss(l.Renew(ctx, l.Grant().TTL))
+		})
+	}
+
+	for i, h := range slices.Backward(l.all) {
+		ctx, cancel := share(ctx, i+1)
+		err := h.on(backends.UntilAnswered(ctx, func() error { return h.Release(ctx, end) }))
+		cancel()
+
+		noteLoss(err)
+		unanswered = cmp.Or(err, unanswered)
+	}
+
+	return cmp.Or(lost, unanswered)
+}
+
+// AwaitStop obeys a request in any of the stores.
+func (l *leases) AwaitStop(ctx context.Context) (string, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	reasons := make(chan string, len(l.all))
+	for _, h := range l.all {
+		go func() {
+			if reason, err := awaitStop(ctx, h.Lease); err == nil {
+				reasons <- reason
+			}
+		}()
+	}
+
+	select {
+	case reason := <-reasons:
+		return reason, nil
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+}

@@ -1,0 +1,179 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// storesOf are n fresh stores, and what a run that names them in this order asks.
+func storesOf(n int) (stores []*sharedStore, open func() backends.Backend) {
+	for range n {
+		stores = append(stores, newStore())
+	}
+	return stores, func() backends.Backend {
+		var opened []backends.Backend
+		for _, store := range stores {
+			opened = append(opened, store.Open())
+		}
+		return Combine(opened...)
+	}
+}
+
+func wantAllFree(t *testing.T, stores []*sharedStore) {
+	t.Helper()
+	for _, s := range stores {
+		wantFree(t, s.Open())
+	}
+}
+
+func TestSeveralGrantAllOrNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stores, open := storesOf(3)
+		rival := hold(t, stores[2].Open(), time.Minute)
+		r := askFor(nil, time.Minute, 0).Request
+		r.Last, r.RunID = true, "r1"
+		_, err := open().Acquire(t.Context(), r)
+		var held *backends.HeldError
+		if !errors.As(err, &held) || held.Token != rival.Grant().Token || !strings.Contains(held.Reason, "on memory:") {
+			t.Fatalf("it was answered %v; want the refusal of the third store", err)
+		}
+		wantAllFree(t, stores[:2])
+		if h, err := stores[0].Open().History(t.Context(), backends.Query{}); err != nil || len(h) != 1 || h[0].Outcome != backends.Skipped || h[0].RunID != "r1" {
+			t.Errorf("the first store recorded %+v, %v", h, err)
+		}
+		if h, _ := stores[1].Open().History(t.Context(), backends.Query{}); len(h) != 0 {
+			t.Errorf("the second store recorded %+v", h)
+		}
+	})
+}
+
+func TestSeveralAreLostWithOne(t *testing.T) {
+	stores, open := storesOf(3)
+	for i, s := range stores {
+		l := hold(t, open(), time.Minute)
+		if err := l.Renew(t.Context(), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		s.Open().Break(t.Context(), "k", 0, "the test")
+		if err := l.Renew(t.Context(), time.Minute); !errors.Is(err, backends.ErrLost) {
+			t.Errorf("store %d has lost it, and a renewal says %v", i, err)
+		}
+		if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); !errors.Is(err, backends.ErrLost) {
+			t.Errorf("store %d has lost it, and the release says %v", i, err)
+		}
+		wantAllFree(t, stores)
+		h, err := stores[0].Open().History(t.Context(), backends.Query{Limit: 1})
+		if err != nil || len(h) != 1 || h[0].Outcome == backends.Succeeded {
+			t.Errorf("store %d has lost it, and the first recorded %+v, %v", i, h, err)
+		}
+	}
+}
+
+// stuck is a lease whose store does not answer.
+type stuck struct{ backends.Lease }
+
+func (stuck) Renew(ctx context.Context, _ time.Duration) error  { <-ctx.Done(); return ctx.Err() }
+func (stuck) Release(ctx context.Context, _ backends.End) error { <-ctx.Done(); return ctx.Err() }
+
+func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+		defer cancel()
+		stores, open := storesOf(2)
+		l := hold(t, open(), time.Minute).(*leases).all
+		stores[1].Open().Break(t.Context(), "k", 0, "the test")
+		if err := (&leases{all: []heldIn{{stuck{l[0]}, "silent"}, l[1]}}).Renew(ctx, time.Minute); !errors.Is(err, backends.ErrLost) {
+			t.Errorf("behind a silent store a loss is reported as %v", err)
+		}
+		if err := (&leases{all: []heldIn{l[0], {stuck{l[1]}, "silent"}}}).Release(ctx, backends.End{Outcome: backends.Succeeded}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the release says %v", err)
+		}
+		wantAllFree(t, stores)
+	})
+}
+
+var success = backends.End{Outcome: backends.Succeeded}
+
+func isDone(t *testing.T, store backends.Backend, runID string) bool {
+	req := askFor(nil, time.Minute, 0).Request
+	req.RunID = runID
+
+	_, err := store.Acquire(t.Context(), req)
+	return errors.As(err, new(*backends.DoneError))
+}
+
+func TestRunIDDoneInAnyStoreIsDone(t *testing.T) {
+	here, there, shared := newStore(), newStore(), newStore()
+
+	lease := mustAcquire(t, Combine(here.Open(), shared.Open()), time.Minute, "tonight")
+	if _, err := lease.Release(t.Context(), success); err != nil {
+		t.Fatal(err)
+	}
+
+	if !isDone(t, Combine(there.Open(), shared.Open()), "tonight") || lastRecord(t, there).Outcome != backends.Done {
+		t.Error("another host does not find it done")
+	}
+	wantFree(t, there.Open())
+}
+
+func TestLossInAnyStoreLeavesNoDoneMark(t *testing.T) {
+	for broken := range 3 {
+		stores, open := storesOf(3)
+		lease := mustAcquire(t, open(), time.Minute, "tonight")
+		if _, err := stores[broken].Open().Break(t.Context(), "k", 0, "the test"); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := lease.Release(t.Context(), success)
+		if !errors.Is(err, backends.ErrLost) || isDone(t, open(), "tonight") {
+			t.Errorf("store %d has lost the lease, but the run is done, or the release says %v", broken, err)
+		}
+	}
+}
+
+func TestHostsGetDifferentSlotsBehindStoresOfTheirOwn(t *testing.T) {
+	shared := newStore()
+
+	for host := range 4 {
+		a := askFor(Combine(newStore().Open(), shared.Open()), time.Minute, 0)
+		a.Request.Slots = 3
+		answer, err := a.Acquire(t.Context())
+
+		if host == 3 && errors.As(err, new(*backends.HeldError)) {
+			return
+		}
+		if err != nil || host == 3 || answer.Lease.Slot != host || answer.Lease.Attempt != 1 {
+			t.Fatalf("host %d got %+v, %v", host, answer.Lease, err)
+		}
+	}
+}
+
+func TestAdvisoryStoreRefusesButNeverFails(t *testing.T) {
+	var failures []error
+	beside := func(advisory backends.Backend) backends.Backend {
+		return Combine(newStore().Open(), Advisory(advisory, "beside", func(err error) { failures = append(failures, err) }))
+	}
+
+	fallback := newStore()
+	lease := hold(t, beside(fallback.Open()), time.Minute)
+	if _, err := askFor(beside(fallback.Open()), time.Minute, 0).Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) {
+		t.Errorf("a second run got %v", err)
+	}
+
+	_, err := fallback.Open().Break(t.Context(), "k", 0, "the test")
+	if err := errors.Join(err, lease.Renew(t.Context(), time.Minute), lease.Release(t.Context(), success)); err != nil {
+		t.Errorf("after the advisory lease was broken: %v", err)
+	}
+
+	lease = hold(t, beside(&noisy{Backend: fallback.Open(), after: func(int) error { return errSilence }}), time.Minute)
+	if err := lease.Release(t.Context(), success); err != nil || len(failures) != 1 {
+		t.Errorf("without an answer: %v, failures %v", err, failures)
+	}
+	wantFree(t, fallback.Open())
+}

@@ -1,5 +1,3 @@
-//go:build unix
-
 // Package boottime is the one clock by which a lease's deadline is judged: time since the host was started, going on
 // while it is suspended, never set by anybody. Go's own monotonic clock stops in suspend (golang/go#24595), so a laptop
 // that wakes up would believe that its lease is still good.
@@ -8,17 +6,11 @@ package boottime
 import (
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Now is the time since the host was started. It may be called at any time and by any goroutine, and costs one system
 // call. Where the system has no clock that counts suspend (FreeBSD), time spent suspended is missing.
-func Now() time.Duration {
-	var ts unix.Timespec
-	_ = unix.ClockGettime(clock, &ts) // every system that lockrun is built for has it
-	return time.Duration(ts.Nano())
-}
+func Now() time.Duration { return now() }
 
 // BootID is a random name of this boot: two readings differ if and only if the host was restarted in between. It is
 // empty where the system has none.

@@ -2,9 +2,17 @@
 
 package boottime
 
-import "golang.org/x/sys/unix"
+import (
+	"time"
 
-const clock = unix.CLOCK_MONOTONIC // counts sleep on macOS
+	"golang.org/x/sys/unix"
+)
+
+func now() time.Duration {
+	var ts unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // it counts sleep on macOS
+	return time.Duration(ts.Nano())
+}
 
 func readBootID() string {
 	id, _ := unix.Sysctl("kern.bootsessionuuid") // macOS has it

@@ -1,2 +1,12 @@
-// Package boottime has no clock here; package supervise says why lockrun does not run on this system.
 package boottime
+
+import (
+	"time"
+
+	"golang.org/x/sys/windows"
+)
+
+// now reads GetTickCount64, which counts sleep and advances about every 16 ms.
+func now() time.Duration { return windows.DurationSinceBoot() }
+
+func readBootID() string { return "" }

@@ -2,10 +2,8 @@
 package process
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -92,18 +90,4 @@ func HideFiles() {
 			syscall.CloseOnExec(fd)
 		}
 	}
-}
-
-// StartOf returns the start time of a process, which distinguishes it from a later one with the same pid. It returns "" if the
-// process has exited. Only Linux reveals the time.
-func StartOf(pid int) string {
-	if runtime.GOOS != "linux" && syscall.Kill(pid, 0) != syscall.ESRCH {
-		return "unknown"
-	}
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	f := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]) // the name may contain anything
-	if len(f) < 20 || f[0][0] == 'Z' || f[0][0] == 'X' {
-		return ""
-	}
-	return string(f[19])
 }

@@ -1,0 +1,89 @@
+package process
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func TestWorkOfAKilledScript(t *testing.T) {
+	const child = `sh -c 'echo $$; exec sleep 600'`
+
+	for name, c := range map[string]struct {
+		line   string
+		looked bool // Working was called between the child's start and the kill
+		holds  bool
+	}{
+		"a child":                       {line: child, looked: true, holds: true},
+		"a child that has just started": {line: child, holds: true},
+		"a grandchild in its own group": {line: "timeout 600 " + child, looked: true, holds: true},
+		"a daemon":                      {line: "setsid " + child, looked: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd := exec.Command("sh", "-c", "read cue; "+c.line+"; true")
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+			cue, out := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			script := Follow(cmd.Process.Pid, StartOf(cmd.Process.Pid))
+
+			var pid int
+			cue.Close()
+			must(fmt.Fscan(out, &pid))
+			worker := must(os.FindProcess(pid))
+			defer worker.Kill()
+
+			if c.looked && !script.Working() {
+				t.Error("a living script does not work")
+			}
+
+			cmd.Process.Kill()
+			cmd.Wait()
+			for range 2 {
+				if got := script.Working(); got != c.holds {
+					t.Errorf("after the kill, Working is %v", got)
+				}
+			}
+
+			worker.Kill()
+			for limit := time.Now().Add(time.Minute); script.Working(); time.Sleep(time.Millisecond) {
+				if time.Now().After(limit) {
+					t.Fatal("it still works after its last process has died")
+				}
+			}
+		})
+	}
+}
+
+// A script shares its group with its caller, whose next command may be waiting for the same lock.
+func TestCallersNextCommandIsNotWork(t *testing.T) {
+	first, next := exec.Command("sleep", "600"), exec.Command("sleep", "600")
+	if err := first.Start(); err != nil {
+		t.Fatal(err)
+	}
+	script := Follow(first.Process.Pid, StartOf(first.Process.Pid))
+
+	first.Process.Kill()
+	first.Wait()
+	if err := next.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer next.Wait()
+	defer next.Process.Kill()
+
+	script.Working()
+	if _, taken := script.members[next.Process.Pid]; taken {
+		t.Error("it counts as the script's work")
+	}
+}

@@ -1,0 +1,185 @@
+//go:build unix
+
+// Package proctable reads the processes of a Linux host from /proc. On other systems it finds none.
+//
+// Package guard uses it, so it must not import os or strings.
+package proctable
+
+import (
+	"runtime"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+)
+
+// Process is a process as it was when it was read.
+type Process struct {
+	PID, Parent, Group, Session int
+
+	Start time.Duration // since the boot, in whole ticks; it tells processes with the same pid apart
+	Dead  bool          // it has exited, but was not reaped yet
+}
+
+// Tick is the resolution of Process.Start.
+const Tick = 10 * time.Millisecond
+
+// Available reports whether /proc is mounted and belongs to our PID namespace. Otherwise its pids are useless.
+func Available() bool {
+	return runtime.GOOS == "linux" && readLink("/proc/self") == strconv.Itoa(syscall.Getpid())
+}
+
+// Read returns the process with this pid, if there is one.
+func Read(pid int) (Process, bool) {
+	var buf [1024]byte
+	stat, _ := readFile(pathOf(pid, "stat"), buf[:0])
+
+	// The name may contain anything, so the fields are counted from its end.
+	end := len(stat)
+	for end > 0 && stat[end-1] != ')' {
+		end--
+	}
+	_, rest := cut(stat[end:], ' ')
+
+	const state, parent, group, session, threads, start = 0, 1, 2, 3, 17, 19
+	var fields [start + 1][]byte
+	for i := range fields {
+		fields[i], rest = cut(rest, ' ')
+	}
+	if len(fields[start]) == 0 {
+		return Process{}, false
+	}
+
+	// The state is that of the main thread, which may be a zombie while other threads run.
+	zombie := string(fields[state]) == "Z" && number(fields[threads]) <= 1
+	ticks, _ := strconv.ParseInt(string(fields[start]), 10, 64)
+
+	return Process{
+		PID:     pid,
+		Parent:  number(fields[parent]),
+		Group:   number(fields[group]),
+		Session: number(fields[session]),
+		Start:   time.Duration(ticks) * Tick,
+		Dead:    zombie || string(fields[state]) == "X",
+	}, true
+}
+
+// Living returns all processes that have not exited.
+func Living() []Process {
+	return slices.DeleteFunc(all(), func(p Process) bool { return p.Dead })
+}
+
+func all() []Process {
+	if !Available() {
+		return nil
+	}
+
+	names := readDir("/proc")
+	list := make([]Process, 0, len(names))
+	for _, name := range names {
+		if name[0] < '1' || name[0] > '9' {
+			continue
+		}
+		if p, ok := Read(number([]byte(name))); ok {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// Trees returns the living processes for which isRoot is true, and their descendants.
+func Trees(isRoot func(Process) bool) []Process {
+	var members []Process
+	found := map[int]bool{}
+
+	others := slices.DeleteFunc(Living(), func(p Process) bool {
+		if isRoot(p) {
+			members = append(members, p)
+			found[p.PID] = true
+		}
+		return found[p.PID]
+	})
+
+	for before := 0; before < len(members); {
+		before = len(members)
+		for _, p := range others {
+			if found[p.Parent] && !found[p.PID] {
+				members = append(members, p)
+				found[p.PID] = true
+			}
+		}
+	}
+	return members
+}
+
+// childrenFile lists the children of a thread. Kernels without CONFIG_PROC_CHILDREN lack it.
+var childrenFile = "children"
+
+// Children returns the pids of a process's children, including the dead.
+func Children(pid int) (children []int) {
+	for _, thread := range readDir(pathOf(pid, "task")) {
+		list, err := readFile(pathOf(pid, "task/"+thread+"/"+childrenFile), nil)
+		if err != nil {
+			return scanForChildren(pid)
+		}
+
+		for len(list) > 0 {
+			var child []byte
+			child, list = cut(list, ' ')
+			children = append(children, number(child))
+		}
+	}
+	return children
+}
+
+func scanForChildren(pid int) (children []int) {
+	for _, p := range all() {
+		if p.Parent == pid {
+			children = append(children, p.PID)
+		}
+	}
+	return children
+}
+
+// Lives reports whether this very process has not exited yet.
+func (p Process) Lives() bool {
+	now, ok := Read(p.PID)
+	return ok && !now.Dead && now.Start == p.Start
+}
+
+// Signal checks first that the pid has not been reused.
+func (p Process) Signal(sig syscall.Signal) error {
+	if !p.Lives() {
+		return syscall.ESRCH
+	}
+	return syscall.Kill(p.PID, sig)
+}
+
+// Name returns the name that top shows.
+func (p Process) Name() string {
+	line, _ := readFile(pathOf(p.PID, "comm"), nil)
+	name, _ := cut(line, '\n')
+	return string(name)
+}
+
+// RunsThisProgram reports whether the process was started from the same file as the caller.
+func (p Process) RunsThisProgram() bool {
+	program := readLink(pathOf(p.PID, "exe"))
+	return program != "" && program == readLink("/proc/self/exe")
+}
+
+// HasVariable reports whether the process was started with this NAME=VALUE. It can hang while the process's memory is
+// locked.
+func (p Process) HasVariable(variable string) bool {
+	var buf [8192]byte
+	env, _ := readFile(pathOf(p.PID, "environ"), buf[:0])
+
+	for len(env) > 0 {
+		var entry []byte
+		entry, env = cut(env, 0)
+		if string(entry) == variable {
+			return true
+		}
+	}
+	return false
+}

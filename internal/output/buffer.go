@@ -1,0 +1,84 @@
+package output
+
+import (
+	"slices"
+	"strings"
+	"sync"
+)
+
+type stream int
+
+const (
+	stdoutStream stream = iota
+	stderrStream
+)
+
+// buffer holds the end of what one try has printed, in the order in which it was read.
+//
+// That is not quite the order of printing: older output may still wait in one pipe when the last words arrive in the
+// other. So the end of each stream has a share of the buffer that the other cannot take.
+type buffer struct {
+	size int
+
+	mu     sync.Mutex
+	chunks []chunk
+	held   [2]int // bytes, by stream
+	err    error  // why some output could not be passed on
+}
+
+type chunk struct {
+	from stream
+	text string
+}
+
+func (b *buffer) share(s stream) int {
+	if s == stderrStream {
+		return b.size / 2
+	}
+	return b.size / 8
+}
+
+func (b *buffer) add(from stream, text string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.chunks = append(b.chunks, chunk{from: from, text: text})
+	b.held[from] += len(text)
+
+	if b.excess() > b.size { // trimming at each write would cost too much
+		b.trim()
+	}
+}
+
+func (b *buffer) excess() int { return b.held[stdoutStream] + b.held[stderrStream] - b.size }
+
+// trim drops the oldest bytes that are not in their stream's share.
+func (b *buffer) trim() {
+	for i, c := range b.chunks {
+		drop := max(0, min(len(c.text), b.excess(), b.held[c.from]-b.share(c.from)))
+		b.chunks[i].text = c.text[drop:]
+		b.held[c.from] -= drop
+	}
+
+	b.chunks = slices.DeleteFunc(b.chunks, func(c chunk) bool { return c.text == "" })
+}
+
+func (b *buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.trim()
+
+	var all strings.Builder
+	for _, c := range b.chunks {
+		all.WriteString(c.text)
+	}
+	return all.String()
+}
+
+func (b *buffer) fail(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.err = err
+}

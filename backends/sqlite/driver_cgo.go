@@ -2,22 +2,15 @@
 
 package sqlite
 
-// void lockrun_sqlite_memory(void);
-import "C"
-
 import (
 	"database/sql/driver"
 	"errors"
-	"sync"
 
 	"github.com/mattn/go-sqlite3"
 )
 
-var memory = sync.OnceFunc(func() { C.lockrun_sqlite_memory() }) // SQLite takes it only before its first use
-
 // dial returns a connection that fails at once if the database is locked.
 func dial(uri string) (driver.Conn, error) {
-	memory()
 	return new(sqlite3.SQLiteDriver).Open(uri + "&_busy_timeout=0")
 }
 

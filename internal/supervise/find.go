@@ -4,10 +4,12 @@ package supervise
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -23,7 +25,11 @@ func Find(cmd string, env []string) (string, error) {
 		return "", &StartError{Path: `""`, Code: 127, Err: fs.ErrNotExist}
 	}
 	if strings.Contains(cmd, "/") {
-		return cmd, check(cmd)
+		err := check(cmd)
+		if remedy := shellRemedy(cmd); remedy != "" && errors.Is(err, unix.ENOENT) && missing(cmd) {
+			err = &StartError{Path: cmd, Code: 127, Err: unix.ENOENT, Remedy: remedy}
+		}
+		return cmd, err
 	}
 	var denied error
 	for dir := range strings.SplitSeq(searchPath(env), ":") {
@@ -39,10 +45,34 @@ func Find(cmd string, env []string) (string, error) {
 			denied = err
 		}
 	}
-	if denied != nil {
+	if denied != nil && cmd != "." { // the shell's dot is also the name of each folder
 		return "", denied
 	}
-	return "", &StartError{Path: cmd, Code: 127, Err: errors.New("not found in PATH"), Remedy: "write its whole path, or add its folder to PATH"}
+
+	remedy := cmp.Or(shellRemedy(cmd), "write its whole path, or add its folder to PATH")
+	return "", &StartError{Path: cmd, Code: 127, Err: errors.New("not found in PATH"), Remedy: remedy}
+}
+
+// shellWords start a line that only a shell can run.
+var shellWords = []string{
+	"!", ".", ":", "[[", "case", "cd", "command", "eval", "exec", "exit", "export", "for", "if", "pushd", "set",
+	"source", "time", "trap", "ulimit", "umask", "unset", "until", "while",
+}
+
+// shellRemedy returns advice if a command that was not found looks like a part of a shell line.
+func shellRemedy(cmd string) string {
+	const useShell = "use -c 'LINE' in place of -- COMMAND, or -- sh -c 'LINE'"
+
+	name, _, assigns := strings.Cut(cmd, "=")
+	switch {
+	case slices.Contains(shellWords, cmd):
+		return "only a shell knows this word: " + useShell
+	case strings.ContainsAny(cmd, " \t\n|&;<>(){}$`*") || strings.HasPrefix(cmd, "~"):
+		return "if this is a shell line, " + useShell
+	case assigns && !strings.Contains(name, "/"):
+		return "to set a variable, write -- env " + name + "=VALUE COMMAND, or use -c 'LINE'"
+	}
+	return ""
 }
 
 func missing(path string) bool {

@@ -43,7 +43,6 @@ type hookOrders struct{ Command, Stdin []byte }
 // runHook runs command with sh -c. It returns when all its processes are gone, or shortly after the deadline of ctx. The error
 // leaves out the command, which may contain a password.
 func runHook(ctx context.Context, command string, env []string, stdin []byte, stderr *os.File) error {
-	supervise.Spread()
 	problems := []string{"its parent process was killed"} // unless the helper answers
 	h, err := process.Start(&exec.Cmd{Args: []string{HookHelper}, Env: env, Stderr: stderr}, hookOrders{[]byte(command), stdin}, &problems)
 	if err != nil {

@@ -6,12 +6,13 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+
+	"github.com/lockrun/lockrun/internal/proctable"
 )
 
 // Adopt is for a helper process that runs one child without a guard or a terminal. It makes this process inherit the child's
 // orphans, and returns the attributes to start the child with. The calling goroutine must start the child and outlive it.
 func Adopt() *syscall.SysProcAttr {
-	Spread()
 	becomeSubreaper()
 	runtime.LockOSThread()
 	return childAttr()
@@ -34,7 +35,12 @@ func ReapAdopted(child int) (code int) {
 // KillAdopted kills the child's group and every other descendant of this process.
 func KillAdopted(child int) {
 	syscall.Kill(-child, syscall.SIGKILL)
-	for _, p := range (&Tree{self: os.Getpid(), ownGroup: -1}).descendants() {
-		p.signal(syscall.SIGKILL)
+
+	self := os.Getpid()
+	for _, p := range proctable.Trees(func(p proctable.Process) bool { return p.Parent == self }) {
+		p.Signal(syscall.SIGKILL)
 	}
 }
+
+// Spread does nothing.
+func Spread() {}

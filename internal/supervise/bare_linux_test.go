@@ -13,6 +13,7 @@ import (
 // unshare returns the words that run a command in new namespaces, or skips the test.
 func unshare(t *testing.T, args string) string {
 	t.Helper()
+	needsLinux(t)
 	if out, err := exec.Command("sh", "-c", "unshare "+args+" true").CombinedOutput(); err != nil {
 		t.Skipf("no namespace may be made here: %s", out)
 	}
@@ -29,7 +30,6 @@ func TestWithoutProc(t *testing.T) {
 
 	beginVia(t, via, plan{Script: "trap '' TERM; sleep 600 & echo >cue; wait", Kill: soon}).want(137, CauseDeadline)
 
-	needsGuard(t)
 	beginVia(t, via, plan{Script: "sleep 600 & echo $! >group; kill -9 $PPID; wait"}).awaitDead("command", "group")
 }
 
@@ -44,7 +44,7 @@ func TestProcOfAnotherNamespace(t *testing.T) {
 	})
 	t.Run("the guard leaves", func(t *testing.T) {
 		s := beginVia(t, via, plan{Script: "setsid sleep 600 & read x x x ppid x </proc/self/stat; echo $ppid >parent; wait"})
-		s.awaitScan("parent")
+		s.findGuard("parent")
 		s.signal("parent", unix.SIGKILL)
 		s.awaitDead("guard")
 	})
@@ -65,16 +65,8 @@ func TestPIDOneReaps(t *testing.T) {
 	}
 }
 
-// On an ordinary Linux host, only a build without cgo lacks a protection.
-func TestNothingIsUnprotectedHere(t *testing.T) {
-	t.Parallel()
-	list := Unprotected()
-	if guarded && len(list) > 0 {
+func TestOnlyOtherSystemsLackAProtection(t *testing.T) {
+	if list := Unprotected(); portable != (len(list) > 0) {
 		t.Errorf("%q", list)
-	}
-	for _, g := range list {
-		if !strings.HasPrefix(g.What, "this build (without cgo) ") || !strings.Contains(g.Remedy, "built with a C compiler") {
-			t.Errorf("%+v", g)
-		}
 	}
 }

@@ -52,18 +52,18 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	befores := map[string]string{
 		"plain":     `:`,
 		"limits":    `ulimit -Sn 777; umask 027`,
-		"inherited": `exec 7</dev/null 9</etc/passwd`,
+		"inherited": `exec 3</dev/null 7</dev/null 9</etc/passwd`,
 		"no stdin":  `exec <&-`,
 		"ignored":   `trap "" HUP INT TTIN TTOU TSTP`,
 	}
-	if guarded { // without C, Go opens /dev/null in the place of what is closed, and keeps some signals for itself
+	if recordsInherited { // without C, Go opens /dev/null in the place of what is closed, and keeps some signals for itself
 		befores["no stdin out"] = `exec <&- 2>&-`
 		befores["all ignored"] = `trap "" HUP INT QUIT USR1 USR2 PIPE ALRM TERM CHLD CONT TTIN TTOU TSTP WINCH URG VTALRM PROF RTMIN RTMAX`
 	}
 	for name, before := range befores {
 		t.Run(name, func(t *testing.T) {
 			look := look
-			if guarded || name != "no stdin" {
+			if recordsInherited || name != "no stdin" {
 				look += descriptors
 			}
 			line := `via() (` + before + `; exec "$@" >seen); via bash look && mv seen direct && via ` + lockrun
@@ -129,29 +129,11 @@ func TestStrangersAreNotDescendants(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	for _, g := range []guard{{}, {pid: 1 << 30}} {
-		tree := Tree{self: os.Getpid(), ownGroup: syscall.Getpgrp(), guard: g}
+	for _, g := range []helper{{}, {pid: 1 << 30}} {
+		tree := Tree{self: os.Getpid(), ownGroup: syscall.Getpgrp(), guard: g, seesProcesses: true}
 		if found := tree.descendants(); len(found) > 0 {
 			t.Errorf("with guard %d, a process without children has the descendants %v", g.pid, found)
 		}
-	}
-}
-
-// A guard that has died by then does not take the command with it.
-func TestSpawnBesideADeadGuard(t *testing.T) {
-	var p [2]int
-	if err := pipe(&p); err != nil {
-		t.Fatal(err)
-	}
-	unix.Close(p[0])
-	defer unix.Close(p[1])
-	pid, _, err := spawn(new(shell("exit 5")), -1, p[1], never)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var ws syscall.WaitStatus
-	if _, err := wait4(pid, &ws, 0); err != nil || exitCode(ws) != 5 {
-		t.Errorf("the command exited with %d, %v", exitCode(ws), err)
 	}
 }
 

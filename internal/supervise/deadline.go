@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
 // Deadline is when the tree must be dead. The zero value means never. It belongs to one Tree at a time. Any goroutine may set
@@ -16,8 +17,8 @@ type Deadline struct {
 	set   bool
 	term  time.Duration
 	kill  time.Duration
-	guard int      // where the guard reads; 0: there is none
-	wake  *Signals // the loop that has to look again; nil: there is none
+	guard helper
+	wake  func() // makes the loop look again; may be nil
 }
 
 // Set makes the tree get TERM at term and KILL at kill, both on the clock of package boottime, and tells the guard. A
@@ -33,7 +34,7 @@ func (d *Deadline) Set(term, kill time.Duration) {
 		d.term, d.kill = old, old
 	}
 	if d.wake != nil {
-		d.wake.wake()
+		d.wake()
 	}
 }
 
@@ -49,26 +50,24 @@ func (d *Deadline) get() (term, kill time.Duration) {
 
 // send writes the current deadline to the guard.
 func (d *Deadline) send() {
-	at := int64(-1)
-	if d.set {
-		at = millis(d.kill)
-	}
-	if d.guard != 0 {
-		writeMessage(d.guard, msgDeadline, at)
+	if d.set && d.guard.pid != 0 {
+		d.guard.Send(guard.Deadline, int64(d.kill))
 	}
 }
 
-// attach makes fd the guard's pipe; 0 for none.
-func (d *Deadline) attach(fd int) {
+// attach makes g the guard that is told; the zero value for none.
+func (d *Deadline) attach(g helper) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.guard = fd
+
+	d.guard = g
 	d.send()
 }
 
-// wakes sets the loop that a new deadline wakes up.
-func (d *Deadline) wakes(s *Signals) {
+// onChange sets the function that a new deadline calls. It must not block.
+func (d *Deadline) onChange(wake func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.wake = s
+
+	d.wake = wake
 }

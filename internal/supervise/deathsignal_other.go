@@ -1,4 +1,4 @@
-//go:build unix && !linux && !freebsd
+//go:build unix && (!(freebsd || linux) || portable)
 
 package supervise
 

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,17 +12,24 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
-// family starts descendants of every kind. An inner guard is spared, but "named" only has its name.
-const family = `sleep 600 & echo $! >group
-	setsid sleep 600 & echo $! >session
-	setsid sh -c 'sleep 600 & echo $! >daemon'
-	env -i sh -c 'sleep 600 & echo $! >barechild; exec sleep 600' & echo $! >bare
-	ln -s "$(command -v sleep)" ` + guardName + `; setsid ./` + guardName + ` 600 & echo $! >named
-	until wait; do :; done`
+// family starts descendants of every kind that this build can find, and members are their names.
+var family, members = func() (string, []string) {
+	script := `sleep 600 & echo $! >group
+		env -i sh -c 'sleep 600 & echo $! >barechild; exec sleep 600' & echo $! >bare`
+	names := []string{"command", "group", "bare", "barechild"}
 
-var members = []string{"command", "group", "session", "daemon", "bare", "barechild", "named"}
+	if !portable { // an inner guard is spared, but "named" only has its name
+		script += `
+			setsid sleep 600 & echo $! >session
+			setsid sh -c 'sleep 600 & echo $! >daemon'
+			ln -s "$(command -v sleep)" ` + guard.Name + `; setsid ./` + guard.Name + ` 600 & echo $! >named`
+		names = append(names, "session", "daemon", "named")
+	}
+	return script + "; until wait; do :; done", slices.Clip(names)
+}()
 
 // beginFamily runs the plan's script and then family, and waits for all members.
 func beginFamily(t *testing.T, p plan) *stage {
@@ -57,6 +63,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 // `su - user -c job` starts a process in its own session with a clean environment. Once its parent is dead, the guard knows it
 // only from an earlier scan.
 func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	s := begin(t, plan{Script: `env -i setsid sh -c 'sleep 600 & echo $! >daemon'
 		env -i setsid sh -c 'echo $$ >su; sleep 600 & echo $! >job; wait' & wait`})
@@ -123,12 +130,15 @@ func TestReplacedGuardKnowsItsTask(t *testing.T) {
 	s.awaitDead(members...)
 }
 
-// The guard starts first, and works while it still shares lockrun's memory. So it covers a command that kills or freezes lockrun
-// at once.
+// The guard covers a command that kills or freezes lockrun at once, even if only its group marks its processes.
 func TestGuardIsThereBeforeCommand(t *testing.T) {
 	t.Parallel()
-	needsGuard(t)
 	for range 5 {
+		const unmarked = `echo $$ >command; sleep 600 & echo $! >group; kill -9 $PPID; wait`
+		begin(t, plan{Argv: []string{"env", "-i", "sh", "-c", unmarked}}).awaitDead("command", "group")
+		if portable {
+			continue
+		}
 		begin(t, plan{Script: `setsid sh -c 'echo $$ >session; kill -9 $0; sleep 600; true' $PPID & wait`}).awaitDead("command", "session")
 	}
 	s := begin(t, plan{Script: "kill -STOP $PPID; exec sleep 600", Deadline: 5 * time.Second})
@@ -137,9 +147,8 @@ func TestGuardIsThereBeforeCommand(t *testing.T) {
 	s.want(137, CauseDeadline)
 }
 
-// The guard got no processor from before its execution until after the first deadline, which was moved meanwhile.
+// The guard got no processor until after the first deadline, which was moved meanwhile.
 func TestLateGuardReadsTheNewsFirst(t *testing.T) {
-	needsGuard(t)
 	if delegated(t, "exec") {
 		return
 	}
@@ -153,7 +162,7 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 	wantExit(t, tree, 4)
 }
 
-// The guard holds no descriptors, ignores signals, has a name that pkill lockrun misses, and uses little memory.
+// The guard lets go of inherited descriptors, ignores signals, and has a name that pkill lockrun misses.
 func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	t.Parallel()
 	s := beginVia(t, "exec 7</dev/null 8</dev/null", plan{Script: "exec sleep 600", Keep: true})
@@ -163,7 +172,9 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 		s.signal("guard", sig)
 	}
 	s.awaitScan("lockrun")
-	s.eventually("it has only its pipe and the lock", func() bool { return len(must(os.ReadDir(procFile(guard, "fd")))) == 2 })
+	s.eventually("it has closed what it inherited", func() bool {
+		return missing(procFile(guard, "fd/7")) && missing(procFile(guard, "fd/8"))
+	})
 	if group, session := must(unix.Getpgid(guard)), must(unix.Getsid(guard)); group != guard || session != must(unix.Getsid(s.pid("command"))) {
 		t.Errorf("it is in group %d and session %d, want its own group in the command's session", group, session)
 	}
@@ -173,8 +184,8 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	if cwd, _ := os.Readlink(procFile(guard, "cwd")); cwd != "/" {
 		t.Errorf("it keeps %s busy", cwd)
 	}
-	if rss := must(strconv.Atoi(statusOf(guard, "RssAnon"))); rss > 500 {
-		t.Errorf("%d KB of memory", rss)
+	if name := statusOf(guard, "Name"); name != "job-guard" && !portable {
+		t.Errorf("it is called %q", name)
 	}
 	s.signal("lockrun", unix.SIGTERM)
 	if rep := s.want(143, CauseSignal); len(rep.Warnings) != 0 || !s.unlocked() {
@@ -185,9 +196,20 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 
 // Without a guard, the kernel still kills the command.
 func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	s := begin(t, plan{Script: "echo >cue; exec sleep 600", Freeze: true}) // frozen, it cannot start another
 	s.killGuard()
 	s.Process.Kill()
 	s.awaitDead("command")
+}
+
+func TestGuardCoversWhatIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	s := begin(t, plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait})
+	s.awaitSleep("worker")
+	s.awaitState("command", "") // reaped
+
+	s.Process.Kill()
+	s.awaitDead("worker")
 }

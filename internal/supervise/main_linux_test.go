@@ -168,9 +168,13 @@ func needs(t *testing.T, program string) {
 	}
 }
 
-func needsGuard(t *testing.T) {
+// needsLinux skips a test of what macOS and FreeBSD cannot do, if their code is being tested.
+func needsLinux(t *testing.T) {
 	t.Helper()
-	if !guarded {
-		t.Skip("this build has no guard")
+	if portable {
+		t.Skip("the portable code knows only the process group")
 	}
 }
+
+// recordsInherited means that this build sees the process's state before Go's runtime changes it.
+var recordsInherited bool

@@ -8,20 +8,23 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/guard"
+	"github.com/lockrun/lockrun/internal/proctable"
 )
 
 func procFile(pid int, name string) string { return fmt.Sprintf("/proc/%d/%s", pid, name) }
 
 func alive(pid int) bool {
-	_, ok := look(pid)
-	return ok
+	p, ok := proctable.Read(pid)
+	return ok && !p.Dead
 }
 
 // killAllIn kills the processes that work in dir, and counts them.
 func killAllIn(dir string) (n int) {
-	for _, p := range lookAround() {
-		if cwd, _ := os.Readlink(procFile(p.pid, "cwd")); cwd == dir {
-			p.signal(unix.SIGKILL)
+	for _, p := range proctable.Living() {
+		if cwd, _ := os.Readlink(procFile(p.PID, "cwd")); cwd == dir {
+			p.Signal(unix.SIGKILL)
 			n++
 		}
 	}
@@ -87,12 +90,11 @@ func (s *stage) wantDead(names ...string) {
 // findGuard waits for the guard of a lockrun, and names it "guard".
 func (s *stage) findGuard(of string) int {
 	s.t.Helper()
-	needsGuard(s.t)
 	parent := s.pid(of)
 	s.eventually("there is a guard", func() bool {
-		for _, p := range lookAround() {
-			if p.ppid == parent && statusOf(p.pid, "Name") == guardName {
-				s.write("guard", fmt.Sprintln(p.pid))
+		for _, p := range proctable.Living() {
+			if p.Parent == parent && contents(procFile(p.PID, "cmdline")) == guard.Name+"\x00" {
+				s.write("guard", fmt.Sprintln(p.PID))
 				return true
 			}
 		}
@@ -110,9 +112,14 @@ func (s *stage) killGuard() {
 // awaitScan waits until the guard of a lockrun has woken up, looked at the tree, and gone to sleep again.
 func (s *stage) awaitScan(of string) {
 	s.t.Helper()
-	guard := s.findGuard(of)
-	s.awaitState("guard", "S")
-	sleeps := statusOf(guard, "voluntary_ctxt_switches")
-	s.eventually("the guard wakes up", func() bool { return statusOf(guard, "voluntary_ctxt_switches") != sleeps })
-	s.awaitState("guard", "S")
+	pid := s.findGuard(of)
+	listens := func() bool {
+		return strings.HasPrefix(contents(procFile(pid, "syscall")), fmt.Sprint(unix.SYS_PPOLL, " "))
+	}
+	reads := func() string { return contents(procFile(pid, fmt.Sprintf("task/%d/io", pid))) }
+
+	s.eventually("the guard listens", listens)
+	before := reads()
+	s.eventually("the guard scans", func() bool { return portable || reads() != before })
+	s.eventually("the guard listens again", listens)
 }

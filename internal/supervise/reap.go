@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/proctable"
 )
 
 // reap collects the status of the command and the guard, without blocking. Waiting for any child would steal the status of a
@@ -18,7 +20,7 @@ func (t *Tree) reap() {
 	if t.guard.pid != 0 {
 		var st syscall.WaitStatus
 		if pid, _ := wait4(t.guard.pid, &st, unix.WNOHANG); pid == t.guard.pid {
-			t.guardDied(st)
+			t.replaceGuard(st)
 		}
 	}
 }
@@ -40,9 +42,6 @@ func (t *Tree) reapCommand() {
 			if t.cause == CauseNone && t.tty.interrupted(exitCode(st)) {
 				t.cause = CauseSignal
 			}
-			if t.guard.pipe != 0 {
-				writeMessage(t.guard.pipe, msgCommandEnded, 0)
-			}
 			return
 		}
 	}
@@ -51,10 +50,14 @@ func (t *Tree) reapCommand() {
 // orphans reaps the dead orphans that we have inherited, and returns the living. It skips children in lockrun's own group,
 // which are not part of the job.
 func (t *Tree) orphans() []int {
+	if !t.seesProcesses {
+		return nil
+	}
+
 	for {
 		var living []int
 		buried := false // a dead orphan's children become ours too
-		for _, pid := range t.children() {
+		for _, pid := range proctable.Children(t.self) {
 			if pid == t.pid && !t.ended || pid == t.guard.pid {
 				continue
 			}

@@ -22,6 +22,7 @@ var roles = map[string]func(args []string){
 	"signals":  roleSignals,
 	"block":    roleBlock,
 	"headless": roleHeadless,
+	"prepare":  rolePrepare,
 }
 
 // plan is what the role run, a lockrun without leases, is asked to do.
@@ -35,7 +36,8 @@ type plan struct {
 
 	// The rest waits for a line in the file "cue", so that no timer races the start of the job.
 	Timeout    time.Duration
-	Stop       bool          // call Stop(CauseLost)
+	Stop       bool          // call Stop
+	Cause      Cause         // of that Stop; CauseLost by default
 	Term, Kill time.Duration // the new deadline, from the cue
 	Freeze     bool          // get SIGSTOP, so that only the guard can act on that deadline
 }
@@ -58,7 +60,10 @@ func roleRun(args []string) {
 	os.Setenv("LOCKRUN_OWNER", owner)
 	j := shell("echo $PPID >lockrun; echo $$ >command; " + p.Script)
 	j.Owner, j.Descendants, j.Grace, j.Timeout = owner, p.Descendants, cmp.Or(p.Grace, time.Hour), p.Timeout
-	j.Warn = func(s string) { rep.Warnings = append(rep.Warnings, s) }
+	j.Warn = func(s string) {
+		rep.Warnings = append(rep.Warnings, s)
+		os.WriteFile("warning", []byte(s), 0o600)
+	}
 	j.Notice = func(s string) { rep.Notices = append(rep.Notices, s) }
 	if p.Argv != nil {
 		j.Argv = p.Argv
@@ -103,7 +108,7 @@ func (p plan) onCue(t *Tree) {
 		time.Sleep(3 * time.Millisecond)
 	}
 	if p.Stop {
-		t.Stop(CauseLost)
+		t.Stop(cmp.Or(p.Cause, CauseLost))
 	}
 	if now := boottime.Now(); p.Kill > 0 {
 		t.deadline.Set(now+p.Term, now+p.Kill)
@@ -111,6 +116,13 @@ func (p plan) onCue(t *Tree) {
 	if p.Freeze {
 		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // after kill(2), this thread could run on for a moment
 	}
+}
+
+// rolePrepare starts a guard and a gate, and exits without a word to them.
+func rolePrepare([]string) {
+	h := prepared(new(Starter))
+	os.WriteFile("guard", fmt.Appendln(nil, h.guard.pid), 0o600)
+	os.WriteFile("gate", fmt.Appendln(nil, h.gate.pid), 0o600)
 }
 
 // roleSignals prints each signal it gets, one a line.
@@ -127,7 +139,7 @@ func roleSignals([]string) {
 
 // blockedMask has USR1 in it, and PROF, which Go keeps unblocked for itself, where the build can pass that on.
 func blockedMask() uint64 {
-	if guarded {
+	if recordsInherited {
 		return 1<<(unix.SIGUSR1-1) | 1<<(unix.SIGPROF-1)
 	}
 	return 1 << (unix.SIGUSR1 - 1)

@@ -3,7 +3,8 @@
 package supervise
 
 import (
-	"fmt"
+	"os"
+	"os/signal"
 	"slices"
 	"sync"
 	"syscall"
@@ -26,94 +27,71 @@ func asksStop(sig syscall.Signal) bool {
 	return false
 }
 
-// Signals receives the process's signals. Each arrives as a byte in a pipe; a zero is only a wake-up. While a Tree runs, its
-// loop reads the pipe. Before and after, signals go to the channel of C.
-type Signals struct {
-	r, w int
-	origin
+// queueSize is how many signals may wait to be dealt with. More are dropped.
+const queueSize = 256
 
-	mu      sync.Mutex
-	ch      chan syscall.Signal
-	asked   bool // somebody listens to ch
-	pumping bool // a goroutine moves signals from the pipe into ch
-	busy    bool // a Tree reads the pipe
+// Signals receives the process's signals. They go to the Tree while one runs, and to the channel of C otherwise.
+type Signals struct {
+	caught chan os.Signal
+	idle   chan syscall.Signal
+
+	mu sync.Mutex
+	to chan syscall.Signal // idle, or the channel of a Tree
 }
 
-// Listen catches the forwarded signals, except those that lockrun inherited as ignored. Call it once. Do not use os/signal for
-// these signals, or for CHLD and TSTP.
+// Listen catches the forwarded signals, except those that lockrun inherited as ignored. Call it once.
 func Listen() (*Signals, error) {
-	var p [2]int
-	if err := pipe(&p); err != nil {
-		return nil, fmt.Errorf("signals cannot be caught: pipe: %w; raise ulimit -n, or close what this process was started with", err)
-	}
-	unix.SetNonblock(p[0], true)
-	unix.SetNonblock(p[1], true)
-	s := &Signals{r: p[0], w: p[1], origin: readOrigin(), ch: make(chan syscall.Signal, 64)}
-	s.catchTo()
+	idle := make(chan syscall.Signal, queueSize)
+	s := &Signals{caught: make(chan os.Signal, queueSize), idle: idle, to: idle}
+
 	for _, sig := range forwarded {
-		if !s.ignored(sig) {
+		if inherited.ignored.Has(sig) {
+			signal.Ignore(sig) // Go's runtime has replaced that
+		} else {
 			s.catch(sig)
 		}
 	}
-	s.keepIgnored()
+	s.catch(unix.SIGCHLD)
+
+	go func() {
+		for sig := range s.caught {
+			s.mu.Lock()
+			s.deliver(sig.(syscall.Signal))
+			s.mu.Unlock()
+		}
+	}()
 	return s, nil
 }
 
+func (s *Signals) catch(sig syscall.Signal) { signal.Notify(s.caught, sig) }
+
+// deliver needs the mutex.
+func (s *Signals) deliver(sig syscall.Signal) {
+	wanted := s.to != s.idle || isForwarded(sig)
+	if wanted && len(s.to) < cap(s.to) {
+		s.to <- sig
+	}
+}
+
 // C returns the channel that receives signals while no Tree runs. Start forwards those that are still in it.
-func (s *Signals) C() <-chan syscall.Signal {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.asked = true
-	s.startPump()
-	return s.ch
-}
+func (s *Signals) C() <-chan syscall.Signal { return s.idle }
 
-func (s *Signals) startPump() {
-	if !s.asked || s.pumping || s.busy {
-		return
-	}
-	s.pumping = true
-	go func() {
-		for s.deliver(true) {
-			poll(-1, s.r)
-		}
-	}()
-}
-
-// deliver moves signals from the pipe to the channel. It returns false if a Tree has the pipe.
-func (s *Signals) deliver(pump bool) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.busy {
-		s.pumping = s.pumping && !pump
-		return false
-	}
-	for _, sig := range s.drain() {
-		if isForwarded(sig) && len(s.ch) < cap(s.ch) {
-			s.ch <- sig
-		}
-	}
-	return true
-}
-
-// Quick is how soon most stores answer, and most short commands exit.
-const Quick = 20 * time.Millisecond
-
-// Await waits for done or timeout, either of which may be nil, and returns 0. If a signal asks lockrun to exit first, it returns
-// that signal. It drops other signals, because there is no command to forward them to.
-//
-// Listening costs a thread, so it starts only after Quick. Earlier signals stay queued.
+// Await waits for done or timeout, either of which may be nil, and returns 0. If a signal asks lockrun to exit first,
+// it returns that signal. It drops other signals, because there is no command to forward them to.
 func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.Signal {
-	var signals <-chan syscall.Signal
-	for listen := time.After(Quick); ; {
+	select {
+	case <-done:
+		return 0 // a queued signal stays for the next wait
+	default:
+	}
+
+	for {
 		select {
 		case <-done:
 			return 0
 		case <-timeout:
 			return 0
-		case <-listen:
-			signals = s.C()
-		case sig := <-signals:
+		case sig := <-s.idle:
 			if asksStop(sig) {
 				return sig
 			}
@@ -123,54 +101,42 @@ func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.
 
 // Pending is like Await, but only looks at the signals that have already arrived.
 func (s *Signals) Pending() syscall.Signal {
-	s.deliver(false)
-	for len(s.ch) > 0 {
-		if sig := <-s.ch; asksStop(sig) {
-			return sig
+	for {
+		select {
+		case sig := <-s.idle:
+			if asksStop(sig) {
+				return sig
+			}
+		default:
+			return 0
 		}
 	}
-	return 0
 }
 
-// take hands the pipe to a Tree and returns what the channel still held, in order.
-func (s *Signals) take() (held []syscall.Signal) {
+// take returns a channel that receives all signals until giveBack.
+func (s *Signals) take() <-chan syscall.Signal {
+	to := make(chan syscall.Signal, queueSize)
+	s.redirect(to)
+	return to
+}
+
+func (s *Signals) giveBack() { s.redirect(s.idle) }
+
+// redirect also moves the signals that nobody has read yet.
+func (s *Signals) redirect(to chan syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.busy = true
-	for len(s.ch) > 0 {
-		held = append(held, <-s.ch)
-	}
-	s.wake() // whoever else reads the pipe sees that it is taken
-	return held
-}
 
-// giveBack returns the pipe.
-func (s *Signals) giveBack() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.busy = false
-	s.startPump()
-}
-
-// drain takes all signals that are there.
-func (s *Signals) drain() (list []syscall.Signal) {
-	var buf [256]byte
-	n, _ := unix.Read(s.r, buf[:])
-	for _, b := range buf[:max(n, 0)] {
-		if b != 0 {
-			list = append(list, syscall.Signal(b))
+	from := s.to
+	s.to = to
+	for range len(from) {
+		select {
+		case sig := <-from:
+			s.deliver(sig)
+		default:
 		}
 	}
-	return list
 }
-
-// poll waits up to ms milliseconds (-1: for ever) until fd is readable. It may return early.
-func poll(ms, fd int) { unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, ms) }
-
-// wake wakes the reader of the pipe. It never blocks, and a full pipe wakes the reader anyway.
-func (s *Signals) wake() { s.post(0) }
-
-func (s *Signals) post(sig syscall.Signal) { unix.Write(s.w, []byte{byte(sig)}) }
 
 func isForwarded(sig syscall.Signal) bool { return slices.Contains(forwarded[:], sig) }
 
@@ -182,7 +148,7 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 			t.orphans()
 		}
 	case sig == unix.SIGTSTP: // from a terminal whose foreground group is lockrun's, or from kill
-		t.pass(sig)
+		t.signalGroup(sig)
 	case sig == unix.SIGCONT:
 		t.resume()
 	case isForwarded(sig):
@@ -192,12 +158,12 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 
 // forward passes a signal on, once. The command may ignore it. If it exits, over stops what it leaves behind.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
-	t.pass(sig)
+	t.signalGroup(sig)
 	if !asksStop(sig) {
 		return
 	}
 	if t.stopped {
-		t.pass(unix.SIGCONT)
+		t.signalGroup(unix.SIGCONT)
 		t.stopped = false
 	}
 	if t.signal == 0 {
@@ -209,29 +175,4 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	if t.ended {
 		t.stop(now)
 	}
-}
-
-// pass signals the command's group, or what is left of it.
-func (t *Tree) pass(sig syscall.Signal) {
-	if !t.ended {
-		t.signalGroup(sig)
-		return
-	}
-	for _, p := range t.descendants() {
-		if p.pgrp == t.pid {
-			p.signal(sig)
-		}
-	}
-}
-
-// pipe holds off forks in other goroutines until both ends are close-on-exec.
-func pipe(p *[2]int) error {
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	if err := unix.Pipe(p[:]); err != nil {
-		return err
-	}
-	unix.CloseOnExec(p[0])
-	unix.CloseOnExec(p[1])
-	return nil
 }

@@ -1,9 +1,7 @@
 package supervise
 
 import (
-	"fmt"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -47,7 +45,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 		return
 	}
 	signals := must(Listen())
-	for _, where := range []string{"in the pipe", "in the channel"} {
+	for _, where := range []string{"on its way", "in the channel"} {
 		syscall.Kill(os.Getpid(), unix.SIGUSR2)
 		for where == "in the channel" && len(signals.C()) == 0 {
 			time.Sleep(time.Millisecond)
@@ -72,6 +70,7 @@ func TestNohup(t *testing.T) {
 
 // After TERM or HUP, processes that outlive the command are stopped, whatever the policy says.
 func TestAfterTermNothingIsLeft(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGHUP} {
 		s := beginFamily(t, plan{Grace: soon, Script: `trap "" TERM HUP; setsid sleep 600 & echo $! >deaf; trap "exit 7" TERM HUP`})
@@ -100,15 +99,4 @@ func TestTermContinuesAStoppedTree(t *testing.T) {
 	lost.awaitState("command", "T")
 	lost.cue()
 	lost.want(7, CauseLost)
-}
-
-func TestNoDescriptorsForSignals(t *testing.T) {
-	if delegated(t, "exec") {
-		return
-	}
-	contents(os.DevNull) // Go opens descriptors of its own with the first file
-	unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 3, Max: 3})
-	if _, err := Listen(); !strings.HasPrefix(fmt.Sprint(err), "signals cannot be caught: pipe: too many open files; raise ulimit -n") {
-		t.Errorf("it said %v", err)
-	}
 }

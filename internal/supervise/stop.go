@@ -4,11 +4,12 @@ package supervise
 
 import (
 	"fmt"
-	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
 // judge stops or kills the tree if it is time. It never waits.
@@ -69,32 +70,13 @@ func (t *Tree) stop(now time.Duration) {
 func (t *Tree) killTree(now time.Duration) {
 	if !t.killing {
 		t.killing, t.killAt, t.pause = true, now, time.Millisecond
+		defer t.tellGuard(guard.Scan) // it stays for those that survive
 	} else if now < t.nextRound {
 		return
 	}
 	t.signalTree(unix.SIGKILL)
 	t.nextRound = now + t.pause
 	t.pause = min(2*t.pause, 50*time.Millisecond)
-}
-
-// signalTree signals the group, and then the processes that have left it. Once the command is reaped its pid may be reused, so
-// members are then signalled one by one.
-func (t *Tree) signalTree(sig syscall.Signal) {
-	if !t.ended {
-		t.signalGroup(sig)
-	}
-	for _, p := range t.descendants() {
-		if t.ended || p.pgrp != t.pid {
-			p.signal(sig)
-		}
-	}
-}
-
-func (t *Tree) signalGroup(sig syscall.Signal) {
-	// The command may have joined another group.
-	if unix.Kill(-t.pid, sig) == unix.ESRCH {
-		unix.Kill(t.pid, sig)
-	}
 }
 
 // over reports whether there is nothing left to wait for. It also applies the policy for descendants.
@@ -106,6 +88,10 @@ func (t *Tree) over(now time.Duration) bool {
 			return true
 		}
 
+		if !t.lingering {
+			t.lingering = true
+			t.tellGuard(guard.CommandEnded)
+		}
 		if unix.Kill(-t.pid, 0) == unix.ESRCH {
 			t.tty.giveBack() // or Ctrl-C would reach nobody
 		}
@@ -172,16 +158,14 @@ func (t *Tree) checkPermission() {
 		return
 	}
 
-	left := t.descendants()
-	if len(left) == 0 || slices.ContainsFunc(left, maySignal) {
+	forbidden, all := t.countForbidden()
+	if all == 0 || forbidden < all {
 		return
 	}
 
 	t.forbidden = true
 	t.warnf("not allowed to kill the job, so the lock is kept until it exits; run lockrun as the job's user")
 }
-
-func maySignal(p proc) bool { return p.signal(0) != unix.EPERM }
 
 // givesUp reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting
 // for as long as the lease can be kept.
@@ -190,15 +174,14 @@ func (t *Tree) givesUp(now time.Duration) bool {
 		return false
 	}
 
-	left := t.descendants()
-	working := slices.ContainsFunc(left, func(p proc) bool { return !maySignal(p) })
+	forbidden, all := t.countForbidden()
 	term, _ := t.deadline.get()
-	if working && now < term && !t.lost.Load() {
+	if forbidden > 0 && now < term && !t.lost.Load() {
 		t.nextRound = now + time.Second
 		return false
 	}
 
-	t.left = max(1, len(left))
+	t.left = max(1, all)
 	t.warnf("%s could not be killed", plural(t.left))
 	return true
 }

@@ -70,6 +70,7 @@ func TestDeadlineThatHasPassedStays(t *testing.T) {
 }
 
 func TestLeftProcessesAreCounted(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	for left, want := range map[int]string{
 		1: "a process that the command started is still running",
@@ -92,6 +93,7 @@ func TestWaitedForCanBeStopped(t *testing.T) {
 		CauseSignal:   {},
 		CauseTimeout:  {Timeout: soon},
 		CauseLost:     {Stop: true},
+		CauseStopped:  {Stop: true, Cause: CauseStopped},
 		CauseDeadline: {Kill: time.Hour},
 	} {
 		p.Script, p.Descendants = "setsid sleep 600 & sleep 600 &", Wait
@@ -107,13 +109,14 @@ func TestWaitedForCanBeStopped(t *testing.T) {
 
 // What hangs in the kernel does not hang lockrun. A frozen cgroup (v1) keeps even SIGKILL from taking effect.
 func TestUnkillable(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	cg, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
 	if err != nil {
 		t.Skipf("no freezer: %v", err)
 	}
 	t.Cleanup(func() { os.Remove(cg) })
-	s := begin(t, plan{Script: "echo $$ >" + cg + "/cgroup.procs; exec sleep 600", Stop: true, Grace: soon})
+	s := begin(t, plan{Script: "echo $$ >" + cg + "/cgroup.procs; exec sleep 600", Stop: true, Grace: soon, Keep: true})
 	s.awaitSleep("command")
 	state := filepath.Join(cg, "freezer.state")
 	if err := os.WriteFile(state, []byte("FROZEN"), 0o644); err != nil {
@@ -126,6 +129,15 @@ func TestUnkillable(t *testing.T) {
 	if rep := s.report(); rep.Result != (Result{Cause: CauseLost, Left: 1}) || fmt.Sprint(rep.Warnings) != "[a process could not be killed]" {
 		t.Errorf("%+v", rep)
 	}
+
+	s.Wait()
+	time.Sleep(soon)
+	if s.unlocked() {
+		t.Error("the holder seems dead, although its job lives")
+	}
+
+	os.WriteFile(state, []byte("THAWED"), 0o644)
+	s.eventually("the guard lets go", s.unlocked)
 }
 
 // A scan of /proc can miss a chain of processes that each fork and exit. The chain must not count as gone while it lives, which
@@ -146,6 +158,7 @@ func TestChainIsNotTakenForGone(t *testing.T) {
 
 // A process whose main thread has ended is shown as a zombie, and is not dead. lockrun kills it, and so does the guard.
 func TestZombieWithLivingThreads(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	const script = `setsid "$EXE" headless >zombie & until test -s zombie; do sleep 0.01; done; `
 	threads := func(s *stage) int { return len(must(filepath.Glob(procFile(s.pid("zombie"), "task/*")))) }
@@ -155,7 +168,6 @@ func TestZombieWithLivingThreads(t *testing.T) {
 		t.Errorf("%d threads are left", n)
 	}
 
-	needsGuard(t)
 	s = begin(t, plan{Script: script + "wait"})
 	s.pid("zombie")
 	s.awaitScan("lockrun") // /proc does not show the environment of a zombie, so the guard cannot find it by the owner's mark
@@ -168,5 +180,43 @@ func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	if rep := begin(t, plan{Deadline: -time.Millisecond}).report(); !strings.Contains(rep.Error, "no process could be started") || rep.Ended {
 		t.Errorf("%+v", rep)
+	}
+}
+
+func TestKilledCommandLeavesNothing(t *testing.T) {
+	t.Parallel()
+	for _, p := range []plan{
+		{Descendants: Leave},
+		{Descendants: Wait},
+		{Descendants: Leave, Script: "trap 'exit 143' TERM"}, // like a shell around the killed script
+	} {
+		s := beginFamily(t, p)
+		s.signal("command", unix.SIGTERM)
+
+		s.want(143, CauseNone)
+		s.wantDead(members...)
+	}
+}
+
+// The job ends within the grace, and may be the command or what the command leaves.
+func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
+	t.Parallel()
+	needsLinux(t)
+	needs(t, "setpriv")
+	if os.Getuid() != 0 {
+		t.Skip("needs root")
+	}
+
+	const work = "setpriv --reuid 65534 sh -c 'echo $$; exec sleep 600' >worker"
+	for _, script := range []string{"exec " + work, work + "; true"} {
+		s := beginVia(t, "exec setpriv --bounding-set -kill", plan{Script: script, Stop: true, Cause: CauseStopped})
+		s.awaitSleep("worker")
+		s.cue()
+		s.awaitFile("warning", "not allowed to kill the job")
+
+		s.signal("worker", unix.SIGKILL)
+		if rep := s.report(); !rep.RanOn || !rep.Gone || rep.Cause != CauseStopped {
+			t.Errorf("%s: %+v", script, rep)
+		}
 	}
 }

@@ -5,27 +5,28 @@
 // # Guarantees
 //
 // The command gets its own process group, and everything else as lockrun inherited it. The tree is the command and all its
-// descendants. On Linux lockrun is a subreaper, so orphans stay in the tree. If lockrun dies, the kernel kills the command and
-// a second process, the guard, kills the rest. The guard also enforces the deadline if lockrun is frozen.
+// descendants. On Linux lockrun is a subreaper, so orphans stay in the tree. A second process, the guard, kills
+// the tree if lockrun dies, and enforces the deadline if lockrun is frozen. See package guard.
 //
 // # Limits
 //
-// Other systems lack subreapers; [Unprotected] lists what is missing. A descendant survives a SIGKILL of lockrun if it has
+// On other systems the tree is only the process group; see [Unprotected].
+// A descendant survives a SIGKILL of lockrun if it has
 // left the group, has dropped LOCKRUN_OWNER from its environment, and is newer than the guard's last scan (at most 15 s ago).
 // An unprivileged lockrun cannot kill a process of another user, such as a setuid program.
 //
 // # One loop
 //
-// Wait is a single loop over poll(2). Signals and wake-ups from other goroutines arrive as bytes in a pipe. The kill depends
-// on no other goroutine.
+// Wait is a single loop that sleeps until a signal, a wake-up or a deadline. The kill depends on no other goroutine.
 package supervise
 
 import (
 	"fmt"
 	"os"
-	"runtime"
 	"syscall"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
 // Job is what to run and how.
@@ -49,14 +50,6 @@ type Job struct {
 
 	// Warn and Notice print one line. They may be nil. They must not block, because that would delay the kill.
 	Warn, Notice func(string)
-}
-
-// fdOr is the descriptor of a file, or own if there is none.
-func fdOr(f *os.File, own int) int {
-	if f == nil {
-		return own
-	}
-	return int(f.Fd())
 }
 
 // Policy says what happens to processes that outlive a command that exited by itself.
@@ -125,19 +118,18 @@ func (e *StartError) Error() string {
 // Unwrap returns the cause.
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Unprotected lists the guarantees that this system or build cannot give.
-func Unprotected() (list []Gap) {
-	if runtime.GOOS != "linux" {
-		return []Gap{{"on this system lockrun cannot find processes that leave the command's process group, " +
-			"and if lockrun is killed, the command's children keep running", "run the job on Linux if that matters"}}
+// Unprotected lists the guarantees that this system cannot give.
+func Unprotected() []Gap {
+	const blind = "lockrun cannot find processes that leave the command's process group"
+
+	switch {
+	case portable:
+		return []Gap{{What: "on this system " + blind, Remedy: "run the job on Linux if that matters"}}
+	case !guard.SeesProcesses():
+		return []Gap{{
+			What:   "/proc is not mounted, or belongs to another PID namespace, so " + blind,
+			Remedy: "mount a /proc (unshare --mount-proc)",
+		}}
 	}
-	if !guarded {
-		list = append(list, Gap{"this build (without cgo) has no guard: if lockrun is killed, the command's children keep running, " +
-			"and if lockrun alone is frozen, the command may outlive the lease", "use a lockrun that was built with a C compiler"})
-	}
-	if !procIsOurs() {
-		list = append(list, Gap{"/proc is not mounted, or belongs to another PID namespace, so lockrun cannot find processes " +
-			"that leave the command's process group", "mount a /proc (unshare --mount-proc)"})
-	}
-	return list
+	return nil
 }

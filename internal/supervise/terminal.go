@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
 // terminal is the controlling terminal. The command has its own group, so it can only use the terminal while that group is in
@@ -65,28 +66,21 @@ func (tt *terminal) foreground() int {
 	if tt.fd == 0 {
 		return 0
 	}
-	group, err := unix.IoctlGetInt(tt.fd, unix.TIOCGPGRP)
-	if err != nil {
-		return 0
-	}
-	return group
+	return guard.Foreground(tt.fd)
 }
 
 func (tt *terminal) inForeground() bool { return tt.fd > 0 && tt.foreground() == tt.own }
 
-// started records the command's group, and gives it the terminal if spawn could not.
-func (tt *terminal) started(job int, wanted bool) {
+// started records the command's group, and gives it the terminal if lockrun is the whole foreground job.
+func (tt *terminal) started(job int) {
 	tt.job = job
-	if wanted {
-		tt.given = true
-		if !spawnGivesTerminal {
-			tt.give()
-		}
+	if tt.eager && tt.inForeground() {
+		tt.give()
 	}
 }
 
 func (tt *terminal) give() bool {
-	if tcsetpgrp(tt.fd, tt.job) != nil {
+	if !setForeground(tt.fd, tt.job) {
 		return false
 	}
 	tt.given = true
@@ -97,7 +91,7 @@ func (tt *terminal) give() bool {
 func (tt *terminal) giveBack() {
 	fg := tt.foreground()
 	if fg > 0 && fg != tt.own && (tt.given && fg == tt.job || unix.Kill(-fg, 0) == unix.ESRCH) {
-		tcsetpgrp(tt.fd, tt.own)
+		setForeground(tt.fd, tt.own)
 	}
 }
 
@@ -151,6 +145,9 @@ func (t *Tree) suspend(sig syscall.Signal) {
 	if sig == unix.SIGTSTP {
 		t.catchTSTP(false)
 	}
+	if alteredSignals().Has(sig) {
+		sig = unix.SIGTTIN // it still stops lockrun
+	}
 	unix.Kill(0, sig)
 }
 
@@ -174,17 +171,18 @@ func (t *Tree) resume() {
 	if (t.tty.eager || t.tty.given) && !t.ended && t.tty.inForeground() {
 		t.tty.give()
 	}
-	t.pass(unix.SIGCONT)
+	t.signalGroup(unix.SIGCONT)
 	t.stopped = false
 }
 
 // catchTSTP makes a Ctrl-Z that the terminal sends to lockrun's group reach the command's too, or undoes that.
 func (t *Tree) catchTSTP(yes bool) {
 	switch {
-	case t.tty.fd == 0 || t.signals.ignored(unix.SIGTSTP):
+	case t.tty.fd == 0 || inherited.ignored.Has(unix.SIGTSTP):
+	case portable && t.tty.eager: // the command gets Ctrl-Z directly, and catching could not be undone
 	case yes:
 		t.signals.catch(unix.SIGTSTP)
 	default:
-		t.signals.release(unix.SIGTSTP)
+		uncatch(unix.SIGTSTP)
 	}
 }

@@ -85,7 +85,7 @@ func (s *session) owned() {
 	s.await("alive")
 }
 
-// awaitForeground waits until a process runs in the foreground group. Without C, the command gets there just after its start.
+// awaitForeground waits until a process runs in the foreground group.
 func (s *session) awaitForeground(name string) {
 	s.t.Helper()
 	s.eventually(name+" has the terminal", func() bool {
@@ -137,6 +137,22 @@ func TestCtrlZAndForeground(t *testing.T) {
 	}
 }
 
+// The terminal sends Ctrl-Z to lockrun's group if the command has never used the terminal.
+func TestCtrlZInAPipelineReachesTheCommand(t *testing.T) {
+	t.Parallel()
+	s := typed(t, lockrun+" | cat", plan{Script: "exec sleep 600"})
+	s.awaitSleep("command")
+
+	for range 2 {
+		s.send(ctrlZ)
+		s.await("Stopped")
+		s.awaitState("command", "T")
+
+		s.send("fg\n")
+		s.awaitState("command", "S")
+	}
+}
+
 // In the background the command may not read; the shell sees one job that wants the terminal.
 func TestBackgroundJobWantsTheTerminal(t *testing.T) {
 	t.Parallel()
@@ -179,7 +195,6 @@ func TestScriptGetsTheTerminalBack(t *testing.T) {
 // Each way out gives the terminal back, also lockrun's own death.
 func TestTerminalComesBack(t *testing.T) {
 	t.Parallel()
-	needsGuard(t)
 	const reader = "echo $$ >reader; " + prompt + prompt
 	// In a script, only lockrun or its guard repairs the terminal. This one waits for that, because reading earlier would stop it.
 	const script = `sh -c '` + lockrun + `; until set -- $(cat /proc/$$/stat); [ $5 = $8 ]; do sleep 0.02; done; ` + prompt + `'`
@@ -193,6 +208,9 @@ func TestTerminalComesBack(t *testing.T) {
 		"from a job of the command": {"set -m; sh -c '" + reader + "'; true", "lockrun", unix.SIGKILL},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if c.job != reader {
+				needsLinux(t)
+			}
 			for _, line := range []string{lockrun, script} {
 				s := typed(t, line, plan{Script: c.job})
 				s.answer()
@@ -210,7 +228,6 @@ func TestTerminalComesBack(t *testing.T) {
 // The deadline also applies to a suspended job. It is far enough for Ctrl-Z to come first on a busy machine.
 func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	t.Parallel()
-	needsGuard(t)
 	s := typed(t, lockrun, plan{Script: "exec sleep 600", Deadline: 7 * time.Second})
 	s.suspend()
 	s.awaitDead("command")
@@ -242,6 +259,7 @@ func TestCtrlCStopsTheTree(t *testing.T) {
 }
 
 func TestCtrlCEndsTheWaitForADaemon(t *testing.T) {
+	needsLinux(t)
 	t.Parallel()
 	s := typed(t, lockrun, plan{Script: "setsid sh -c 'sleep 600 & echo $! >daemon'", Descendants: Wait})
 	s.awaitState("command", "") // reaped

@@ -3,26 +3,25 @@
 package supervise
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"math"
-	"os"
-	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/guard"
 )
 
 const (
-	never = time.Duration(math.MaxInt64)
+	never = guard.Never
 
 	// unkillable is how long Wait waits after KILL. A process that lasts longer is stuck in the kernel, for example on a dead file
 	// server, and may never die.
 	unkillable = 5 * time.Second
+
+	// groupPoll is how often Wait looks at a group whose members are not lockrun's children.
+	groupPoll = 20 * time.Millisecond
 )
 
 // Tree is a job that was started.
@@ -30,23 +29,29 @@ type Tree struct {
 	job      Job
 	signals  *Signals
 	deadline *Deadline
+	wakeUp   chan struct{}
 	wanted   atomic.Int32 // the Cause of the first Stop
 	lost     atomic.Bool  // some Stop had CauseLost
 
 	// All below belongs to the goroutine in Wait.
-	self, pid int
-	ownGroup  int
-	guard     guard
-	dismissed int // a guard that was killed, and has to be reaped
-	tty       terminal
-	held      []syscall.Signal // received, and not dealt with yet
-	timeoutAt time.Duration
+	self, pid     int
+	ownGroup      int
+	seesProcesses bool
+	guard         helper
+	guardDeaths   int
+	dismissed     int // a guard that was killed, and has to be reaped
+	tty           terminal
+	incoming      <-chan syscall.Signal
+	timeoutAt     time.Duration
 
 	ended   bool
 	stopped bool
 	status  syscall.WaitStatus
 	left    int
 	gone    bool
+
+	lingering  bool // processes have outlived the command
+	groupEnded bool // the command's group was seen empty; only used without /proc
 
 	cause     Cause
 	signal    syscall.Signal // the first forwarded signal that asks for a stop
@@ -57,72 +62,6 @@ type Tree struct {
 	killAt    time.Duration // when KILL was first sent
 	nextRound time.Duration // when to look again whether KILL has worked
 	pause     time.Duration
-	thread    int // the one that started the command and the guard
-}
-
-// Start starts the job. The error is a *StartError when the command could not be executed, and nothing is left behind then.
-//
-// The calling goroutine keeps its thread until it has called Wait, which it must: the kernel kills the command when the
-// thread that started it ends (golang/go#27505), and a goroutine that ends takes a locked thread with it.
-func Start(j Job, s *Signals, d *Deadline) (*Tree, error) {
-	t := &Tree{job: j, signals: s, deadline: d, self: os.Getpid(), ownGroup: unix.Getpgrp()}
-	if d == nil {
-		t.deadline = new(Deadline)
-	}
-	becomeSubreaper()
-	s.catch(unix.SIGCHLD)
-	t.tty.open(t.ownGroup)
-	t.catchTSTP(true)
-
-	runtime.LockOSThread()
-	t.thread = threadID()
-	// Start the guard first, because the command may freeze or kill lockrun at once.
-	t.protect()
-	if err := t.spawn(); err != nil {
-		t.dismissGuard()
-		t.Close()
-		runtime.UnlockOSThread()
-		t.catchTSTP(false)
-		t.tty.close()
-		return nil, err
-	}
-	if j.Timeout > 0 {
-		t.timeoutAt = boottime.Now() + j.Timeout
-	}
-	t.held = s.take()
-	t.deadline.wakes(s)
-	return t, nil
-}
-
-func (t *Tree) spawn() error {
-	tty := -1
-	if t.tty.eager && t.tty.inForeground() {
-		tty = t.tty.fd
-	}
-	_, kill := t.deadline.get()
-	pid, executing, err := spawn(&t.job, tty, t.guard.pipe, kill)
-	if err != nil {
-		t.tty.giveBack()
-		return startError(&t.job, executing, err)
-	}
-	t.pid = pid
-	t.tty.started(pid, tty >= 0)
-	return nil
-}
-
-// startError explains a failed spawn. ENOENT may refer to the file or to its interpreter.
-func startError(j *Job, executing bool, err error) error {
-	if !executing {
-		return &StartError{Path: j.Path, Code: 126, Err: fmt.Errorf("no process could be started: %w", err)}
-	}
-	remedy := ""
-	switch {
-	case errors.Is(err, unix.ENOENT) && !missing(j.Path):
-		err = fmt.Errorf("its interpreter: %w", err)
-	case errors.Is(err, unix.ENOEXEC):
-		remedy = "a script needs a first line such as #!/bin/sh, a binary has to be for this machine"
-	}
-	return &StartError{Path: j.Path, Code: codeOf(err), Err: err, Remedy: remedy}
 }
 
 // Stop asks for TERM now and KILL after the grace, but never later than the deadline says. It may be called by any
@@ -132,45 +71,66 @@ func (t *Tree) Stop(c Cause) {
 		t.lost.Store(true)
 	}
 	if t.wanted.CompareAndSwap(int32(CauseNone), int32(c)) {
-		t.signals.wake()
+		t.wake()
 	}
 }
 
-// Wait supervises the tree until it is gone or cannot be killed. The goroutine that called Start must call it, once.
+// wake makes the loop look again. It never blocks.
+func (t *Tree) wake() {
+	select {
+	case t.wakeUp <- struct{}{}:
+	default:
+	}
+}
+
+// Wait supervises the tree until it is gone or cannot be killed. Call it once.
 func (t *Tree) Wait() Result {
-	defer runtime.UnlockOSThread()
+	var received syscall.Signal
 	for {
 		t.reap()
-		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may have suspended
-		// lockrun for any length of time.
+
+		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may
+		// have suspended lockrun for any length of time.
 		now := boottime.Now()
 		t.judge(now)
-		for _, sig := range t.held {
-			t.receive(sig, now)
+
+		t.receive(received, now)
+		for range len(t.incoming) {
+			t.receive(<-t.incoming, now)
+			t.wake() // it may be a CHLD that came after reap
 		}
 		if t.over(now) {
 			return t.finish()
 		}
-		t.sleep(now)
-		t.held = t.signals.drain()
+
 		t.resumeOrphan(boottime.Now())
+		received = t.sleep()
 	}
 }
 
-// sleep waits for a signal, a wake-up or the next deadline. It wakes each second, because the timeout of poll stops while the
-// host is suspended.
-func (t *Tree) sleep(now time.Duration) {
+// sleep waits for a signal, which it returns, a wake-up or the next deadline. It wakes each second, because Go's timers
+// stop while the host is suspended.
+func (t *Tree) sleep() syscall.Signal {
+	now := boottime.Now()
 	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt())
+	if t.ended && !t.seesProcesses {
+		until = min(until, now+groupPoll)
+	}
+
 	term, kill := t.deadline.get()
 	if !t.stopping {
-		until = min(until, term)
-		if t.timeoutAt > 0 {
-			until = min(until, t.timeoutAt)
-		}
+		until = min(until, term, cmp.Or(t.timeoutAt, never))
 	} else if !t.killing {
 		until = min(until, kill, t.stopAt+t.job.Grace)
 	}
-	poll(int((max(until-now, 0)+time.Millisecond-1)/time.Millisecond), t.signals.r)
+
+	select {
+	case sig := <-t.incoming:
+		return sig
+	case <-t.wakeUp:
+	case <-time.After(until - now):
+	}
+	return 0
 }
 
 func (t *Tree) nextRoundAt() time.Duration {
@@ -180,19 +140,28 @@ func (t *Tree) nextRoundAt() time.Duration {
 	return never
 }
 
-// finish dismisses the guard, and hands back the terminal and the signals.
+// finish dismisses the guard, unless processes survive. Then it stays after lockrun's exit, and holds Job.Keep until
+// they are dead.
 func (t *Tree) finish() Result {
-	t.dismissGuard()
-	t.tty.giveBack()
-	t.catchTSTP(false)
-	t.tty.close()
-	t.deadline.wakes(nil)
-	t.signals.giveBack()
+	if t.gone {
+		t.dismissGuard()
+	}
+	t.detach()
+
 	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal, RanOn: t.forbidden && t.gone}
 	if t.ended {
 		r.Code = exitCode(t.status)
 	}
 	return r
+}
+
+// detach hands back the terminal and the signals.
+func (t *Tree) detach() {
+	t.tty.giveBack()
+	t.catchTSTP(false)
+	t.tty.close()
+	t.deadline.onChange(nil)
+	t.signals.giveBack()
 }
 
 // Close reaps the guard. Call it after Wait; calling it again is harmless.

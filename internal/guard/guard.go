@@ -1,0 +1,173 @@
+//go:build unix
+
+package guard
+
+import (
+	"math"
+	"syscall"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/boottime"
+)
+
+// Never is the deadline of a job that has none.
+const Never = time.Duration(math.MaxInt64)
+
+// The guard scans for the job's processes often at first, and then less and less.
+const (
+	firstScan    = 20 * time.Millisecond
+	maxScanPause = 15 * time.Second
+)
+
+// Assignment tells the guard what to watch.
+type Assignment struct {
+	Lockrun, LockrunGroup int
+
+	Command int    // its pid, which is also its group; 0 if that may have been reused
+	Owner   string // the job's LOCKRUN_OWNER; may be empty
+	Keep    []int  // files to hold open until the job is dead
+}
+
+// Assign sets the guard to work. The guard reads it even if lockrun dies right afterwards.
+func (s Socket) Assign(a Assignment) error {
+	body := appendNumbers(nil, int64(a.Lockrun), int64(a.LockrunGroup), int64(a.Command))
+	return s.sendOrders(appendText(body, a.Owner), a.Keep)
+}
+
+func (s Socket) receiveAssignment() (Assignment, error) {
+	d, files, err := s.receiveOrders()
+	if err != nil {
+		return Assignment{}, err
+	}
+
+	return Assignment{
+		Lockrun:      int(d.number()),
+		LockrunGroup: int(d.number()),
+		Command:      int(d.number()),
+		Owner:        d.text(),
+		Keep:         files,
+	}, nil
+}
+
+// watcher is the state of the guard.
+type watcher struct {
+	lockrun  Socket
+	job      job
+	deadline time.Duration
+}
+
+// runGuard returns when lockrun and the job are both dead.
+func runGuard(lockrun Socket) {
+	for _, sig := range []syscall.Signal{
+		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGABRT, syscall.SIGPIPE,
+		syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU,
+	} {
+		ignore(sig)
+	}
+	lockrun.Send(Ready, Version)
+
+	a, err := lockrun.receiveAssignment()
+	if err != nil {
+		return
+	}
+
+	// The guard must be quick once it wakes. This fails without privileges, which is harmless.
+	syscall.Setpriority(syscall.PRIO_PROCESS, 0, highestPriority)
+
+	w := watcher{lockrun: lockrun, job: job{Assignment: a}, deadline: Never}
+	w.watch()
+	w.awaitLockrunsExit()
+	w.killJob()
+}
+
+// watch returns when lockrun has died. It keeps scanning, because `su - user -c job` makes a process that only its
+// parent ties to the job.
+func (w *watcher) watch() {
+	pause := firstScan
+	nextScan := boottime.Now() + pause
+
+	for !w.job.orphaned {
+		// Wake each second, because the timeout stops while the host is suspended.
+		w.listen(min(min(w.deadline, nextScan)-boottime.Now(), time.Second))
+
+		// Read the clock before the last messages, because lockrun may have moved the deadline in time.
+		now := boottime.Now()
+		w.listen(0)
+
+		switch {
+		case w.job.orphaned:
+		case now >= w.deadline:
+			w.killJob()
+		case now >= nextScan:
+			if pause == firstScan {
+				detach()
+			}
+			w.job.scan()
+			pause = min(2*pause, maxScanPause)
+			nextScan = now + pause
+		}
+	}
+}
+
+// listen waits up to timeout for lockrun, and deals with all that it has sent.
+func (w *watcher) listen(timeout time.Duration) {
+	for ; !w.job.orphaned && w.lockrun.Readable(timeout); timeout = 0 {
+		kind, value, err := w.lockrun.Receive()
+		switch {
+		case err != nil:
+			w.job.orphaned = true
+		case kind == Deadline:
+			w.deadline = time.Duration(value)
+		case kind == Scan:
+			w.job.scan()
+		case kind == CommandEnded:
+			w.job.commandEnded()
+		case kind == StandDown:
+			syscall.Exit(0)
+		}
+	}
+}
+
+// awaitLockrunsExit covers the moment between the end of the socket and the end of lockrun. If the job's group were
+// stopped before, the kernel would send it HUP and CONT as it becomes orphaned, and it would scatter during the scan.
+func (w *watcher) awaitLockrunsExit() {
+	limit := boottime.Now() + 100*time.Millisecond
+	for syscall.Getppid() == w.job.Lockrun && boottime.Now() < limit {
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// killJob kills until two rounds in a row find nothing. While a process survives, the guard stays and keeps its files,
+// so the store still sees the holder as alive.
+func (w *watcher) killJob() {
+	w.job.strike()
+
+	pause := time.Millisecond
+	for emptyRounds := 0; emptyRounds < 2; {
+		if w.job.orphaned && pause < time.Second {
+			w.job.returnTerminal()
+		}
+
+		emptyRounds++
+		if w.job.killRest() {
+			emptyRounds = 0
+			time.Sleep(pause)
+			pause = min(2*pause, time.Second)
+		}
+		w.listen(0)
+	}
+
+	w.deadline = Never
+}
+
+// detach lets go of what the guard has inherited, so that it keeps no file system busy and no pipe open.
+func detach() {
+	syscall.Chdir("/")
+
+	const usualLimit = 1024
+	for fd := 3; fd < usualLimit; fd++ {
+		if Inheritable(fd) {
+			syscall.Close(fd)
+		}
+	}
+}

@@ -1,0 +1,180 @@
+//go:build unix
+
+package guard
+
+import (
+	"io"
+	"slices"
+	"syscall"
+)
+
+// Socket is one end of the connection between lockrun and the guard or the gate.
+//
+// The new process sends Ready. lockrun then sends its orders, which are an Assignment or a Command, and later more
+// messages. The connection ends when lockrun dies, or when the gate has executed the command.
+type Socket int
+
+// Kind says what a message and its value mean.
+type Kind int64
+
+const (
+	Ready      Kind = iota + 1 // the process is set up; the value is its Version
+	Failed                     // the gate could not prepare the command; the value is the errno
+	ExecFailed                 // the kernel refused the command; the value is the errno
+
+	orders       // so many bytes of orders follow
+	Deadline     // the job must be dead by this time of the boot clock
+	Scan         // look for the job's processes now
+	CommandEnded // the command was reaped, so its pid may be reused
+	StandDown    // exit without killing anything
+)
+
+// Version must rise when the protocol changes: an upgrade may replace the program's file while lockrun waits.
+const Version = 1
+
+const (
+	numberSize  = 8
+	messageSize = 2 * numberSize
+	maxFiles    = 253 // what Linux passes in one message
+)
+
+// Send writes one message. It is too small to be split.
+func (s Socket) Send(kind Kind, value int64) error {
+	return s.write(appendNumbers(nil, int64(kind), value), nil)
+}
+
+// Receive waits for one message.
+func (s Socket) Receive() (Kind, int64, error) {
+	d, _, err := s.read(messageSize)
+	if err != nil {
+		return 0, 0, err
+	}
+	return Kind(d.number()), d.number(), nil
+}
+
+func (s Socket) sendOrders(body []byte, files []int) error {
+	header := appendNumbers(nil, int64(orders), int64(len(body)))
+	return s.write(slices.Concat(header, body), files)
+}
+
+func (s Socket) receiveOrders() (decoder, []int, error) {
+	header, files, err := s.read(messageSize)
+	if err != nil {
+		return nil, nil, err
+	}
+	if Kind(header.number()) != orders {
+		return nil, nil, syscall.EPROTO
+	}
+
+	body, _, err := s.read(int(header.number()))
+	return body, files, err
+}
+
+// write passes the files with the first byte.
+func (s Socket) write(data []byte, files []int) error {
+	var rights []byte
+	if len(files) > 0 {
+		rights = syscall.UnixRights(files...)
+	}
+
+	for len(data) > 0 {
+		size := len(data)
+		if rights != nil {
+			size = messageSize // the BSDs may refuse files that come with more data than the buffer holds
+		}
+
+		n, err := syscall.SendmsgN(int(s), data[:size], rights, nil, 0)
+		if err == syscall.EINTR {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		data, rights = data[n:], nil
+	}
+	return nil
+}
+
+// read returns exactly size bytes, and the files that came with them.
+func (s Socket) read(size int) (data decoder, files []int, err error) {
+	data = make(decoder, size)
+	control := make([]byte, syscall.CmsgSpace(4*maxFiles))
+
+	for rest := data; len(rest) > 0; {
+		n, controlSize, flags, _, err := syscall.Recvmsg(int(s), rest, control, 0)
+		switch {
+		case err == syscall.EINTR:
+			continue
+		case err != nil:
+			return nil, nil, err
+		case n == 0:
+			return nil, nil, io.EOF
+		case flags&syscall.MSG_CTRUNC != 0:
+			return nil, nil, syscall.EMFILE
+		}
+
+		files = append(files, filesIn(control[:controlSize])...)
+		rest = rest[n:]
+	}
+	return data, files, nil
+}
+
+func filesIn(control []byte) []int {
+	messages, _ := syscall.ParseSocketControlMessage(control)
+	if len(messages) == 0 {
+		return nil
+	}
+
+	files, _ := syscall.ParseUnixRights(&messages[0])
+	for _, fd := range files {
+		syscall.CloseOnExec(fd)
+	}
+	return files
+}
+
+func appendNumbers(data []byte, numbers ...int64) []byte {
+	for _, n := range numbers {
+		for i := range numberSize {
+			data = append(data, byte(n>>(8*i)))
+		}
+	}
+	return data
+}
+
+func appendText(data []byte, text string) []byte {
+	return append(appendNumbers(data, int64(len(text))), text...)
+}
+
+func appendList(data []byte, list []string) []byte {
+	data = appendNumbers(data, int64(len(list)))
+	for _, text := range list {
+		data = appendText(data, text)
+	}
+	return data
+}
+
+// decoder takes apart what the append functions have made.
+type decoder []byte
+
+func (d *decoder) next(size int64) []byte {
+	data := (*d)[:size]
+	*d = (*d)[size:]
+	return data
+}
+
+func (d *decoder) number() (n int64) {
+	for i, b := range d.next(numberSize) {
+		n |= int64(b) << (8 * i)
+	}
+	return n
+}
+
+func (d *decoder) text() string { return string(d.next(d.number())) }
+
+func (d *decoder) list() []string {
+	list := make([]string, d.number())
+	for i := range list {
+		list[i] = d.text()
+	}
+	return list
+}

@@ -1,0 +1,96 @@
+//go:build !portable
+
+package guard
+
+import (
+	"syscall"
+	"time"
+	"unsafe"
+)
+
+// These are raw system calls, because x/sys/unix and os/signal import strings and os.
+
+const (
+	hasProc = true
+
+	handlerDefault, handlerIgnore = 0, 1
+	maskSet                       = 2
+	setSize                       = unsafe.Sizeof(SignalSet(0))
+	pollIn                        = 1
+)
+
+// action is the kernel's struct sigaction, with room to spare.
+type action struct {
+	handler uintptr
+	_       [4]uint64
+}
+
+func sigaction(sig syscall.Signal, set *action) (old action) {
+	syscall.RawSyscall6(syscall.SYS_RT_SIGACTION,
+		uintptr(sig), uintptr(unsafe.Pointer(set)), uintptr(unsafe.Pointer(&old)), setSize, 0, 0)
+	return old
+}
+
+func ignore(sig syscall.Signal) { sigaction(sig, &action{handler: handlerIgnore}) }
+
+// Reset gives a signal its default action.
+func Reset(sig syscall.Signal) { sigaction(sig, &action{handler: handlerDefault}) }
+
+// Ignored reports whether this process ignores a signal.
+func Ignored(sig syscall.Signal) bool { return sigaction(sig, nil).handler == handlerIgnore }
+
+func sigprocmask(set *SignalSet) (old SignalSet) {
+	syscall.RawSyscall6(syscall.SYS_RT_SIGPROCMASK,
+		maskSet, uintptr(unsafe.Pointer(set)), uintptr(unsafe.Pointer(&old)), setSize, 0, 0)
+	return old
+}
+
+// Blocked returns the signal mask of the calling thread.
+func Blocked() SignalSet { return sigprocmask(nil) }
+
+// SetBlocked sets the signal mask of the calling thread.
+func SetBlocked(set SignalSet) { sigprocmask(&set) }
+
+// Readable waits up to timeout for a message or the end of the connection.
+func (s Socket) Readable(timeout time.Duration) bool {
+	request := struct {
+		fd        int32
+		events, _ int16
+	}{fd: int32(s), events: pollIn}
+	left := syscall.NsecToTimespec(int64(max(timeout, 0))) // the kernel counts it down
+
+	for {
+		n, _, errno := syscall.Syscall6(syscall.SYS_PPOLL,
+			uintptr(unsafe.Pointer(&request)), 1, uintptr(unsafe.Pointer(&left)), 0, 0, 0)
+		if errno != syscall.EINTR {
+			return n == 1
+		}
+	}
+}
+
+// Foreground returns the group that has the terminal, or 0.
+func Foreground(tty int) int {
+	var group int32
+	syscall.Syscall(syscall.SYS_IOCTL, uintptr(tty), syscall.TIOCGPGRP, uintptr(unsafe.Pointer(&group)))
+	return int(group)
+}
+
+// SetForeground gives the terminal to a group, and reports whether it could. The caller must block or ignore TTOU.
+func SetForeground(tty, group int) bool {
+	id := int32(group)
+	_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(tty), syscall.TIOCSPGRP, uintptr(unsafe.Pointer(&id)))
+	return errno == 0
+}
+
+// Inheritable reports whether a descriptor is open, and stays open in a new program.
+func Inheritable(fd int) bool {
+	flags, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_GETFD, 0)
+	return errno == 0 && flags&syscall.FD_CLOEXEC == 0
+}
+
+func dup2(from, to int) error { return syscall.Dup3(from, to, 0) }
+
+func setName(name string) {
+	text := append([]byte(name), 0)
+	syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_NAME, uintptr(unsafe.Pointer(&text[0])), 0)
+}

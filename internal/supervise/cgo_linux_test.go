@@ -1,0 +1,5 @@
+//go:build cgo
+
+package supervise
+
+func init() { recordsInherited = !portable }

@@ -1,0 +1,18 @@
+//go:build unix
+
+package supervise
+
+import "github.com/lockrun/lockrun/internal/guard"
+
+// processState is what a process inherits and Go's runtime then changes.
+type processState struct {
+	ignored, blocked guard.SignalSet
+	closed           int // bit N: standard descriptor N is not open
+}
+
+// inherited is the state in which lockrun was started. The command gets the same.
+var inherited = readInherited()
+
+// WasClosed reports whether a standard descriptor was closed when lockrun started. Go's runtime opens /dev/null there,
+// so a build without cgo cannot tell.
+func WasClosed(fd int) bool { return fd >= 0 && inherited.closed&(1<<fd) != 0 }

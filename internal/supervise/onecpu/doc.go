@@ -1,2 +1,0 @@
-// Package onecpu has a program that imports it start on one processor; see supervise.Spread.
-package onecpu

@@ -21,6 +21,15 @@ func Quoted(s string) string {
 	return strconv.Quote(s)
 }
 
+// ShellWord returns s as one word for sh, in quotes if it needs them.
+func ShellWord(s string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@"
+	if s != "" && s[0] != '=' && strings.Trim(s, plain) == "" { // zsh expands =word
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
 // Duration formats d with at most two units: 44m12s, 1d3h, 250ms.
 func Duration(d time.Duration) string {
 	const day = 24 * time.Hour

@@ -79,6 +79,13 @@ func (u *Voice) Notice(format string, a ...any) {
 	}
 }
 
+// Announce is a Notice that needs no terminal; --quiet silences it.
+func (u *Voice) Announce(format string, a ...any) {
+	if !u.Quiet {
+		u.say("notice", format, a...)
+	}
+}
+
 // Watched reports whether notices are printed.
 func (u *Voice) Watched() bool { return u.Verbose || u.tty && !u.Quiet }
 

@@ -66,6 +66,12 @@ func Same(exprA, exprB string) bool {
 	return a.times == b.times
 }
 
+// HasZone reports whether the expression names its own zone.
+func HasZone(expr string) bool {
+	prefix, _ := split(expr)
+	return prefix != ""
+}
+
 // split separates CRON_TZ=ZONE from the fields.
 func split(expr string) (prefix string, words []string) {
 	words = strings.Fields(expr)

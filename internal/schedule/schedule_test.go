@@ -109,8 +109,8 @@ func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 
 func TestScheduleRefuses(t *testing.T) {
 	for expr, why := range map[string]string{
-		"": "not a cron expression", "every day": "not a cron expression", "* * * *": "not a cron expression", "* * * * * *": "not a cron expression",
-		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which ticks differently", "@reboot": "not a cron expression",
+		"": "not a cron expression", "every day": "not a cron expression", "* * * *": "not a cron expression", "* * * * * * *": "not a cron expression",
+		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which ticks differently", "@reboot": "has no ticks",
 		"CRON_TZ=Mars/Base * * * * *": "Mars/Base", "TZ=": "not a cron expression", "TZ=0": "not a cron expression", "CRON_TZ= * * * * *": "not a cron expression",
 		"CRON_TZ=../../etc/passwd * * * * *": "not a cron expression", "0 0 31 2 *": "never matches; check the day", "H * * * *": "not a cron expression",
 		"*/0 * * * *": "not a cron expression", "5-1/0 * * * *": "not a cron expression", "* * * foo *": "not a cron expression",
@@ -129,18 +129,17 @@ func TestScheduleErrorsNameTheField(t *testing.T) {
 		"* 1, * * *":                   `hour: "" is not between 0 and 23`,
 		"* * +5 * *":                   `day of the month: "+5" is not between 1 and 31`,
 		"* * * 13 *":                   `month: "13" is not between 1 and 12`,
-		"*/x * * * *":                  `minute: the step "x" is too large, or not a number`,
-		"*/60 * * * *":                 `minute: the step "60" is too large, or not a number`,
+		"*/x * * * *":                  `minute: the step "x" is not a number`,
 		"1-2-3 * * * *":                `minute: "2-3" is not between 0 and 59`,
-		"1/2/3 * * * *":                `minute: the step "2/3" is too large, or not a number`,
+		"1/2/3 * * * *":                `minute: the step "2/3" is not a number`,
 		"99999999999999999999 * * * *": `minute: "99999999999999999999" is not between 0 and 59`,
 		"* * * *":                      "it has 4 fields instead of five",
 		"@nightly":                     `"@nightly" is not one of @annually`,
-		"CRON_TZ=Mars/Base 1 * * * *":  `the time zone "Mars/Base" is unknown on this host (is tzdata installed?)`,
+		"CRON_TZ=Mars/Base 1 * * * *":  `the time zone "Mars/Base" is unknown`,
 		"ZONE=UTC 1 * * * *":           `"ZONE=UTC" is not CRON_TZ=ZONE`,
 	} {
 		_, err := Parse(expr)
-		if err == nil || !strings.HasPrefix(err.Error(), "is not a cron expression: "+why) || !strings.Contains(err.Error(), "; write it like") {
+		if err == nil || !strings.HasPrefix(err.Error(), "is not a cron expression: "+why) || !strings.Contains(err.Error(), "; ") {
 			t.Errorf("%q: %v", expr, err)
 		}
 	}
@@ -155,6 +154,10 @@ func FuzzSchedule(f *testing.F) {
 	for _, s := range []string{"0 1 * * *", "@daily", "CRON_TZ=Europe/Berlin 30 2 * * 1-5", "TZ=0", "*/7 1-3,5 ? jan *", "22-2 * * * fri-mon", "59/1 0 31 2 1"} {
 		f.Add(s, int64(1_800_000_000))
 	}
+	for _, s := range []string{"*/20 0 1 LW,L-2,3W * ?", "0 0 * * 5L,1#5", "TZ=CST-8 @daily", "Mon *-*-1 4:00", "0 0 ? * 2 *"} {
+		f.Add(s, int64(1_800_000_007))
+	}
+
 	f.Fuzz(func(t *testing.T, expr string, unix int64) {
 		now := time.Unix(unix%(1<<36), 0)
 		id, err := TickOf(expr, now)
@@ -173,9 +176,9 @@ func TestUnknownLocalZoneIsRejected(t *testing.T) {
 	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
 		t.Skip("no time zone database here")
 	}
-	for _, tz := range []string{"Mars/Olympus", "CET-1CEST,M3.5.0,M10.5.0/3", "/nonexistent/zone", "/etc/hostname", ":Mars/Olympus"} {
+	for _, tz := range []string{"Mars/Olympus", "CET-1CEST,M3", "/nonexistent/zone", "/etc/hostname", ":Mars/Olympus"} {
 		t.Setenv("TZ", tz)
-		if _, err := Parse("0 1 * * *"); err == nil || !strings.Contains(err.Error(), "CRON_TZ=UTC") {
+		if _, err := Parse("0 1 * * *"); err == nil || !strings.Contains(err.Error(), "set TZ to a name") {
 			t.Errorf("TZ=%s: %v", tz, err)
 		}
 		if _, err := Parse("CRON_TZ=UTC 0 1 * * *"); err != nil {

@@ -109,6 +109,9 @@ func (w *commandLine) reword(err error) error {
 	if o := findOption(w.verb, name); o != nil {
 		return fmt.Errorf("%s needs a value: %s %s", flag, flag, o.Arg)
 	}
+	if name == "lockfile" {
+		return fmt.Errorf("%s is an option of another program called lockrun; name the lock with --key KEY", flag)
+	}
 	return fmt.Errorf("unknown option %s; see lockrun help %s", flag, w.verb.Name)
 }
 

@@ -61,7 +61,7 @@ type Config struct {
 	Print     bool          // init, prune, migrate
 	Listen    string        // serve, metrics
 	All       bool          // pause, resume
-	Prefix    string        // status, history, metrics, serve, prune, pause, resume; never together with Keys
+	Prefix    string        // selects keys, and is never set together with them; for crontab, the start of each key
 	Groups    []string      // metrics, serve
 	Watch     bool          // status
 	Follow    bool          // history
@@ -70,6 +70,7 @@ type Config struct {
 	From      *Store        // migrate
 	System    bool          // crontab
 	Check     bool          // crontab
+	JobFlags  []string      // crontab: the options of run, as arguments
 	Conflicts []Problem     // doctor: why a run would reject these settings
 
 	ConfigFile           string
@@ -111,15 +112,23 @@ const (
 func Read(argv, env []string, codes []ExitCode) (*Config, []Problem) {
 	w, err := parseArgs(argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: &Config{
-		Verb: w.verb.Name, TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
+		TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
 		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
 		Interval: time.Second, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}}
+
+	if s.verb.is(vStore) {
+		s.variables = variableSettings(env)
+		s.readFiles()
+	}
+
+	isJob := s.keepOlderJob(argv)
 	s.resolve()
+
 	switch {
 	case len(argv) == 0:
 		return s.cfg, []Problem{{exitUsage, "nothing to do; write lockrun --key KEY -- COMMAND, or see lockrun help"}}
-	case err != nil:
+	case err != nil && !isJob:
 		return s.cfg, []Problem{{exitUsage, err.Error()}}
 	case len(s.problems) == 0 && !s.cfg.Help:
 		s.validate()

@@ -3,13 +3,42 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// parseDuration accepts Go's syntax with optional days in front: 90s, 1h30m, 1d12h.
+// parseDuration accepts Go's syntax with days, and the spellings of systemd and ISO 8601: 1d12h, "1h 30min", PT25M.
 func parseDuration(s string) (time.Duration, error) {
+	d, err := parseWithDays(s)
+	if err == nil {
+		return d, nil
+	}
+
+	if number, found := strings.CutSuffix(s, "M"); found && number != "" && strings.Trim(number, "0123456789") == "" {
+		return 0, fmt.Errorf("may mean minutes or months; write %sm, or a number of days like 30d", number)
+	}
+	return parseWithDays(respell(s))
+}
+
+// respell translates a duration to the units of parseWithDays. It leaves alone what it does not know.
+func respell(s string) string {
+	s = strings.TrimSpace(s)
+
+	iso := regexp.MustCompile(`(?i)^P(\d+D)?(?:T((?:\d+H)?(?:\d+M)?(?:[\d.]+S)?))?$`)
+	if m := iso.FindStringSubmatch(s); m != nil {
+		return strings.ToLower(m[1] + m[2])
+	}
+
+	unit := regexp.MustCompile(` *((?i:(?:second|sec|minute|min|hour|hr|day)s?)|[smhdSHD]) *`)
+	return unit.ReplaceAllStringFunc(s, func(word string) string {
+		return strings.ToLower(strings.TrimSpace(word))[:1]
+	})
+}
+
+// parseWithDays accepts Go's syntax with optional days in front.
+func parseWithDays(s string) (time.Duration, error) {
 	if s != "" && s != "0" && strings.Trim(s, "0123456789.") == "" {
 		return 0, fmt.Errorf("has no unit; write %ss, or use ms, m, h or d", s)
 	}

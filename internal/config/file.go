@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/BurntSushi/toml"
 
@@ -44,7 +45,7 @@ func readConfig(path string, named bool) *configFile {
 	case err == nil:
 		return parseConfig(path, text)
 	case !named && (errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)):
-		return &configFile{}
+		return &configFile{path: path}
 	case !named && path != SystemFile && errors.Is(err, os.ErrPermission): // common under sudo, su and cron
 		hint = "; does HOME or XDG_CONFIG_HOME point to another user's folder?"
 	}
@@ -58,10 +59,10 @@ func readBounded(path string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	const limit = 64 << 10
+	const limit = 1 << 20
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if len(data) > limit {
-		err = errors.New("it is larger than 64 KB")
+		err = errors.New("it is larger than 1 MiB; check the path")
 	}
 	return string(data), err
 }
@@ -79,7 +80,13 @@ func readHint(err error) string {
 
 // parseConfig reads the text of a file and finds everything that is wrong with it.
 func parseConfig(path, text string) *configFile {
+	text = strings.TrimPrefix(text, "\ufeff")
 	f := &configFile{path: path, lines: linesOf(text), jobs: map[string]layer{}, backends: map[string]namedBackend{}}
+	if isUTF16(text) {
+		f.reject("", "the file is in UTF-16; save it as UTF-8")
+		return f
+	}
+
 	var top map[string]any
 	if _, err := toml.Decode(text, &top); err != nil {
 		line, why := 1, err.Error()
@@ -95,12 +102,25 @@ func parseConfig(path, text string) *configFile {
 	return f
 }
 
+func isUTF16(text string) bool {
+	return strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff")
+}
+
 // withoutValue replaces parser messages that quote the value, since it may be an unquoted password.
 func withoutValue(why string) string {
 	for _, shows := range []string{"expected value", "nvalid integer", "nvalid float", "nvalid datetime", "out of range", "number"} {
 		if strings.Contains(why, shows) {
 			return "invalid value; put strings in quotes"
 		}
+	}
+
+	switch {
+	case strings.Contains(why, "item to end with a newline"):
+		return `the line goes on after its value; write one setting a line, with strings in quotes like ttl = "45m"`
+	case strings.Contains(why, "invalid UTF-8"):
+		return "the file is not in UTF-8; save it as UTF-8"
+	case strings.Contains(why, "invalid escape"):
+		return "a backslash stands in double quotes; double it, or use single quotes"
 	}
 	return why
 }
@@ -138,7 +158,7 @@ func (f *configFile) read(prefix string, table map[string]any) layer {
 		values, want := o.texts(table[key])
 		if values == nil {
 			f.reject(prefix+key, "%s must be %s", key, want)
-		} else {
+		} else if len(values) > 0 {
 			found[o.Name] = setting{values: values, from: f.at(prefix + key), level: fromFile}
 		}
 	}
@@ -151,6 +171,8 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		text, _ := table[key].(string)
 		switch {
+		case optionByKey(key) != nil:
+			f.reject(where+"."+key, "%s is no option of [%s]; move the line above the first table", key, where)
 		case key != "url" && key != "password_file":
 			f.reject(where+"."+key, "unknown option %s in [%s]; it takes url and password_file", key, where)
 		case text == "":
@@ -179,12 +201,18 @@ func (o *Option) texts(v any) (all []string, want string) {
 		return one[bool](v), "true or false"
 	case *int, *int64, *days:
 		return one[int64](v), "a whole number"
+	case *Size:
+		return append(one[int64](v), one[string](v)...), `a size like 500 or "16KB"`
+	case *time.Duration:
+		if number := append(one[int64](v), one[float64](v)...); number != nil {
+			return nil, fmt.Sprintf(`a string in quotes with a unit, like "%ss"`, number[0])
+		}
 	case *[]string:
 		return listOf(v), `a string in quotes, or a list like ["a", "b"]`
 	case *map[string]int:
 		return pairsOf(v, one[int64]), "a table like { skipped = 0 }"
 	case *map[string][]string:
-		return pairsOf(v, listOf), `a table like { failed = "mail -s failed ops" }`
+		return pairsOf(v, commandsOf), `a table like { failed = "mail -s failed ops" }`
 	}
 	return one[string](v), "a string in quotes"
 }
@@ -208,9 +236,22 @@ func listOf(v any) (all []string) {
 	return append(all, one[string](v)...)
 }
 
+// commandsOf converts the hooks of one event. An empty list turns them off, like an empty string.
+func commandsOf(v any) []string {
+	if list, ok := v.([]any); ok && len(list) == 0 {
+		return []string{""}
+	}
+	return listOf(v)
+}
+
 // pairsOf converts a table to NAME=VALUE pairs.
 func pairsOf(v any, values func(any) []string) (all []string) {
-	table, _ := v.(map[string]any)
+	table, ok := v.(map[string]any)
+	if !ok {
+		return nil
+	}
+
+	all = []string{} // an empty table is valid
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		found := values(table[name])
 		if found == nil {

@@ -72,6 +72,10 @@ func TestConfigFileSyntax(t *testing.T) {
 		"backend = []":                  "f.toml:1: backend must be a string in quotes, or a list",
 		"backend = [1]":                 "f.toml:1: backend must be a string in quotes, or a list",
 		"record = ['a']":                "f.toml:1: record must be a string in quotes",
+		"ttl = 300":                     `f.toml:1: ttl must be a string in quotes with a unit, like "300s"`,
+		"ttl = 45m":                     "f.toml:1: the line goes on after its value",
+		"\xff\xfet\x00":                 "f.toml:1: the file is in UTF-16",
+		"\ufeff[jobs.k]\nttk = 1":       "f.toml:2: unknown option ttk",
 		"jobs = 3":                      "f.toml:1: jobs is not a table",
 		"ttl = '1s'\nexit_code.a = 'b'": "f.toml:2: exit_code must be a table like { skipped = 0 }",
 	} {
@@ -93,8 +97,8 @@ func TestConfigFileSyntaxHidesValues(t *testing.T) {
 }
 
 func TestConfigFileIsBounded(t *testing.T) {
-	problems := readConfig(file(t, "big.toml", strings.Repeat("#", 1<<17)), true).problems
-	if len(problems) != 1 || !strings.Contains(problems[0].Text, "larger than 64 KB") {
+	problems := readConfig(file(t, "big.toml", strings.Repeat("#", 1<<20+1)), true).problems
+	if len(problems) != 1 || !strings.Contains(problems[0].Text, "larger than 1 MiB") {
 		t.Errorf("%v", problems)
 	}
 	for _, path := range []string{"/nonexistent/c.toml", file(t, "plain", "") + "/c.toml"} {
@@ -146,4 +150,16 @@ func lines(n int, format string) string {
 		fmt.Fprintf(&text, format, i)
 	}
 	return text.String()
+}
+
+func TestPasswordFileThatNeverDelivers(t *testing.T) {
+	conf := file(t, "c.toml", "[backends.a]\nurl = 'redis://h'\npassword_file = 'c.toml.pipe'")
+	if err := syscall.Mkfifo(conf+".pipe", 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	_, problems := resolved(t, "status -b a --backend-timeout 1s --config "+conf)
+	if len(problems) != 1 || problems[0].Exit != exitConfig || !strings.Contains(problems[0].Text, "timed out after 1s") {
+		t.Errorf("got %v", problems)
+	}
 }

@@ -36,7 +36,7 @@ const (
 	vPrune
 
 	vLease  = vRun | vAcquire
-	vReport = vStatus | vHistory | vMetrics | vServe
+	vReport = vCheck | vStatus | vHistory | vMetrics | vServe
 
 	// vFirst is the verbs of the first release that use a store, and vNew those that came after 388f6f7. Later names may be
 	// commands of older jobs.
@@ -158,7 +158,8 @@ var Options = []Option{
 		verbs: vPause | vResume, flagOnly: true,
 		Help: "every key that the store knows"},
 	{Name: "prefix", at: func(c *Config) any { return &c.Prefix },
-		verbs: vReport | vPrune | vPause | vResume, flagIn: vPause | vResume, check: backends.CheckKey, Arg: "P",
+		verbs: vReport | vPrune | vPause | vResume | vCrontab, flagIn: vPause | vResume | vCrontab,
+		check: backends.CheckKey, Arg: "P",
 		Help: "only the keys that start with P"},
 	{Name: "group", at: func(c *Config) any { return &c.Groups },
 		verbs: vMetrics | vServe, Many: true, check: backends.CheckKey, Arg: "P",

@@ -46,14 +46,11 @@ type resolver struct {
 }
 
 func (s *resolver) resolve() {
+	s.cfg.Verb = s.verb.Name
 	if s.verb.is(vRun) {
 		s.cfg.Command = s.args
 	} else {
 		s.cfg.Keys = s.args
-	}
-	if s.verb.is(vStore) {
-		s.variables = variableSettings(s.env)
-		s.readFiles()
 	}
 	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.verb.is(vCrontab) {
 		s.job = s.cfg.Keys[0]

@@ -52,8 +52,8 @@ func good(t testing.TB, line string, env ...string) *Config {
 func TestDefaults(t *testing.T) {
 	c := good(t, "--key k -- true", "HOSTNAME=web-1")
 	want := &Config{Verb: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
-		Holder: "web-1", Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text", Listen: "127.0.0.1:9170",
-		Backends: []Store{{}}, Keep: backends.DefaultKeep, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
+		Holder: "web-1", Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text", Interval: time.Second,
+		Backends: []Store{{}}, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}
@@ -71,6 +71,8 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 		"holder": "me", "schedule": "@daily", "run-id": "r", "slots": "3", "descendants": "wait", "on-lost": "continue", "on-unavailable": "skip",
 		"backend-timeout": "9s", "exit-code": "skipped=3", "result-file": "r.json", "json": "true", "limit": "7", "quiet": "true", "verbose": "true",
 		"log-format": "json", "hook": "lost=true", "ping": "https://h/uuid", "hook-timeout": "3s", "listen": ":9469", "history-keep": "5", "history-days": "6", "done-days": "8", "token": "42", "succeeded-within": "26h", "retries": "3", "keep-output": "16KB", "splay": "2m", "retry-delay": "5s",
+		"replace": "true", "rerun": "true", "standby": "1h", "metrics-file": "m.prom", "pushgateway": "http://h",
+		"prefix": "p", "group": "g", "follow": "true",
 	}
 	for i := range Options {
 		o := &Options[i]
@@ -93,6 +95,9 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 			verb, tail = "check --help ", "" // which does not ask for what has no default
 		case o.verbs&vRelease != 0:
 			verb, tail = "release --key k ", ""
+		}
+		if o.Name == "standby" {
+			verb += "--run-id r "
 		}
 		if o.Name == "fallback" {
 			verb += "-b sqlite:///x/main.db --on-unavailable fallback "
@@ -232,7 +237,17 @@ func TestProblems(t *testing.T) {
 		{"--key k --ttl 50ms -- x", "", exitUsage, []string{"--ttl 50ms is too short; use at least 100ms"}},
 		{"--key k --ttl 500us -- x", "", exitUsage, []string{"--ttl 500µs is too short; use at least 100ms"}},
 		{"--key k --ttl infinity -- x", "", exitUsage, []string{`--ttl "infinity" is not a duration; write it like 90s, 1h30m or 1d12h`}},
-		{"--key k --heartbeat 1ns -- x", "", exitUsage, []string{"--heartbeat 1ns would keep the store busy; use at least 10ms"}},
+		{"-k k --standby 1h -- x", "", exitUsage, []string{"add --schedule or --run-id"}},
+		{"-k k --run-id r --standby 1h --replace -- x", "", exitUsage, []string{"cannot be combined"}},
+		{"-k k -c echo hello", "", exitUsage, []string{"-c takes the whole line"}},
+		{"--lockfile=/tmp/x -- x", "", exitUsage, []string{"name the lock with --key"}},
+		{"release -k k --token 1 --status 256", "", exitUsage, []string{"from 0 to 255"}},
+		{"pause", "", exitUsage, []string{"KEY|--all|--prefix P"}},
+		{"pause k --all", "", exitUsage, []string{"--all cannot be combined"}},
+		{"status k --prefix p", "", exitUsage, []string{"--prefix cannot be combined"}},
+		{"status --interval 1s", "", exitUsage, []string{"needs --watch"}},
+		{"check --succeeded-within 1h", "", exitUsage, []string{"an argument is missing"}},
+		{"crontab --key k", "", exitUsage, []string{"unknown option --key"}},
 		{"--key k --heartbeat 40s -- x", "", exitUsage, []string{"--heartbeat 40s is more than half of the default ttl 1m, so one failed renewal would lose the lease; use at most 30s"}},
 		{"--key k --config " + short + " -- x", "", exitConfig, []string{short + ":2: heartbeat 6s is more than half of " + short + ":1: ttl 10s"}},
 		{"--key k --config " + short + " --ttl 8s -- x", "", exitUsage, []string{"more than half of --ttl 8s"}},
@@ -309,14 +324,15 @@ func TestNamedBackendAndItsPassword(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"c.toml": "backend = 'prod'\n[backends.prod]\nurl = 'sqlite:///x'\npassword_file = 'pass'\n[backends.dev]\nurl = 'sqlite:///y'\npassword_file = 'none'\n[backends.nil]\nurl = 'sqlite:///z'\npassword_file = 'empty'\n",
-		"pass":   " s#e@c/r%et \n", "empty": "\n",
+		"pass":   " s#e@c/r%et \r\n\n", "empty": "\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	conf := "LOCKRUN_CONFIG=" + filepath.Join(dir, "c.toml")
-	if c := good(t, "--key k -- x", conf); !slices.Equal(c.Backends, []Store{{"sqlite:///x", "prod", " s#e@c/r%et ", filepath.Join(dir, "c.toml") + ":3"}}) {
+	want := Store{URL: "sqlite:///x", Name: "prod", PasswordFile: dir + "/pass", Password: " s#e@c/r%et ", From: dir + "/c.toml:3"}
+	if c := good(t, "--key k -- x", conf); !slices.Equal(c.Backends, []Store{want}) {
 		t.Errorf("got %q", c.Backends)
 	}
 	for name, why := range map[string]string{"dev": "cannot read the password_file ", "nil": "empty is empty"} {

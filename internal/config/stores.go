@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -51,20 +52,43 @@ func (s *resolver) resolveStores() {
 	if c.Backends == nil {
 		c.Backends = []Store{{}}
 	}
-	if c.recordName != "" {
-		if st := s.store("record", c.recordName); !slices.ContainsFunc(c.Backends, st.Same) { // those have the record anyway
-			c.Record = &st
-		}
-	}
+
 	if c.fromName != "" {
 		c.From = new(s.store("from", c.fromName))
 	}
-	if c.OnUnavail == "fallback" {
-		c.Fallback = &Store{}
-		if c.fallbackName != "" {
-			*c.Fallback = s.store("fallback", c.fallbackName)
-		}
+
+	if c.recordName != "" {
+		c.Record = s.secondStore("record", c.recordName)
 	}
+	if c.Record != nil && slices.ContainsFunc(c.Backends, c.Record.Same) { // those have the record anyway
+		c.Record = nil
+	}
+
+	if c.OnUnavail == "fallback" {
+		c.Fallback = s.secondStore("fallback", c.fallbackName)
+	}
+}
+
+// secondStore resolves the record store or the fallback. A variable or a file names them for runs. Other verbs go on
+// without one that they cannot use, for example because their user may not read its password.
+func (s *resolver) secondStore(option, raw string) *Store {
+	before := len(s.problems)
+
+	var st Store
+	if raw != "" {
+		st = s.store(option, raw)
+	}
+
+	switch {
+	case s.verb.is(vRun|vDoctor|vCrontab|vMigrate|vForget) || s.flagged(option):
+	case len(s.problems) > before:
+		s.caution("leaving out the %s store: %s", option, s.problems[before].Text)
+		s.problems = s.problems[:before]
+		return nil
+	case slices.ContainsFunc(s.cfg.Backends, st.Same):
+		return nil
+	}
+	return &st
 }
 
 // store resolves the URL or name given in an option.
@@ -85,6 +109,12 @@ func (s *resolver) store(option, raw string) Store {
 			names[name] = true
 		}
 	}
+
+	if s.verb.is(vCrontab) && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
+		s.caution("no config file here defines [backends.%s]; define it on each host that gets this crontab", raw)
+		return Store{URL: raw}
+	}
+
 	known := "no config file defines any"
 	if len(names) > 0 {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
@@ -97,18 +127,45 @@ func (s *resolver) store(option, raw string) Store {
 	return Store{URL: raw}
 }
 
-// readPassword reads a password file, without the trailing newline that editors add.
+// readPassword reads a password file, without the line breaks that editors add.
 func (s *resolver) readPassword(b namedBackend) string {
-	if b.passwordFile == "" {
+	if b.passwordFile == "" || s.verb.is(vCrontab) {
 		return ""
 	}
-	text, err := readBounded(b.passwordFile)
-	text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
+
+	timeout := max(s.cfg.BackendTimeout, time.Second) // a busy disk is slower than a fast store
+	text, err := readWithin(b.passwordFile, timeout)
+	text = backends.TrimPassword(text)
+
 	switch {
 	case err != nil:
 		s.reject(exitConfig, "%s: cannot read the password_file %s: %v%s", b.from, b.passwordFile, ui.Cause(err), readHint(err))
 	case text == "":
 		s.reject(exitConfig, "%s: the password_file %s is empty; put the password in it", b.from, b.passwordFile)
+	case isUTF16(text):
+		s.reject(exitConfig, "%s: the password_file %s is in UTF-16; save it as UTF-8", b.from, b.passwordFile)
 	}
 	return text
+}
+
+// readWithin gives up on a pipe without a writer, or a file system that hangs. Neither can be interrupted, so the
+// reader stays behind until lockrun exits.
+func readWithin(path string, timeout time.Duration) (string, error) {
+	type result struct {
+		text string
+		err  error
+	}
+
+	read := make(chan result, 1)
+	go func() {
+		text, err := readBounded(path)
+		read <- result{text: text, err: err}
+	}()
+
+	select {
+	case r := <-read:
+		return r.text, r.err
+	case <-time.After(timeout):
+		return "", fmt.Errorf("timed out after %s; check what provides it, or raise --backend-timeout", ui.Duration(timeout))
+	}
 }

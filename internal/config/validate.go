@@ -24,6 +24,8 @@ func (s *resolver) validate() {
 	s.validateStandby()
 
 	s.fillDefaults()
+	s.cautionEmbedded()
+	s.cautionSchedule()
 }
 
 func (s *resolver) given(option string) bool { return s.chosen[option].level > fromDefault }
@@ -49,6 +51,10 @@ func (s *resolver) fillDefaults() {
 		c.Listen = defaultListen
 	case v.is(vStop) && !s.given("wait"):
 		c.Wait = defaultStopWait
+	case v.is(vCheck) && len(c.Keys) == 0 && !s.flagged("succeeded-within"):
+		c.Within = 0
+	case v.is(vCrontab):
+		c.JobFlags = s.jobFlags()
 	case c.Force:
 		c.Token = 0
 	}
@@ -86,6 +92,7 @@ func (s *resolver) validateArguments() {
 func (s *resolver) validateSelection() {
 	c, named := s.cfg, len(s.cfg.Keys) > 0
 	switch {
+	case s.verb.is(vCrontab): // its argument is a file
 	case c.All && (named || c.Prefix != ""):
 		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; leave one of them out")
 	case named && s.flagged("prefix"):
@@ -94,7 +101,7 @@ func (s *resolver) validateSelection() {
 		c.Prefix = ""
 	case s.verb.is(vPause|vResume) && !c.All && c.Prefix == "":
 		s.reject(exitUsage, "an argument is missing; write %s", s.verb.Usage(""))
-	case s.flagged("succeeded-within"): // a script's $KEY may be empty
+	case s.flagged("succeeded-within") && !s.flagged("prefix"): // a script's $KEY may be empty
 		s.reject(exitUsage, "an argument is missing; write lockrun check KEY... --succeeded-within D")
 	}
 }

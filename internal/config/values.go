@@ -98,11 +98,12 @@ func (o *Option) duration(text string) (time.Duration, error) {
 
 // parseSize reads a number of bytes, or of KB.
 func parseSize(text string) (Size, error) {
-	number, unit := strings.TrimSuffix(text, "KB"), 1
-	if number != text {
-		unit = 1 << 10
+	number, unit := strings.TrimSuffix(strings.ToUpper(text), "B"), 1
+	if kilos, found := strings.CutSuffix(strings.Replace(number, "KI", "K", 1), "K"); found {
+		number, unit = kilos, 1<<10
 	}
-	n, err := strconv.ParseUint(number, 10, 20)
+
+	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 20)
 	if err != nil || int(n)*unit > 64<<10 {
 		return 0, errors.New("is not a size from 0 to 64KB; write it like 500 or 16KB")
 	}

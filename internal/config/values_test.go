@@ -11,8 +11,11 @@ import (
 
 func TestEveryFlagIsAVariable(t *testing.T) {
 	for i := range Options {
-		if o := &Options[i]; o.flagOnly && !slices.Contains([]string{"force", "print", "while-pid", "help"}, o.Name) {
-			t.Errorf("--%s has no variable, which is not documented", o.Name)
+		o := &Options[i]
+		_, has := variableSettings([]string{o.variable() + "=x"})[o.Name]
+
+		if listed := slices.Contains(FlagsOnly(), o.Flag()); has == listed && o.Name != "help" {
+			t.Errorf("the manual is wrong about %s", o.variable())
 		}
 	}
 }

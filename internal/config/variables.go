@@ -17,6 +17,9 @@ func Variable(env []string, name string) string {
 	return ""
 }
 
+// nested reports whether env is that of a job.
+func nested(env []string) bool { return Variable(env, "LOCKRUN_OWNER") != "" }
+
 // variableSettings returns the options that are set in env. For a repeatable option, each line is a value.
 func variableSettings(env []string) layer {
 	found := layer{}
@@ -27,7 +30,7 @@ func variableSettings(env []string) layer {
 			continue
 		}
 		o := optionByKey(strings.ToLower(name))
-		if o == nil || o.variable() != variable || o.outer && Variable(env, "LOCKRUN_OWNER") != "" {
+		if o == nil || o.variable() != variable || o.outer && nested(env) {
 			continue
 		}
 		values := strings.FieldsFunc(value, func(r rune) bool { return r == '\n' && o.Many })

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -41,7 +42,7 @@ var Verbs = []*Verb{
 		Help: "print a crontab with each job under a lock",
 		Long: "It reads FILE or stdin, and changes nothing. Each job gets a key, its schedule, and the options that you give:\n" +
 			"crontab -l | lockrun crontab -b prod --standby 1h >new && crontab new\n" +
-			"It leaves alone @reboot, lines that use lockrun, and a line below \"# lockrun: skip\"."},
+			"It leaves alone @reboot, lines that are wrapped already, and a line below \"# lockrun: skip\"."},
 	{Name: "status", bit: vStatus, Args: "[KEY...]", maxArgs: -1,
 		Help: "show who runs what, since when, and until when",
 		Long: "Without KEY it shows all keys. With KEY it exits 0 if all of them are held, and otherwise 1."},
@@ -132,13 +133,41 @@ func (v *Verb) Flags() (all []*Option) {
 	return all
 }
 
+// variants describes the options that mean something else for one verb, by verb and option.
+var variants = map[[2]string]struct{ help, def string }{
+	{"doctor", "key"}:     {def: "check no job"},
+	{"renew", "ttl"}:      {def: "as first granted"},
+	{"stop", "wait"}:      {help: "how long to wait until the job has stopped", def: "2m"},
+	{"stop", "token"}:     {help: "stop only the run with this token"},
+	{"pause", "wait"}:     {help: "how long to wait until running jobs have ended"},
+	{"forget", "run-id"}:  {help: "forget only that this run id has succeeded"},
+	{"crontab", "prefix"}: {help: "start each key with P"},
+	{"metrics", "listen"}: {help: "keep serving the metrics at http://ADDR/metrics", def: "print them once"},
+}
+
 // DefaultIn describes the option's default for a verb.
 func (o *Option) DefaultIn(v *Verb) string {
+	return cmp.Or(variants[[2]string{v.Name, o.Name}].def, o.Def)
+}
+
+// HelpIn describes the option for a verb.
+func (o *Option) HelpIn(v *Verb) string {
 	switch {
-	case v.Name == "doctor" && o.Name == "key":
-		return "check no job"
-	case v.Name == "renew" && o.Name == "ttl":
-		return "as first granted"
+	case v.is(vLease | vRelease | vDoctor | vCrontab):
+	case o.Name == "record":
+		return "the store to which the jobs copy their records"
+	case o.Name == "on-unavailable":
+		return "with `fallback`, include the store of `--fallback`"
 	}
-	return o.Def
+	return cmp.Or(variants[[2]string{v.Name, o.Name}].help, o.Help)
+}
+
+// FlagsOnly lists the options that have no variable.
+func FlagsOnly() (flags []string) {
+	for _, o := range Options {
+		if o.flagOnly && o.Name != "help" {
+			flags = append(flags, o.Flag())
+		}
+	}
+	return flags
 }

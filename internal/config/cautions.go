@@ -1,0 +1,109 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// caution notes a valid setting that may run a job twice, or not at all. The remedy follows a semicolon.
+func (s *resolver) caution(format string, a ...any) {
+	s.cfg.Cautions = append(s.cfg.Cautions, fmt.Sprintf(format, a...))
+}
+
+// cautionEmbedded warns if the embedded store is used only because the choice of a shared one has gone missing.
+func (s *resolver) cautionEmbedded() {
+	if !s.verb.is(vStore&^vCrontab) || s.given("backend") {
+		return
+	}
+
+	if why, remedy := s.signOfSharedStore(); why != "" {
+		s.caution("using the embedded store, which locks for this host and user only, but %s; %s", why, remedy)
+	}
+}
+
+func (s *resolver) signOfSharedStore() (why, remedy string) {
+	if slices.ContainsFunc(s.env, func(kv string) bool { return strings.TrimSpace(kv) == "LOCKRUN_BACKEND=" }) {
+		return "LOCKRUN_BACKEND is set and empty", "give it the store's URL, or unset it"
+	}
+
+	for _, f := range s.files {
+		if link := danglingLink(f.path); link != "" {
+			return link + " is a link to nothing", "repair or remove it"
+		}
+		if f.top["backend"].values != nil || f.jobs[s.job]["backend"].values != nil {
+			return "", "" // backend = "" asks for the embedded store
+		}
+	}
+
+	if outer := Variable(s.env, "LOCKRUN_STORE"); outer != "" && nested(s.env) && !isEmbedded(outer) {
+		return "the outer lockrun uses " + outer, "name the store with --backend here too"
+	}
+
+	for _, f := range s.files {
+		for _, name := range slices.Sorted(maps.Keys(f.backends)) {
+			if !s.secondary(name) {
+				return fmt.Sprintf("%s defines [backends.%s]", f.path, name),
+					fmt.Sprintf(`choose it with -b %s or backend = %[1]q, or write backend = "" to stay local`, name)
+			}
+		}
+	}
+	return "", ""
+}
+
+// isEmbedded reports whether the name of an open store is that of some user's default.
+func isEmbedded(name string) bool {
+	return strings.HasPrefix(name, "sqlite:") && strings.HasSuffix(name, "/lockrun/lockrun.db")
+}
+
+// secondary reports whether a [backends.NAME] is there for another purpose than the lock.
+func (s *resolver) secondary(name string) bool {
+	layers := []layer{s.chosen, s.variables}
+	for _, f := range s.files {
+		layers = slices.AppendSeq(append(layers, f.top), maps.Values(f.jobs))
+	}
+
+	return slices.ContainsFunc(layers, func(l layer) bool {
+		return slices.Contains(slices.Concat(l["record"].values, l["fallback"].values, l["from"].values), name)
+	})
+}
+
+// danglingLink returns the part of path that is a symbolic link to nothing, or "".
+func danglingLink(path string) string {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if _, err := os.Stat(path); err == nil {
+			return ""
+		}
+		if _, err := os.Readlink(path); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// cautionSchedule warns if the scheduler may start the job at other times than --schedule says.
+func (s *resolver) cautionSchedule() {
+	expr := s.cfg.Schedule
+	if len(s.options["schedule"]) > 1 {
+		s.caution("--schedule is given more than once, and only %s counts; use one expression, or a key for each",
+			ui.Quoted(expr))
+	}
+
+	// cronie and supercronic obey the variable, and Debian's cron does not. A zone in the expression settles it.
+	zone := Variable(s.env, "CRON_TZ")
+	if zone == "" || schedule.HasZone(expr) {
+		return
+	}
+
+	parsed, err := schedule.Parse(expr)
+	if err == nil && !schedule.SameZone(zone, parsed.Zone()) {
+		s.caution("the variable CRON_TZ says %s, but --schedule is read in %s, so runs may be dropped; "+
+			"name the zone that your cron uses, like --schedule 'CRON_TZ=%[1]s %[3]s'", zone, parsed.Zone(), expr)
+	}
+}

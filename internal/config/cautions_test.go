@@ -1,0 +1,60 @@
+package config
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestCautions(t *testing.T) {
+	const prod = "[backends.prod]\nurl = 'redis://h'\n"
+	conf := func(text string) string { return "LOCKRUN_CONFIG=" + file(t, "c.toml", text) }
+	dangling := func(link string) string {
+		path := file(t, link, "")
+		if os.Remove(path) != nil || os.Symlink("gone", path) != nil {
+			t.Fatal("cannot make a link")
+		}
+		return "XDG_CONFIG_HOME=" + strings.TrimSuffix(path, link)
+	}
+
+	for _, c := range []struct{ flags, env, want string }{
+		{},
+		{env: "LOCKRUN_BACKEND=", want: "LOCKRUN_BACKEND is set and empty"},
+		{env: "LOCKRUN_BACKEND=", flags: "-b redis://h"},
+
+		{env: conf(prod), want: "defines [backends.prod]; choose it with -b prod"},
+		{env: conf(prod + "[jobs.other]\nbackend = 'prod'"), want: "defines [backends.prod]"},
+		{env: conf(prod), flags: "-b prod"},
+		{env: conf(prod), flags: "--record prod"},
+		{env: conf(prod + "[jobs.k]\nbackend = ''")},
+
+		{env: dangling("lockrun/config.toml"), want: "config.toml is a link to nothing"},
+		{env: dangling("lockrun"), want: "lockrun is a link to nothing"},
+		{env: "XDG_CONFIG_HOME=" + t.TempDir()},
+
+		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=redis://h", want: "the outer lockrun uses redis://h"},
+		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=sqlite:/srv/shared.db", want: "the outer lockrun uses"},
+		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=sqlite:/var/lib/lockrun/lockrun.db"},
+
+		{flags: "--schedule @daily --schedule @hourly", want: `only "@hourly" counts`},
+		{env: "CRON_TZ=Pacific/Chatham", flags: "--schedule @daily", want: "'CRON_TZ=Pacific/Chatham @daily'"},
+		{env: "CRON_TZ=Pacific/Chatham " + conf("schedule = 'CRON_TZ=UTC @daily'")},
+		{env: "CRON_TZ=Pacific/Chatham"},
+		{env: "CRON_TZ=Local", flags: "--schedule @daily"},
+	} {
+		got := good(t, "--key k "+c.flags+" -- x", strings.Fields(c.env)...).Cautions
+
+		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
+			t.Errorf("%s %s: got %q, want %q", c.env, c.flags, got, c.want)
+		}
+	}
+}
+
+func TestInnerRunIgnoresTheOuterRunsOptions(t *testing.T) {
+	c := good(t, "--key k --run-id r -- x", "LOCKRUN_OWNER=x", "LOCKRUN_RERUN=1", "LOCKRUN_REPLACE=1",
+		"LOCKRUN_STANDBY=1h", "LOCKRUN_COMMAND=y", "LOCKRUN_METRICS_FILE=m")
+
+	if c.Rerun || c.Replace || c.Standby != 0 || c.Command[0] != "x" || c.MetricsFile != "" {
+		t.Errorf("got %+v", c)
+	}
+}

@@ -1,0 +1,38 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// keepOlderJob keeps a line like "LOCKRUN_KEY=db lockrun migrate up" working, which ran the program migrate before
+// lockrun had that verb. It makes argv a run if a variable or a file gives the key, and the program exists.
+func (s *resolver) keepOlderJob(argv []string) (kept bool) {
+	name := s.verb.Name
+	if !s.verb.is(vNew) || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
+		return false
+	}
+
+	run, err := parseArgs(append([]string{"run"}, argv...))
+	if err != nil {
+		return false
+	}
+
+	if !slices.Equal(run.options["config"], s.options["config"]) { // that flag was the program's
+		s.commandLine, s.files, s.problems = run, nil, nil
+		s.readFiles()
+	}
+	s.commandLine = run
+
+	s.cfg.Warnings = append(s.cfg.Warnings, "running the program "+name+", because a variable or a file sets a key; "+
+		"write -- before it, or unset the key to get lockrun's own "+name)
+	return true
+}
+
+func inPath(env []string, program string) bool {
+	return slices.ContainsFunc(filepath.SplitList(Variable(env, "PATH")), func(folder string) bool {
+		info, err := os.Stat(filepath.Join(folder, program))
+		return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+	})
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"slices"
@@ -120,5 +121,27 @@ func TestDoctorComparesClocks(t *testing.T) {
 	for off, want := range map[time.Duration]string{time.Hour: "1h ahead of", -time.Hour: "1h behind"} {
 		_, open := withClock(func() time.Time { return time.Now().Add(off) })
 		invoke(t, open, nil, "doctor").wantRows(t, 0, "advice memory: clock its clock is "+want+" this host's")
+	}
+}
+
+// scoped is a store that says who shares it.
+type scoped struct {
+	backends.Backend
+	err error
+}
+
+func (s scoped) Scope(context.Context) (string, error) { return "schema ops on db-1", s.err }
+
+func TestDoctorNamesTheScope(t *testing.T) {
+	store, open := inMemory()
+	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "doctor").
+		wantRows(t, 0, "scope this host and user only", "advice host settings using the embedded store")
+
+	for err, want := range map[error]string{
+		nil:              "ok memory: scope schema ops on db-1",
+		os.ErrPermission: "advice memory: scope not checked: permission denied",
+	} {
+		open := func(*config.Config) (backends.Backend, error) { return scoped{Backend: store.Open(), err: err}, nil }
+		invoke(t, open, nil, "doctor", "-b", "postgres://db/ops").wantRows(t, 0, want)
 	}
 }

@@ -47,6 +47,7 @@ func (e *Exam) Checks() ([]backends.Check, error) {
 	if e.Cfg.Fallback != nil {
 		err = cmp.Or(err, e.checkStore("fallback ", *e.Cfg.Fallback))
 	}
+	e.checkCautions()
 	e.checkHost()
 	e.checkJob()
 	return e.checks, err
@@ -87,6 +88,9 @@ func (e *Exam) checkStore(role string, store config.Store) error {
 	defer func() { _ = b.Close() }()
 	offset, margin, err := e.measure(b)
 	e.checkOpen(b.Name(), role, err)
+	if err == nil {
+		e.checkScope(b, role, store)
+	}
 	if d, ok := b.(backends.Doctor); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), cfg.BackendTimeout)
 		defer cancel()

@@ -1,9 +1,6 @@
 // Lockrun runs a command under a lease, so that only one host or crontab line runs it at a time.
 //
-//	$ lockrun --key order-reconcile --ttl 45m -- ./reconcile
-//	$ lockrun status
-//	KEY              STATE  HOLDER  AGE    LEFT    ATTEMPT  TOKEN
-//	order-reconcile  held   web-1   2m13s  44m12s  1        7
+//	$ lockrun --key order-reconcile --ttl 45m -- ./reconcile &
 //	$ lockrun --key order-reconcile -- ./reconcile; echo $?
 //	lockrun: skipped: "order-reconcile" is held by web-1 since 2026-11-30T01:00:00Z, until 2026-11-30T01:59:12Z
 //	75
@@ -13,18 +10,19 @@
 // prints nothing unless something went wrong.
 //
 //	lockrun --key KEY [options] -- COMMAND [ARG...]
-//	lockrun status | history | logs | check | unlock | acquire | renew | release | init | doctor | pause | resume | metrics
-//	lockrun help [VERB]
+//	lockrun --key KEY [options] -c LINE
+//	lockrun VERB [options] [ARG...]
 //
-// Leases live in an embedded store (SQLite) unless --backend names another. Each option is also a variable (LOCKRUN_TTL) and a
-// key of a configuration file. See "lockrun help run" for the options, and docs/design.md for the guarantees.
-//
-//go:debug updatemaxprocs=0
+// Leases live in an embedded store (SQLite) unless --backend names another. Most options are also a variable
+// (LOCKRUN_TTL) and a key of a configuration file. See "lockrun help" for the verbs, "lockrun help run" for the options,
+// and docs/design.md for the guarantees.
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"runtime/debug"
 	_ "time/tzdata" // for images without a time zone database
 
 	"github.com/lockrun/lockrun/backends"
@@ -95,7 +93,9 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 		c.ui.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
-		c.ui.Warn("%s", text)
+		if cfg.Verb != "doctor" { // which shows them as findings
+			c.ui.Warn("%s", text)
+		}
 	}
 
 	return verbs[cfg.Verb](c)
@@ -133,14 +133,27 @@ func (c *call) printed(err error, code int) int {
 	return code
 }
 
-// version is set by the linker.
-var version = "devel"
+// version is set by the linker in make and in releases.
+var version string
 
-func doVersion(c *call) int {
-	return c.print(fmt.Sprintf("lockrun %s\n", version))
+// buildVersion falls back to what go install or go build has recorded.
+func buildVersion() string {
+	info, _ := debug.ReadBuildInfo()
+	return cmp.Or(version, moduleVersion(info))
 }
 
-func manual() help.Manual { return help.Manual{Version: version, ExitCodes: exitCodes} }
+func moduleVersion(info *debug.BuildInfo) string {
+	if info == nil || info.Main.Version == "" || info.Main.Version == "(devel)" {
+		return "devel"
+	}
+	return info.Main.Version
+}
+
+func doVersion(c *call) int {
+	return c.print(fmt.Sprintf("lockrun %s\n", buildVersion()))
+}
+
+func manual() help.Manual { return help.Manual{Version: buildVersion(), ExitCodes: exitCodes} }
 
 // doHelp prints the help for lockrun, or for one verb.
 func doHelp(c *call) int {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -13,13 +14,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/lease"
 )
 
 func TestMain(m *testing.M) {
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
-	supervise.Spread()
 	os.Exit(m.Run())
 }
 
@@ -188,7 +187,7 @@ func TestRandomCommandLines(t *testing.T) {
 		if len(problems) == 0 {
 			settled++
 		}
-		if (cfg.Verb == "run" || cfg.Verb == "serve") && len(problems) == 0 || cfg.WhilePID != 0 {
+		if (cfg.Verb == "run" || cfg.Listen != "" || cfg.Watch || cfg.Follow) && len(problems) == 0 || cfg.WhilePID != 0 {
 			continue // these start processes, or go on
 		}
 		got := invoke(t, open, nil, argv...)
@@ -240,4 +239,18 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.env, c.args, got.code, got.err)
 		}
 	}
+}
+
+func TestVersionComesFromTheBuild(t *testing.T) {
+	for recorded, want := range map[string]string{"v1.2.0": "v1.2.0", "(devel)": "devel", "": "devel"} {
+		if got := moduleVersion(&debug.BuildInfo{Main: debug.Module{Version: recorded}}); got != want {
+			t.Errorf("%q gives %q, want %q", recorded, got, want)
+		}
+	}
+}
+
+func TestCautionsNeedNoTerminal(t *testing.T) {
+	_, open := inMemory()
+
+	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "acquire", "--key", "k").want(t, 0, "warning: using the embedded store")
 }

@@ -27,6 +27,7 @@ func TestOptionsAreDocumented(t *testing.T) {
 		"run":      optionTable(func(o *config.Option) bool { return !o.Setting && ofRun(o) }, false),
 		"others":   optionTable(func(o *config.Option) bool { return !o.Setting && !ofRun(o) }, true),
 		"settings": optionTable(func(o *config.Option) bool { return o.Setting }, false),
+		"flags":    "`" + strings.Join(config.FlagsOnly(), "`, `") + "`.\n",
 		"codes":    codeTable(),
 	} {
 		mark := "<!-- " + name + " -->\n"
@@ -81,7 +82,7 @@ func ofRun(o *config.Option) bool { return slices.Contains(config.FindVerb("run"
 
 func verbsOf(o *config.Option) (names []string) {
 	for _, v := range config.Verbs {
-		if slices.Contains(v.Flags(), o) {
+		if slices.Contains(v.Flags(), o) && o.HelpIn(v) == o.Help {
 			names = append(names, v.Name)
 		}
 	}
@@ -179,8 +180,13 @@ func headings(text string) (names []string) {
 
 // TestReadmeNamesEveryStore wants each scheme of stores.go in README.md or on a store's page.
 func TestReadmeNamesEveryStore(t *testing.T) {
+	text := readFile("README.md")
+	for _, page := range must(filepath.Glob("docs/backends/*.md")) {
+		text += readFile(page)
+	}
+
 	for scheme := range drivers {
-		if !strings.Contains(readFile("README.md")+readFile("docs/backends/redis.md")+readFile("docs/backends/postgres.md"), scheme+"://") {
+		if !strings.Contains(text, scheme+"://") {
 			t.Errorf("no document shows a URL that begins with %s://", scheme)
 		}
 	}

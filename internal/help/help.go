@@ -18,7 +18,7 @@ type Manual struct {
 const General = `lockrun runs a command, unless another host is running it already.
 
     lockrun --key nightly -- ./backup.sh
-    lockrun --key nightly --wait 10m -- ./backup.sh
+    lockrun --key nightly -c 'dump | gzip >backup.gz'
     lockrun status
 
 Options that most people need:
@@ -31,8 +31,9 @@ Options that most people need:
         --exit-code skipped=0   exit 0 instead of 75 if the run is skipped
     -v, --verbose               also print what went well
 
-Other commands: status, history, logs, check, serve, metrics, pause, resume,
-unlock, init, doctor, acquire, renew, release, version, completion
+Other commands: crontab, status, history, logs, check, serve, metrics, stop,
+pause, resume, unlock, forget, prune, init, migrate, doctor, acquire, renew,
+release, version, completion
 
 lockrun help run lists all options and exit codes, lockrun help COMMAND
 explains another command, and lockrun help man prints the manual page.
@@ -41,7 +42,7 @@ explains another command, and lockrun help man prints the manual page.
 const footer = `
 D is a duration, like 90s, 1h30m or 1d12h.
 
-You can also set an option with a variable (LOCKRUN_TTL=45m) or in a file
+You can also set most options with a variable (LOCKRUN_TTL=45m) or in a file
 (ttl = "45m"). The first of these wins: option, variable, --config FILE,
 $XDG_CONFIG_HOME/lockrun/config.toml, /etc/lockrun/config.toml.
 `
@@ -95,7 +96,7 @@ func synopsis(o *config.Option) string {
 
 // describe returns an option's help and default, without Markdown.
 func describe(v *config.Verb, o *config.Option) string {
-	text := strings.ReplaceAll(o.Help, "`", "")
+	text := strings.ReplaceAll(o.HelpIn(v), "`", "")
 	switch def := o.DefaultIn(v); def {
 	case "", "none":
 		return text

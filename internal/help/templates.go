@@ -30,6 +30,8 @@ func (m Manual) render(name string) string {
 		"verbs":     func() []*config.Verb { return config.Verbs },
 		"verbNames": verbNames,
 		"flags":     everyFlag,
+		"flagsOnly": func() string { return strings.Join(config.FlagsOnly(), ", ") },
+		"optionsOf": optionsOf,
 		"choices":   m.choices,
 		"synopsis":  synopsis,
 		"describe":  describe,
@@ -56,6 +58,16 @@ func verbNames() string {
 		names = append(names, v.Name)
 	}
 	return strings.Join(names, " ")
+}
+
+// optionsOf returns a verb's options, each with the help that fits this verb.
+func optionsOf(v *config.Verb) (all []*config.Option) {
+	for _, o := range v.Flags() {
+		own := *o
+		own.Help = o.HelpIn(v)
+		all = append(all, &own)
+	}
+	return all
 }
 
 func everyFlag() []config.Option {

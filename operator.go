@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/doctor"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/show"
 	"github.com/lockrun/lockrun/internal/ui"
 	"github.com/lockrun/lockrun/internal/web"
@@ -92,9 +93,10 @@ func doDoctor(c *call) int {
 
 // timingOf returns the timing that a run with this configuration would get.
 func timingOf(cfg *config.Config) doctor.Timing {
-	t := newTiming(backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}, cfg)
-	term, _, _ := t.deadlines(0)
-	return doctor.Timing{Every: t.Every, Grace: t.Grace, Term: term}
+	grant := backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}
+	t := holder.NewTiming(grant, holder.Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace})
+
+	return doctor.Timing{Every: t.Heartbeat, Grace: t.Grace, Term: t.Deadlines(0).Stop}
 }
 
 // doServe serves the web page until TERM or INT.

@@ -1,4 +1,5 @@
-// Package observe reports a run to others: hooks, pings and the result file. Nothing here can delay a run or change its exit code.
+// Package observe reports a run to others: hooks, pings, metrics and the result file. Nothing here can delay a run
+// or change its exit code.
 package observe
 
 import (
@@ -30,6 +31,7 @@ type Observers struct {
 
 	startPing     <-chan struct{} // closed when it is over; nil if there was none
 	stopStartPing context.CancelFunc
+	measured      <-chan struct{} // closed when the metrics are written; nil if there are none
 
 	mu    sync.Mutex
 	hooks map[string][]<-chan struct{} // by event; each is closed when its hook is over
@@ -115,6 +117,9 @@ func (o *Observers) Lost(cause error) {
 func (o *Observers) Ended(rec backends.Record, pingPath string, signals *supervise.Signals) {
 	o.startHooks(eventOf(rec.Outcome), rec, o.startedHooks()) // they may need what the hook for started has made
 	pending := o.startedHooks()
+	if o.measured != nil {
+		pending = append(pending, o.measured)
+	}
 	if o.cfg.Ping != "" {
 		pending = append(pending, o.start(o.ctx, "the ping of the end", func(ctx context.Context) error {
 			// If the start arrived last, the job would seem to be still running.

@@ -12,9 +12,19 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// ping posts body to base with path appended. It retries until ctx ends, which must have a deadline, so the body may arrive
+// ping posts a run record to base with path appended.
+func ping(ctx context.Context, base, path string, record []byte) error {
+	return request{method: http.MethodPost, contentType: "application/json", body: record}.send(ctx, base, path)
+}
+
+type request struct {
+	method, contentType string
+	body                []byte
+}
+
+// send goes to base with path appended. It retries until ctx ends, which must have a deadline, so the body may arrive
 // twice. The error names only the server, because the rest of the URL may be secret.
-func ping(ctx context.Context, base, path string, body []byte) error {
+func (r request) send(ctx context.Context, base, path string) error {
 	to, err := url.Parse(base)
 	if err != nil {
 		return errors.New("the URL is not valid")
@@ -24,7 +34,7 @@ func ping(ctx context.Context, base, path string, body []byte) error {
 	}
 	var last error
 	for pause := 200 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
-		retry, err := post(ctx, to, body)
+		retry, err := r.try(ctx, to)
 		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // a timeout explains less than an earlier error
 			last = err
 		}
@@ -34,16 +44,16 @@ func ping(ctx context.Context, base, path string, body []byte) error {
 	}
 }
 
-// post tries once. It uses half of the remaining time, so that a dead connection leaves time for another.
-func post(ctx context.Context, to *url.URL, body []byte) (retry bool, err error) {
+// try sends once. It uses half of the remaining time, so that a dead connection leaves time for another.
+func (r request) try(ctx context.Context, to *url.URL) (retry bool, err error) {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, 50*time.Millisecond))
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, to.String(), bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, r.method, to.String(), bytes.NewReader(r.body))
 	if err != nil {
 		return false, errors.Unwrap(err) // without the URL
 	}
-	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Type", r.contentType)
 	req.Header.Set("User-Agent", "lockrun")
 	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
 	server := to.Scheme + "://" + to.Host

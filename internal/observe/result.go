@@ -20,11 +20,44 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 	if err := checkTarget(path); err != nil {
 		return err
 	}
+	if kind := ownFile(path); kind != "" {
+		return fmt.Errorf("%s is %s; name another file", path, kind)
+	}
+
 	record, err := ui.JSON(rec)
 	if err == nil {
 		text, _ := ui.JSON(message)
 		err = replaceFile(path, fmt.Appendf(record[:len(record)-1], `,"lockrun_exit_code":%d,"message":%s}`+"\n", code, text))
 	}
+	return explain(path, err)
+}
+
+// ownFile recognises the files that hold leases and totals, which a mistyped option must not replace.
+func ownFile(path string) string {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+
+	head := make([]byte, 16)
+	_, _ = f.Read(head)
+
+	switch {
+	case string(head) == "SQLite format 3\x00":
+		return "a database"
+	case strings.HasPrefix(string(head), "# HELP lockrun_"):
+		return "a metrics file"
+	}
+	return ""
+}
+
+// explain adds the path and a remedy to an error of writing a file.
+func explain(path string, err error) error {
 	cause := cmp.Or(errors.Unwrap(err), err) // without the name of the temporary file
 	switch {
 	case err == nil:

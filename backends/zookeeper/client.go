@@ -1,35 +1,42 @@
 package zookeeper
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
+	"io"
 	"math/rand/v2"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/hedge"
 )
 
 // client asks the servers, over one connection at a time.
 type client struct {
 	hosts    []string
 	dialer   dialer
-	hint     string // what else may be wrong if a server hangs up
-	greeting []byte
+	hint     string        // what else may be wrong if a server hangs up
+	greeting func() []byte // with the current password
+	dialing  chan struct{} // full while somebody looks for a server
 	timeout  time.Duration
 	ensemble atomic.Bool // there are several servers that may lead
 
 	mu      sync.Mutex
 	closed  bool
-	next    int // of the hosts
+	next    int // the host to ask first; guarded by dialing
 	conn    *conn
 	changed chan struct{} // see changes
 }
 
 // newClient begins with any of the hosts, so that not all clients crowd on the first one.
-func newClient(hosts []string, config *tls.Config, greeting []byte, timeout time.Duration) *client {
+func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
 	c := &client{hosts: hosts, dialer: &net.Dialer{}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
-		next: rand.N(len(hosts)), changed: make(chan struct{})}
+		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
 	if config != nil {
 		c.dialer, c.hint = &tls.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
 	}
@@ -51,41 +58,117 @@ func (c *client) Close() error {
 	return nil
 }
 
-// connection returns the current connection, or starts one to the next server.
-func (c *client) connection() (*conn, error) {
+// current returns the connection, or nil if there is none.
+func (c *client) current() (*conn, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
+
+	switch {
+	case c.closed:
 		return nil, errClosed
+	case c.conn == nil, c.conn.life.Err() != nil:
+		return nil, nil
 	}
-	if c.conn == nil || c.conn.life.Err() != nil {
-		c.next++
-		c.conn = connect(c.dialer, c.hosts[c.next%len(c.hosts)], c.greeting, c.wake)
-	}
+
 	return c.conn, nil
 }
 
-// ask sends requests as one batch. If a server does not answer in half the time, ask tries the next one, so a request may be
+// reply is what one server made of a batch.
+type reply struct {
+	conn    *conn
+	answers []answer
+}
+
+// ask sends requests as one batch. If a server does not answer in half the time, ask tries the others, so a request may be
 // carried out twice.
 func (c *client) ask(ctx context.Context, requests ...request) ([]answer, error) {
-	patience := c.timeout
-	if end, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(end))
-	}
-	for try := 0; ; try++ {
-		conn, err := c.connection()
-		if err != nil {
+	const tries = 3
+	patience := hedge.Patience(ctx, c.timeout)
+
+	for try := 1; ; try++ {
+		r, err := c.askOnce(ctx, patience, requests)
+		switch {
+		case err == nil && try < tries && c.needsNewSession(r, requests):
+			r.conn.end(io.EOF)
+		case err == nil:
+			c.ensemble.Store(r.answers[0].zxid>>32 > 0) // only an ensemble has a leader epoch in its zxids
+			return r.answers, nil
+		case ctx.Err() != nil, try == tries, backends.IsPermanent(err):
 			return nil, err
 		}
-		answers, err := conn.ask(ctx, patience/2, requests)
+	}
+}
+
+// needsNewSession reports whether a request was refused because of the server, the session or an outdated password.
+func (c *client) needsNewSession(r reply, requests []request) bool {
+	for i, a := range r.answers {
+		no := a.code
+		if requests[i].op == opMulti {
+			no, _ = result(a)
+		}
+
 		switch {
-		case err == nil: // only an ensemble has a leader epoch in its zxids
-			c.ensemble.Store(answers[0].zxid>>32 > 0)
-			return answers, nil
-		case ctx.Err() != nil, try > len(c.hosts), err == errClosed:
-			return nil, c.unreachable(ctx, conn.host, err)
+		case no.isTemporary():
+			return true
+		case no == codeNoAuth:
+			return !bytes.Equal(r.conn.hello, c.greeting())
 		}
 	}
+
+	return false
+}
+
+func (c *client) askOnce(ctx context.Context, patience time.Duration, requests []request) (reply, error) {
+	select {
+	case c.dialing <- struct{}{}:
+	case <-ctx.Done():
+		return reply{}, c.unreachable(ctx, strings.Join(c.hosts, ","), ctx.Err())
+	}
+
+	conn, err := c.current()
+	if conn == nil && err == nil {
+		defer func() { <-c.dialing }()
+		return c.dial(ctx, patience, requests)
+	}
+
+	<-c.dialing
+	if err != nil {
+		return reply{}, err
+	}
+
+	answers, err := conn.ask(ctx, patience, requests)
+
+	return reply{conn: conn, answers: answers}, c.unreachable(ctx, conn.host, err)
+}
+
+// dial sends requests on new connections, and keeps the first one that is answered.
+func (c *client) dial(ctx context.Context, patience time.Duration, requests []request) (reply, error) {
+	c.next++
+	first, hello := c.next, c.greeting()
+
+	r, err := hedge.First(ctx, len(c.hosts), func(ctx context.Context, i int) (reply, error) {
+		conn := connect(c.dialer, c.hosts[(first+i)%len(c.hosts)], hello, c.wake)
+
+		answers, err := conn.ask(ctx, patience, requests)
+		if err != nil {
+			conn.end(err)
+		}
+
+		return reply{conn: conn, answers: answers}, c.unreachable(ctx, conn.host, err)
+	}, func(late reply) { late.conn.end(errClosed) })
+	if err != nil {
+		return r, err
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.conn = r.conn
+	if c.closed {
+		c.conn.end(errClosed)
+	}
+
+	return r, nil
 }
 
 // changes returns a channel that is closed when a watched node changes. It is also closed when the connection ends, since the

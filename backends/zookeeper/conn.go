@@ -15,17 +15,20 @@ import (
 )
 
 var (
-	errClosed       = errors.New("the store is closed")
+	errClosed    = errors.New("the store is closed")
+	errNeedsSASL = backends.Permanent("the server requires SASL, or another login that is missing",
+		"lockrun has no SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
 	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
 )
 
 // conn is a connection to one server. Requests may be sent while it is still being made, and are answered in order.
 type conn struct {
-	host string
-	out  chan *batch
-	life context.Context // its cause says why the connection ended
-	end  context.CancelCauseFunc
-	gone chan struct{} // closed when nothing more will be sent
+	host  string
+	hello []byte // has the login
+	out   chan *batch
+	life  context.Context // its cause says why the connection ended
+	end   context.CancelCauseFunc
+	gone  chan struct{} // closed when nothing more will be sent
 
 	mu   sync.Mutex
 	sent []*batch // those that are not fully answered
@@ -46,7 +49,7 @@ type dialer interface {
 // connect returns at once. hello is sent before any request. changed is called when a watched node has changed, and when the
 // connection has ended.
 func connect(d dialer, host string, hello []byte, changed func()) *conn {
-	c := &conn{host: host, out: make(chan *batch), gone: make(chan struct{})}
+	c := &conn{host: host, hello: hello, out: make(chan *batch), gone: make(chan struct{})}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	go func() {
 		nc, err := d.DialContext(c.life, "tcp", host)
@@ -131,6 +134,8 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		}
 		a := answer{int64(binary.BigEndian.Uint64(p[4:])), code(binary.BigEndian.Uint32(p[12:])), p[16:]}
 		switch number := int32(binary.BigEndian.Uint32(p)); {
+		case a.code == codeNeedsSASL:
+			return errNeedsSASL
 		case number == -1:
 			changed()
 		case number > 0: // 0 and -4 are about the session and the login

@@ -23,7 +23,7 @@ func (s silent) DialContext(context.Context, string, string) (net.Conn, error) {
 func TestSilentServer(t *testing.T) {
 	hello := make([]byte, 4, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		c, dialled := newClient([]string{"h"}, nil, hello, 4*time.Second), make(silent, 10)
+		c, dialled := newClient([]string{"h"}, nil, func() []byte { return hello }, 4*time.Second), make(silent, 10)
 		c.dialer = dialled
 		_, _ = c.ask(t.Context(), request{op: opClose})
 		if first, second := <-dialled, <-dialled; second.Sub(first) != 2*time.Second {

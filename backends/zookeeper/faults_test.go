@@ -18,8 +18,7 @@ import (
 func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	certs := testserver.NewCerts(t)
 	secure := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{TLS: certs})
-	with := func(url, login string) string { return strings.Replace(url, "://", "://"+login+"@", 1) }
-	driver.Init(t, with(plain.URL("/closed"), "me:right"))
+	driver.Init(t, withLogin(plain.URL("/closed"), "me:right"))
 	backendtest.Acquire(t, driver.Init(t, secure.URL("/x")), "k")
 	at := func(url string) backends.Store { return driver.Open(t, url) }
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at("zookeeper://" + addr) })
@@ -30,7 +29,7 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+certs.File), backendtest.Permanent, "check cert")
 	backendtest.Refuses(t, at(plain.URL("/nobody/made/this")), backendtest.Permanent, "run lockrun init")
 	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without a login")
-	backendtest.Refuses(t, at(with(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, at(withLogin(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check user and password")
 
 	s := driver.Init(t, plain.URL("/shared"))
 	if _, err := s.ask(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {

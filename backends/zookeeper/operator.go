@@ -1,18 +1,22 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// refused returns the permanent error for a server's error code.
+// refused returns the error for a server's error code.
 func (s *Store) refused(c code) error {
 	e := &backends.Error{Err: fmt.Errorf("the server answers with error %d", c), Remedy: "check the path in the URL, and the server's log", Permanent: true}
 	switch {
+	case c.isTemporary():
+		e.Remedy, e.Permanent = "check the server's load and log", false
+	case c == codeOverQuota:
+		e.Err, e.Remedy = errors.New("its path has used up its quota"), "raise the quota with setquota, and run lockrun prune"
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"
 	case c == codeNoAuth && s.login:
@@ -23,43 +27,61 @@ func (s *Store) refused(c code) error {
 	return e
 }
 
+// firstRefusal returns the error for the first answer that is neither a success nor a conflict.
+func (s *Store) firstRefusal(answers []answer) error {
+	for _, a := range answers {
+		if a.code != 0 && !a.code.isConflict() {
+			return s.refused(a.code)
+		}
+	}
+
+	return nil
+}
+
+// stuck is the error for a document whose transactions keep failing.
+func (s *Store) stuck(name string) error {
+	return &backends.Error{Err: fmt.Errorf("the node %s cannot be changed", s.path(name)),
+		Remedy: "check whether another program writes it, or keeps nodes below it"}
+}
+
 // unreachable is the error for a server that has not answered.
 func (c *client) unreachable(ctx context.Context, host string, err error) error {
 	if backends.IsHangUp(err) {
 		return &backends.Error{Err: fmt.Errorf("%s: it closed the connection", host),
-			Remedy: "it may have lost the other servers, be full (maxClientCnxns), or " + c.hint}
+			Remedy: "it may have lost the other servers, be full (maxClientCnxns), require SASL, or " + c.hint}
 	}
 	return backends.Unreachable(ctx, host, err)
 }
 
-// nodes returns the nodes that Init creates, parents first.
-func (s *Store) nodes() (all []string) {
-	for i, c := range s.root + "/" {
+// parents returns the nodes above the root, from the top. Init leaves them open, since other programs may need them too.
+func (s *Store) parents() (all []string) {
+	for i, c := range s.root {
 		if c == '/' && i > 0 {
 			all = append(all, s.root[:i])
 		}
 	}
-	return append(all, s.root+"/clock")
+
+	return all
 }
 
 // Init implements backends.Initer. Parents may already exist in places where we may not create nodes, so it succeeds if the clock
 // can be written in the end.
 func (s *Store) Init(ctx context.Context) error {
 	var all []request
-	for _, node := range s.nodes() {
-		all = append(all, create(node, s.login))
+	for _, parent := range s.parents() {
+		all = append(all, create(parent, false))
 	}
-	answers, err := s.ask(ctx, all...)
+
+	answers, err := s.ask(ctx, append(all, create(s.root, s.login), create(s.path("clock"), s.login))...)
 	if err != nil {
 		return err
 	}
-	if _, _, err = s.read(ctx); err == nil {
-		return nil
+
+	if _, _, err := s.read(ctx); err != nil {
+		return cmp.Or(s.firstRefusal(answers), err)
 	}
-	if i := slices.IndexFunc(answers, func(a answer) bool { return a.code != 0 && a.code != codeNodeExists }); i >= 0 {
-		return s.refused(answers[i].code)
-	}
-	return err
+
+	return nil
 }
 
 // InitPlan implements backends.Initer, with commands for zkCli.sh.
@@ -68,20 +90,13 @@ func (s *Store) InitPlan() string {
 	if s.login {
 		plan, rights = "addauth digest USER:PASSWORD\n", " auth::cdrwa"
 	}
-	for _, node := range s.nodes() {
+
+	for _, parent := range s.parents() {
+		plan += "create " + parent + ` ""` + "\n"
+	}
+
+	for _, node := range []string{s.root, s.path("clock")} {
 		plan += "create " + node + ` ""` + rights + "\n"
 	}
 	return plan
-}
-
-// Doctor implements backends.Doctor.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	return append(backends.CheckWrites(ctx, s, "never"), backends.CheckServers(s, len(s.hosts), func(i int) error {
-		c := connect(s.dialer, s.hosts[i], s.greeting, func() {})
-		defer c.end(errClosed)
-		if _, err := c.ask(ctx, s.timeout/2, []request{about(opExists, s.root, 0)}); err != nil {
-			return s.unreachable(ctx, c.host, err)
-		}
-		return nil
-	}))
 }

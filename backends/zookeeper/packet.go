@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 )
 
@@ -34,11 +35,30 @@ type answer struct {
 type code int32
 
 const (
-	codeNoNode     code = -101
-	codeNoAuth     code = -102
-	codeNodeExists code = -110
-	codeNotTried   code = -2 // since another request of the transaction was refused
+	codeNotTried       code = -2 // since another request of the transaction was refused
+	codeConnectionLoss code = -4
+	codeTimeout        code = -7
+	codeNoNode         code = -101
+	codeNoAuth         code = -102
+	codeBadVersion     code = -103
+	codeNodeExists     code = -110
+	codeNotEmpty       code = -111
+	codeSessionExpired code = -112
+	codeSessionMoved   code = -118
+	codeNeedsSASL      code = -124
+	codeOverQuota      code = -125
+	codeThrottled      code = -127
 )
+
+// isConflict reports whether the nodes are not as the request expected.
+func (c code) isConflict() bool {
+	return c == codeNoNode || c == codeBadVersion || c == codeNodeExists || c == codeNotEmpty
+}
+
+// isTemporary reports whether the same request may work later, or in another session.
+func (c code) isTemporary() bool {
+	return slices.Contains([]code{codeConnectionLoss, codeTimeout, codeSessionExpired, codeSessionMoved, codeThrottled}, c)
+}
 
 func number(b []byte, n int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(n)) }
 func text(b []byte, s string) []byte  { return append(number(b, int32(len(s))), s...) }
@@ -56,10 +76,17 @@ func about(op int32, path string, watch byte) request {
 
 const anyVersion = -1
 
-func remove(path string) request { return request{opDelete, number(text(nil, path), anyVersion)} }
+func remove(path string) request    { return removeAt(path, anyVersion) }
+func set(path, data string) request { return setAt(path, data, anyVersion) }
 
-func set(path, data string) request {
-	return request{opSet, number(text(text(nil, path), data), anyVersion)}
+// removeAt fails unless the node was written this many times.
+func removeAt(path string, writes int32) request {
+	return request{op: opDelete, body: number(text(nil, path), writes)}
+}
+
+// setAt fails unless the node was written this many times.
+func setAt(path, data string, writes int32) request {
+	return request{op: opSet, body: number(text(text(nil, path), data), writes)}
 }
 
 // create returns the request for an empty node. With a login only that user may use it, otherwise everybody.
@@ -118,6 +145,9 @@ func children(body []byte) (names []string) {
 func mtime(body []byte) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-68+24:]))).UTC()
 }
+
+// writesOf is how often a node was written since it was created. ZooKeeper calls that its version.
+func writesOf(body []byte) int32 { return int32(binary.BigEndian.Uint32(body[len(body)-68+32:])) }
 
 // result parses the answer to a transaction. On success, the body is that of its last request.
 func result(a answer) (code, []byte) {

@@ -1,9 +1,7 @@
 // Package zookeeper keeps documents as nodes of ZooKeeper.
 //
-// The document k/nightly is the node /lockrun/k/nightly. Its first line is its version, a random word. Beside it is an empty
-// node that is named by that word, /lockrun/k/nightly.WORD, and each write replaces that node in the same transaction. So it
-// fails if somebody else was faster. ZooKeeper's own version numbers would not do: they restart if a node is recreated, and
-// go back if the servers are restored from a backup.
+// The document k/nightly is the node /lockrun/k/nightly. Its first line is its version. write.go says how a write proves
+// that this has not changed.
 //
 // Only a write reveals the leader's clock. So each question begins with a write of the node /lockrun/clock. It also brings the
 // server that answers up to date, which may be behind the others.
@@ -15,9 +13,7 @@ package zookeeper
 import (
 	"cmp"
 	"context"
-	"maps"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +40,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	root := cmp.Or(strings.TrimSuffix(u.Path, "/"), "/lockrun")
+	root := cmp.Or(strings.TrimRight(u.Path, "/"), "/lockrun")
 	switch {
 	case len(u.Hosts) == 0:
 		return nil, u.Wrong("it names no host", example)
@@ -55,7 +51,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 	named := *u
 	named.Path = root
-	c := newClient(u.Addrs("2181"), tls, greeting(u.User, u.Password), o.WithDefaults().Timeout)
+	hello := func() []byte { return greeting(u.User, u.CurrentPassword()) }
+	c := newClient(u.Addrs("2181"), tls, hello, o.WithDefaults().Timeout)
 	return &Store{client: c, name: named.String(), root: root, login: u.User != "", readOnly: o.ReadOnly}, nil
 }
 
@@ -94,130 +91,103 @@ func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.
 
 func (s *Store) path(name string) string { return s.root + "/" + name }
 
-func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+// aboutEach returns the same read request for each name.
+func (s *Store) aboutEach(op int32, names []string) []request {
 	questions := make([]request, len(names))
 	for i, name := range names {
-		questions[i] = about(opGet, s.path(name), 0)
+		questions[i] = about(op, s.path(name), 0)
 	}
-	answers, now, err := s.read(ctx, questions...)
+
+	return questions
+}
+
+// itemOf returns the document in the answer to opGet.
+func itemOf(name string, a answer) backends.Item {
+	item := backends.Item{Name: name}
+	if a.code == 0 {
+		data, _ := cutText(a.body)
+		item.Version, item.Data = backends.Unstamp(data)
+	}
+
+	return item
+}
+
+func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	answers, now, err := s.read(ctx, s.aboutEach(opGet, names)...)
 	if err != nil {
 		return nil, now, err
 	}
+
 	items := make([]backends.Item, len(names))
 	for i, a := range answers {
-		if items[i].Name = names[i]; a.code == 0 {
-			data, _ := cutText(a.body)
-			items[i].Version, items[i].Data = backends.Unstamp(data)
-		}
+		items[i] = itemOf(names[i], a)
 	}
+
 	return items, now, nil
 }
 
-func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	is := backends.Item{Name: name, Data: data}
-	node, stamped := s.path(name), []byte(nil)
-	is.Version, stamped = backends.Stamp(data)
-	first := create(node, s.login)
-	if version != "" {
-		first = remove(node + "." + version)
-	}
-	write := []request{multi(first, create(node+"."+is.Version, s.login), set(node, string(stamped)))}
-	for {
-		answers, err := s.ask(ctx, write...)
-		if err != nil {
-			return backends.Item{}, time.Time{}, err
-		}
-		no, body := result(answers[len(answers)-1])
-		switch {
-		case no == 0:
-			return is, mtime(body), nil
-		case no == codeNodeExists, no == codeNoNode && version != "":
-			found, now, err := backends.Conflict(ctx, s, name)
-			if found.Version == is.Version { // an earlier try wrote it, and its answer was lost
-				err = nil
-			}
-			return found, now, err
-		case no == codeNoNode && len(write) == 1:
-			write = append(s.folders(name), write...)
-		default:
-			return backends.Item{}, time.Time{}, s.refused(no)
-		}
-	}
-}
+// List looks into a folder, and then into many of its folders at once. ZooKeeper cannot list a part of a folder.
+func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
+	const atOnce = 1000
 
-// folders returns the requests that create a document's parents, which may already exist.
-func (s *Store) folders(name string) (all []request) {
-	for i, c := range name {
-		if c == '/' {
-			all = append(all, create(s.path(name[:i]), s.login))
-		}
-	}
-	return all
-}
+	for pending := []string{strings.TrimSuffix(prefix, "/")}; len(pending) > 0; {
+		some := pending[:min(len(pending), atOnce)]
+		pending = pending[len(some):]
 
-// List looks into a folder, and then into all folders in it at once. A document is a node with its version beside it.
-func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
-	documents := map[string]bool{}
-	for folders := []string{strings.TrimSuffix(prefix, "/")}; len(folders) > 0; {
-		questions := make([]request, len(folders))
-		for i, f := range folders {
-			questions[i] = about(opChildren, s.path(f), 0)
-		}
-		answers, _, err := s.read(ctx, questions...)
+		answers, _, err := s.read(ctx, append(s.aboutEach(opGet, some), s.aboutEach(opChildren, some)...)...)
 		if err != nil {
 			return nil, err
 		}
-		var nodes []string
-		for i, a := range answers {
-			for _, child := range children(a.body) {
-				if name, _, isVersion := strings.Cut(folders[i]+"/"+child, "."); isVersion {
-					documents[name] = true
-				} else {
-					nodes = append(nodes, name)
-				}
+
+		for i, name := range some {
+			if strings.HasPrefix(name, prefix) && isVersion(itemOf(name, answers[i]).Version) { // its marker is missing
+				names = append(names, name)
+				continue
 			}
+
+			marked, others := splitByMarker(name, children(answers[len(some)+i].body))
+			names = append(names, marked...)
+			pending = append(pending, others...)
 		}
-		folders = slices.DeleteFunc(nodes, func(name string) bool { return documents[name] })
 	}
-	return slices.Collect(maps.Keys(documents)), nil
+
+	return names, nil
 }
 
-// Delete skips a document that is being written at the same moment.
-func (s *Store) Delete(ctx context.Context, names ...string) error {
-	items, _, err := s.Load(ctx, names...)
-	if err != nil {
-		return err
-	}
-	var all []request
-	for _, it := range items {
-		if it.Version != "" {
-			node := s.path(it.Name)
-			all = append(all, multi(remove(node+"."+it.Version), remove(node)))
+// splitByMarker sorts the nodes of a folder into those with a marker beside them, which are documents, and the others.
+func splitByMarker(folder string, nodes []string) (marked, others []string) {
+	hasMarker := map[string]bool{}
+	for _, child := range nodes {
+		if name, _, isMarker := strings.Cut(child, "."); isMarker {
+			hasMarker[name] = true
 		}
 	}
-	if len(all) == 0 {
-		return nil
-	}
-	answers, err := s.ask(ctx, all...)
-	for _, a := range answers {
-		if no, _ := result(a); no != 0 && no != codeNoNode {
-			return s.refused(no)
+
+	for _, child := range nodes {
+		switch {
+		case hasMarker[child]:
+			marked = append(marked, folder+"/"+child)
+		case !strings.Contains(child, "."):
+			others = append(others, folder+"/"+child)
 		}
 	}
-	return err
+
+	return marked, others
 }
 
-// Watch implements backends.Watcher. It watches the node of the version, or waits for a document to appear.
+// Watch implements backends.Watcher. Only opExists can watch a node that does not exist yet.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
-	node, want := s.path(name), codeNoNode
-	if version != "" {
-		node, want = node+"."+version, 0
-	}
 	changed := s.changes()
-	answers, err := s.ask(ctx, about(opExists, node, 1))
-	if err != nil || answers[0].code != want {
+
+	answers, err := s.ask(ctx, about(opExists, s.path(name), 1), about(opGet, s.path(name), 0))
+	if err == nil {
+		err = s.firstRefusal(answers)
+	}
+
+	if err != nil || itemOf(name, answers[1]).Version != version {
 		return err
 	}
+
 	select {
 	case <-changed:
 		return nil

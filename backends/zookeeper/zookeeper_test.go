@@ -21,6 +21,13 @@ func TestStore(t *testing.T) {
 	t.Run("errors", func(t *testing.T) { testErrors(t, server) })
 	t.Run("lost answers", func(t *testing.T) { testLostAnswers(t, server) })
 	t.Run("a reader", func(t *testing.T) { testReader(t, server) })
+	t.Run("a deleted node", func(t *testing.T) { testDeletedNode(t, server) })
+	t.Run("a deleted marker", func(t *testing.T) { testDeletedMarker(t, server) })
+	t.Run("mixed writers", func(t *testing.T) { testMixedWriters(t, server) })
+	t.Run("a shared parent", func(t *testing.T) { testSharedParent(t, server) })
+	t.Run("a rotated password", func(t *testing.T) { testRotatedPassword(t, server) })
+	t.Run("a hanging server", func(t *testing.T) { testHangingServer(t, server) })
+	t.Run("doctor", func(t *testing.T) { testDoctor(t, server) })
 	t.Run("a frozen server", func(t *testing.T) { testFrozenServer(t, server) })
 	t.Run("lost data", func(t *testing.T) { testLostData(t, server) })
 }

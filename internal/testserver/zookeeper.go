@@ -14,7 +14,8 @@ import (
 
 // ZooKeeperConfig configures a server.
 type ZooKeeperConfig struct {
-	TLS *Certs // require TLS and a client certificate
+	TLS         *Certs // require TLS and a client certificate
+	RequireSASL bool   // close the sessions of all other clients
 }
 
 // ZooKeeper is one ZooKeeper server, alone or in an ensemble.
@@ -91,6 +92,9 @@ func (z *ZooKeeper) configuration() string {
 	if c := z.config.TLS; c != nil {
 		text += fmt.Sprintf("secureClientPort=%d\nsecureClientPortAddress=127.0.0.1\nserverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n"+
 			"ssl.clientAuth=need\nssl.keyStore.location=%s\nssl.keyStore.type=PEM\nssl.trustStore.location=%s\nssl.trustStore.type=PEM\n", z.port, c.both(), c.File)
+	}
+	if z.config.RequireSASL {
+		text += "sessionRequireClientSASLAuth=true\nauthProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n"
 	}
 	return text
 }

@@ -1,0 +1,160 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// administer sends requests as somebody with another client would.
+func administer(t *testing.T, s *Store, steps ...request) {
+	t.Helper()
+
+	answers, err := s.ask(t.Context(), multi(steps...))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if no, _ := result(answers[0]); no != 0 {
+		t.Fatalf("error %d", no)
+	}
+}
+
+func childrenOf(t *testing.T, s *Store, name string) []string {
+	t.Helper()
+
+	answers, _, err := s.read(t.Context(), about(opChildren, s.path(name), 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return children(answers[0].body)
+}
+
+func document(t *testing.T, s *Store, name string) backends.Item {
+	t.Helper()
+
+	items, _, err := s.Load(t.Context(), name)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return items[0]
+}
+
+// deleteAll deletes a node with its children, and leaves its sibling.
+func deleteAll(t *testing.T, s *Store, name string) {
+	t.Helper()
+
+	for _, child := range childrenOf(t, s, name) {
+		administer(t, s, remove(s.path(name+"/"+child)))
+	}
+
+	administer(t, s, remove(s.path(name)))
+}
+
+// siblingOnly writes like release 388f6f7, which knows only the marker beside a node.
+type siblingOnly struct {
+	*Store
+	t *testing.T
+}
+
+func (s siblingOnly) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	at := s.path(name)
+	first := remove(at + "." + version)
+	if version == "" {
+		first = create(at, false)
+	}
+
+	if _, err := s.ask(ctx, s.folders(name)...); err != nil {
+		s.t.Fatal(err)
+	}
+
+	next, stamped := backends.Stamp(data)
+	administer(s.t, s.Store, first, create(at+"."+next, false), set(at, string(stamped)))
+
+	return document(s.t, s.Store, name), time.Now(), nil
+}
+
+func testDeletedNode(t *testing.T, server *testserver.ZooKeeper) {
+	s := driver.Init(t, server.URL("/deleted"))
+	older := siblingOnly{Store: s, t: t}
+
+	for key, rival := range map[string]backends.Store{"same": s, "older": older} {
+		first := backendtest.Acquire(t, s, key)
+		deleteAll(t, s, "k/"+key)
+		second := backendtest.Acquire(t, rival, key)
+
+		if err := first.Renew(t.Context(), time.Hour); !errors.Is(err, backends.ErrLost) {
+			t.Errorf("beside the %s release, the first holder got %v", key, err)
+		}
+
+		backendtest.Release(t, second)
+	}
+
+	if nodes := childrenOf(t, s, "k"); len(nodes) != 4 {
+		t.Errorf("two keys have the nodes %v", nodes)
+	}
+
+	// An older holder notices nothing, so the newer one has to yield.
+	first := backendtest.Acquire(t, older, "blind")
+	deleteAll(t, s, "k/blind")
+	second := backendtest.Acquire(t, s, "blind")
+	backendtest.Renew(t, first)
+
+	if err := second.Renew(t.Context(), time.Hour); !errors.Is(err, backends.ErrLost) {
+		t.Errorf("the overwritten holder got %v", err)
+	}
+}
+
+func testDeletedMarker(t *testing.T, server *testserver.ZooKeeper) {
+	s := driver.Init(t, server.URL("/markers"))
+	held := backendtest.Acquire(t, s, "k")
+
+	for _, marker := range []string{"k/k.", "k/k/"} {
+		version := document(t, s, "k/k").Version
+		administer(t, s, remove(s.path(marker+version)))
+
+		backendtest.Sees(t, s, 1)
+
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(50*time.Millisecond, cancel)
+		if err := s.Watch(ctx, "k/k", version); err == nil {
+			t.Error("Watch returned without a change")
+		}
+
+		if err := held.Renew(backendtest.Within(t, 10*time.Second), time.Hour); err != nil {
+			t.Fatalf("without %s: %v", marker, err)
+		}
+	}
+}
+
+// Both releases take turns, and deleting leaves neither markers nor folders.
+func testMixedWriters(t *testing.T, server *testserver.ZooKeeper) {
+	s := driver.Init(t, server.URL("/mixed"))
+	older := siblingOnly{Store: s, t: t}
+	names := []string{"w/x/1", "r/x/1/id", "k/x"}
+
+	for _, writer := range []backends.Store{older, s, s, older, s, older} {
+		for _, name := range names {
+			if _, _, err := writer.Swap(t.Context(), name, document(t, s, name).Version, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+
+	if err := s.Delete(t.Context(), names...); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, folder := range []string{"k", "r", "w"} {
+		if left := childrenOf(t, s, folder); left != nil {
+			t.Errorf("%s still has %v", folder, left)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Scope implements backends.Scoped. An ensemble has no name.
+func (s *Store) Scope(context.Context) (string, error) {
+	return fmt.Sprintf("path %s on the ensemble of %s", s.root, strings.Join(s.hosts, ",")), nil
+}
+
+// Doctor implements backends.Doctor.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	no, err := s.tryWrite(ctx)
+	if no != 0 {
+		err = s.refused(no)
+	}
+
+	checks := []backends.Check{backends.Checked(s, "write", "leases can be taken", err)}
+	switch {
+	case no == codeNoNode:
+		checks = append(checks, backends.Checked(s, "chroot", "", err))
+	case no == codeNoAuth:
+		checks = append(checks, backends.Checked(s, "rights", "", err))
+	case err != nil:
+		checks = append(checks, backends.Checked(s, "session", "", err))
+	default:
+		checks = append(checks,
+			backends.Checked(s, "chroot", s.root+" exists", nil),
+			backends.Checked(s, "rights", "nodes can be read, written, created and deleted", nil),
+			backends.Checked(s, "quorum", "a write was confirmed", nil),
+			s.checkQuota(ctx))
+	}
+
+	return append(checks, backends.CheckServers(s, len(s.hosts), func(i int) error {
+		c := connect(s.dialer, s.hosts[i], s.greeting(), func() {})
+		defer c.end(errClosed)
+
+		_, err := c.ask(ctx, s.timeout/2, []request{about(opExists, s.root, 0)})
+
+		return s.unreachable(ctx, c.host, err)
+	}))
+}
+
+// tryWrite uses each right that a run needs, in transactions that leave nothing behind.
+func (s *Store) tryWrite(ctx context.Context) (code, error) {
+	probe := func(name string) request {
+		return multi(set(s.path("clock"), ""), create(s.path(name), s.login), remove(s.path(name)))
+	}
+
+	answers, err := s.ask(ctx, probe("~"), probe("k/~"), about(opGet, s.path("k"), 0))
+	if err != nil {
+		return 0, err
+	}
+
+	inRoot, _ := result(answers[0])
+	inKeys, _ := result(answers[1])
+	if inKeys == codeNoNode { // the first run creates that folder
+		return inRoot, nil
+	}
+
+	return cmp.Or(inKeys, answers[2].code), nil
+}
+
+// checkQuota compares use and limits. A path and its parents can have only one quota between them.
+func (s *Store) checkQuota(ctx context.Context) backends.Check {
+	for _, at := range append(s.parents(), s.root) {
+		quota := "/zookeeper/quota" + at
+		answers, _, err := s.read(ctx, about(opGet, quota+"/zookeeper_limits", 0), about(opGet, quota+"/zookeeper_stats", 0))
+		if err != nil {
+			return backends.Checked(s, "size", "not checked: the quota cannot be read", nil)
+		}
+
+		if answers[0].code == codeNoNode {
+			continue
+		}
+
+		limits, used := quotaOf(answers[0]), quotaOf(answers[1])
+		share := 0.0
+		for limit, use := range map[string]string{
+			"count": "count", "countHardLimit": "count", "bytes": "bytes", "byteHardLimit": "bytes",
+		} {
+			if limits[limit] > 0 {
+				share = max(share, used[use]/limits[limit])
+			}
+		}
+
+		check := backends.Checked(s, "size", fmt.Sprintf("%s uses %.0f%% of its quota", at, 100*share), nil)
+		if share >= 0.8 {
+			check.Remedy = "run lockrun prune, or raise the quota with setquota"
+		}
+
+		return check
+	}
+
+	return backends.Checked(s, "size", "the path has no quota; the servers' memory is not checked", nil)
+}
+
+// quotaOf parses a node like "count=5,bytes=-1=;countHardLimit=9".
+func quotaOf(a answer) map[string]float64 {
+	data, _ := cutText(a.body)
+
+	numbers := map[string]float64{}
+	for _, match := range regexp.MustCompile(`(\w+)=(\d+)`).FindAllStringSubmatch(string(data), -1) {
+		numbers[match[1]], _ = strconv.ParseFloat(match[2], 64)
+	}
+
+	return numbers
+}

@@ -38,8 +38,8 @@ func (*loginRequest) ApiKey() protocol.ApiKey     { return protocol.SaslAuthenti
 func (*loginAnswer) ApiKey() protocol.ApiKey      { return protocol.SaslAuthenticate }
 
 type topicOf[P any] struct {
-	Topic      string `kafka:"min=v0,max=v9"`
-	Partitions []P    `kafka:"min=v0,max=v9"`
+	Topic      string `kafka:"min=v0,max=v10"`
+	Partitions []P    `kafka:"min=v0,max=v10"`
 }
 
 // inTopic is a request about our partition.
@@ -67,29 +67,34 @@ type produceAnswer struct {
 	}] `kafka:"min=v7,max=v7"`
 }
 
+// fetchRequest has the first version that may read a topic with zstd.
 type fetchRequest struct {
-	Replica, MaxWait, MinBytes, MaxBytes int32             `kafka:"min=v5,max=v5"`
-	Isolation                            int8              `kafka:"min=v5,max=v5"`
-	Topics                               []topicOf[wanted] `kafka:"min=v5,max=v5"`
+	Replica, MaxWait, MinBytes, MaxBytes int32             `kafka:"min=v10,max=v10"`
+	Isolation                            int8              `kafka:"min=v10,max=v10"`
+	Session, SessionEpoch                int32             `kafka:"min=v10,max=v10"`
+	Topics                               []topicOf[wanted] `kafka:"min=v10,max=v10"`
+	Forgotten                            []topicOf[int32]  `kafka:"min=v10,max=v10"`
 }
 
 type wanted struct {
-	Partition     int32 `kafka:"min=v5,max=v5"`
-	Offset, Start int64 `kafka:"min=v5,max=v5"`
-	MaxBytes      int32 `kafka:"min=v5,max=v5"`
+	Partition, LeaderEpoch int32 `kafka:"min=v10,max=v10"`
+	Offset, Start          int64 `kafka:"min=v10,max=v10"`
+	MaxBytes               int32 `kafka:"min=v10,max=v10"`
 }
 
 type fetchAnswer struct {
-	Throttle int32 `kafka:"min=v5,max=v5"`
+	Throttle int32 `kafka:"min=v10,max=v10"`
+	Code     int16 `kafka:"min=v10,max=v10"`
+	Session  int32 `kafka:"min=v10,max=v10"`
 	Topics   []topicOf[struct {
-		Partition          int32 `kafka:"min=v5,max=v5"`
-		Code               int16 `kafka:"min=v5,max=v5"`
-		End, Stable, Start int64 `kafka:"min=v5,max=v5"`
+		Partition          int32 `kafka:"min=v10,max=v10"`
+		Code               int16 `kafka:"min=v10,max=v10"`
+		End, Stable, Start int64 `kafka:"min=v10,max=v10"`
 		Aborted            []struct {
-			Producer, Offset int64 `kafka:"min=v5,max=v5"`
-		} `kafka:"min=v5,max=v5"`
-		Records protocol.RecordSet `kafka:"min=v5,max=v5"`
-	}] `kafka:"min=v5,max=v5"`
+			Producer, Offset int64 `kafka:"min=v10,max=v10"`
+		} `kafka:"min=v10,max=v10"`
+		Records protocol.RecordSet `kafka:"min=v10,max=v10"`
+	}] `kafka:"min=v10,max=v10"`
 }
 
 type offsetsRequest struct {

@@ -1,80 +1,45 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
-	"net"
-	"strings"
-	"sync/atomic"
+	"slices"
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/hedge"
 )
-
-// target is what the URL says.
-type target struct {
-	name, topic string
-	brokers     []string
-	login       *login // nil: none
-	dialer      interface {
-		DialContext(ctx context.Context, network, addr string) (net.Conn, error)
-	}
-	several *atomic.Bool // other brokers may come to lead the partition
-}
 
 // link is a connection to the partition's leader, for one caller at a time.
 type link struct {
 	target
-	wait   time.Duration  // for new records
+	session
+	first int // which broker is asked first
+}
+
+// session is a connection to one broker.
+type session struct {
 	conn   *protocol.Conn // nil: none
 	broker string         // the address of conn
-	first  int            // which broker of the URL is asked first
 
 	// What the last answers said.
 	answer
+	appended   int64            // the offset of the record that was written
+	cluster    string           // its id
 	nodes      map[int32]string // the addresses of all brokers
 	controller string
+	partitions []replicated      // all of the topic
 	partition  replicated        // that has the log
 	settings   map[string]string // of the topic; none if the user may not see them
 	edges      []int64           // the start and the end of the log; -1 if this broker does not lead the partition
+	mechanisms []string          // for a login
 	challenge  string            // at the login
 }
-
-const example = "kafka://b1:9092,b2:9092/topic"
-
-// Open does not use the network.
-func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
-	if err := u.Only("sasl", "tls", "ca", "cert", "key", "server_name"); err != nil {
-		return nil, err
-	}
-	t := target{name: u.String(), topic: strings.TrimPrefix(u.Path, "/"), brokers: u.Addrs("9092"), dialer: &net.Dialer{}, several: new(atomic.Bool)}
-	config, err := u.OptionalTLS()
-	switch {
-	case err != nil:
-		return nil, err
-	case len(u.Hosts) == 0 || t.topic == "":
-		return nil, u.Wrong("it does not name brokers and a topic", example)
-	case strings.HasPrefix(t.topic, "__"):
-		return nil, u.Wrong("topics that begin with __ are Kafka's own", example)
-	}
-	if t.login, err = loginOf(u); err != nil {
-		return nil, err
-	}
-	if config != nil {
-		t.dialer = &tls.Dialer{Config: config}
-	}
-	register()
-	l := &link{target: t}
-	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: make(chan struct{}, 1)}
-	s.forget()
-	return s, nil
-}
-
-func (t *target) Name() string { return t.name }
 
 func (l *link) hangUp() {
 	if l.conn != nil {
@@ -88,36 +53,77 @@ func (l *link) hangUp() {
 func (l *link) ask(ctx context.Context, all ...protocol.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // an election takes seconds
 	defer cancel()
+
+	var why error // the last try often just times out, so an earlier error explains more
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 300*time.Millisecond) {
 		err := l.dial(ctx)
-		final := backends.IsPermanent(err) || l.nodes == nil && l.first%len(l.brokers) == 0
+		final := backends.IsPermanent(err) || l.nodes == nil
 		if err == nil {
 			l.answer = answer{}
-			if err = l.send(ctx, all...); err == nil {
-				return nil
-			}
+			err = l.send(ctx, all...)
 			final = errors.Is(err, outOfRange) || backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know it yet
 		}
+
+		if err == nil {
+			return nil
+		}
+
 		l.hangUp()
+		l.first++
+		if why == nil || final || backends.Ended(ctx) == nil {
+			why = err
+		}
+
 		if final || !backends.Sleep(ctx, pause) {
-			return err
+			return why
 		}
 	}
 }
 
-// dial connects to the leader, after asking one of the URL's brokers for it. If that broker fails, the next call tries another.
+// dial connects to the leader, after asking any broker for it.
 func (l *link) dial(ctx context.Context) error {
 	if l.conn != nil {
 		return nil
 	}
-	err := l.meet(ctx, l.brokers[l.first%len(l.brokers)])
-	if err != nil {
-		l.first++
-	} else if l.edges[1] < 0 { // only the leader knows the end of the log
-		l.hangUp()
-		err = l.meet(ctx, l.nodes[l.partition.Leader])
+
+	if err := l.meetAny(ctx); err != nil || l.edges[1] >= 0 { // only the leader knows the end of the log
+		return err
 	}
-	return err
+
+	l.hangUp()
+
+	return l.meet(ctx, l.nodes[l.partition.Leader])
+}
+
+// meetAny meets the broker that answers first, of those in the URL and those that the cluster has named.
+func (l *link) meetAny(ctx context.Context) error {
+	brokers, first := slices.Clone(l.brokers), l.first
+	for _, broker := range l.nodes {
+		if !slices.Contains(brokers, broker) {
+			brokers = append(brokers, broker)
+		}
+	}
+
+	type meeting struct {
+		*link
+		refusal error // of the cluster, so the other brokers would say the same
+	}
+
+	met, err := hedge.First(ctx, len(brokers), func(ctx context.Context, i int) (meeting, error) {
+		one := &link{target: l.target}
+
+		err := one.meet(ctx, brokers[(first+i)%len(brokers)])
+		if errors.Is(err, badLogin) || one.nodes != nil && (backends.IsPermanent(err) || errors.Is(err, noLeader)) {
+			return meeting{link: one, refusal: err}, nil
+		}
+
+		return meeting{link: one}, err
+	}, meeting.hangUp)
+	if met.nodes != nil {
+		l.session = met.session
+	}
+
+	return cmp.Or(err, met.refusal)
 }
 
 // meet connects to a broker and asks it about the topic.
@@ -132,7 +138,8 @@ func (l *link) meet(ctx context.Context, broker string) error {
 	}
 	if err == nil {
 		l.several.Store(len(l.partition.Replicas) > 1)
-		err = l.checkSettings(settings(0)[:vital])
+		l.retention.Store(retentionOf(l.settings))
+		err = l.checkSettings(settings(0, 0)[:vital])
 	}
 	if err != nil {
 		l.hangUp()
@@ -140,8 +147,7 @@ func (l *link) meet(ctx context.Context, broker string) error {
 	return err
 }
 
-// connect dials a broker and logs in.
-func (l *link) connect(ctx context.Context, broker string) error {
+func (l *link) openSocket(ctx context.Context, broker string) error {
 	l.broker = broker
 	one, cancel := l.oneTry(ctx)
 	defer cancel()
@@ -152,21 +158,20 @@ func (l *link) connect(ctx context.Context, broker string) error {
 	if err != nil {
 		return l.explain(one, err)
 	}
-	if l.conn = protocol.NewConn(c, "lockrun"); l.login == nil {
-		return nil
-	}
-	if err = l.send(ctx, &handshakeRequest{Mechanism: l.login.mechanism}); err == nil {
-		err = l.login.prove(func(text string) (string, error) {
-			err := l.send(ctx, &loginRequest{Auth: []byte(text)})
-			return l.challenge, err
-		})
-	}
-	return l.explain(ctx, err)
+
+	l.conn = protocol.NewConn(c, l.clientID)
+
+	return nil
 }
 
-// oneTry limits one try, to leave time for another broker if this one hangs.
+// oneTry limits one try, to leave time for the next leader if this one hangs. A write may wait 2.5 s for the replicas.
 func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, max(3*time.Second, 10*time.Second/time.Duration(len(t.brokers))))
+	limit := 10 * time.Second
+	if len(t.brokers) > 1 || t.several.Load() {
+		limit = min(limit, max(3*time.Second, t.timeout/2))
+	}
+
+	return context.WithTimeout(ctx, limit)
 }
 
 // correlationID is the correlation id of all requests. Checking it first keeps kafka-go from allocating whatever size a foreign answer
@@ -181,7 +186,7 @@ func (l *link) send(ctx context.Context, all ...protocol.Message) (err error) {
 	conn.SetDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = protocol.WriteRequest(l.conn, all[i].ApiKey().MaxVersion(), correlationID, "lockrun", all[i])
+		err = protocol.WriteRequest(l.conn, all[i].ApiKey().MaxVersion(), correlationID, l.clientID, all[i])
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
 		var head []byte

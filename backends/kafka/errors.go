@@ -17,13 +17,17 @@ const (
 	noTopic     code = 3
 	noLeader    code = 5
 	noRight     code = 29
+	noMechanism code = 33
 	topicExists code = 36
+	badLogin    code = 58
 	errNotKafka code = -100
 	errOwnTimes code = -101
 	errForeign  code = -102
 	errImpostor code = -103
 	errEmpty    code = -104
 )
+
+const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
 
 // advice has the cause of an error, what to do, and whether it lasts until somebody does.
 var advice = map[code]struct {
@@ -40,10 +44,16 @@ var advice = map[code]struct {
 	19:          {"fewer replicas are in sync than min.insync.replicas of the topic", "start the brokers that are down", false},
 	noRight:     {"the user may not use this topic", "allow the user to Read, Write and Describe it", true},
 	31:          {"the user may not create the topic", "allow the user to Create it, or have an administrator run what lockrun init --print shows", true},
-	33:          {"the broker does not offer this login", "choose another one with sasl=", true},
+	noMechanism: {"the broker does not offer this login", "set sasl= to one that it offers; lockrun has only PLAIN and SCRAM", true},
 	34:          {"the broker takes no logins on this port", "leave user and sasl out, or use the port for logins", true},
+	35:          {"the broker does not support this request", "use Kafka 2.1 or later", true},
+	38:          {"the cluster refuses this number of replicas", createByHand, true},
+	40:          {"the cluster refuses a setting of the topic", createByHand, true},
+	44:          {"a policy of the cluster refuses the request", createByHand, true},
 	56:          {"the broker cannot use its disk", "", false},
-	58:          {"the login was refused", "check user, password and sasl=", true},
+	badLogin:    {"the login was refused", "check user, password and sasl=", true},
+	76:          {"the broker refuses the compression", "set compression.type=producer on the topic", true},
+	87:          {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", true},
 	errNotKafka: {"it does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the answer is incomplete", "", false},
 	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on it", true},

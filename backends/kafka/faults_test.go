@@ -53,7 +53,7 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 func TestLogins(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
-	k := testserver.StartKafka(t, testserver.KafkaConfig{TLS: certs, ACL: true, Users: map[string]string{"ann": "1 %/", "bob": "2", "eve": "3"}})
+	k := testserver.StartKafka(t, testserver.KafkaConfig{TLS: certs, ACL: true, Users: map[string]string{"ann": "1 %/", "bob": "2", "eve": "3", "job256": "4"}})
 	c := k.Cluster()
 	c.Allow("ann", "locks", testserver.AllowAll)
 	c.Allow("bob", "locks", testserver.AllowRead)
@@ -70,6 +70,8 @@ func TestLogins(t *testing.T) {
 			t.Errorf("%s: %+v at %v, %v", m, items, now, err)
 		}
 	}
+	testJobUser(t, k)
+	backendtest.Findings(t, driver.OpenWith(t, bob, backends.Options{ReadOnly: true, Timeout: time.Minute}), "failed rights: .*Write")
 	refuses(t, bob, backendtest.Permanent, "may not.*Write")
 	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backendtest.Permanent, "login was refused.*check user, password")
 	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backendtest.Permanent, "may not")
@@ -121,7 +123,8 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 
 func TestWrongURLs(t *testing.T) {
 	backendtest.WrongURLs(t, Open, map[string]string{"kafka://h": "brokers and a topic", "kafka://h/__x": "Kafka's own",
-		"kafka://h/t?sasl=plain": "without a user", "kafka://u@h/t?sasl=gssapi": "scram-sha-256"})
+		"kafka://h/t?sasl=plain": "without a user", "kafka://u@h/t?sasl=gssapi": "scram-sha-256",
+		"kafka://h/t?partitions=0": "from 1 to 1000", "kafka://h/t?client_id=a+b": "has a space"})
 }
 
 // A healthy broker cannot be made to give these answers.
@@ -138,7 +141,7 @@ func TestErrorCodes(t *testing.T) {
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartKafkaCluster(t, 3, testserver.KafkaConfig{})
-	s := topic(t, c)().(*Store)
+	s := driver.OpenWith(t, topic(t, c)().Name(), backends.Options{}) // the default timeout gets past a frozen leader
 	name := s.topic
 	version := put(t, s, "k/x", "")
 	held := backendtest.Acquire(t, s, "k")

@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"maps"
-	"strings"
 	"time"
 )
 
@@ -66,6 +65,13 @@ func (v *view) keep(a answer) {
 		if v.have[r.at] == nil {
 			v.have[r.at] = r
 		}
+	}
+}
+
+// trim bounds the memory. The last record stays, since it shows whether the log is still the same.
+func (v *view) trim() {
+	if len(v.have) > 20_000 {
+		maps.DeleteFunc(v.have, func(at int64, _ *record) bool { return at != v.end-1 })
 	}
 }
 
@@ -193,26 +199,4 @@ func (v *view) change(name string, data []byte) *record {
 		level = to.level() + 1
 	}
 	return r
-}
-
-// list returns the names in a folder.
-func (v *view) list(folder string) (names []string) {
-	var visit func(r *record, level int)
-	visit = func(r *record, level int) {
-		if r == nil {
-			return
-		}
-		if doc := v.get(r.doc); doc != nil && doc.data != nil {
-			names = append(names, r.name)
-		}
-		for f, b := range r.Index {
-			if f.level() >= level && b.At >= v.start && !b.Dead {
-				visit(v.settle(b.At), f.level()+1)
-			}
-		}
-	}
-	if steps := v.walk(folder); len(steps) > 0 && strings.HasPrefix(steps[len(steps)-1].name, folder) {
-		visit(steps[len(steps)-1], len(folder))
-	}
-	return names
 }

@@ -31,6 +31,7 @@ type Store struct {
 	looked   time.Time // when the end of the log was last read
 	clock    time.Time // the leader's, at our last write
 	wrote    time.Time // this host's, at the same moment
+	denied   time.Time // when a report last found that it may not write
 }
 
 // Blur implements backends.Blurred. If another broker may become the leader, NTP has to keep their clocks within 0.5 s.
@@ -49,7 +50,13 @@ type log interface {
 }
 
 // span is the records from one offset to another.
-type span struct{ from, to int64 }
+type span struct {
+	from, to int64
+	wait     time.Duration // how long the broker may wait for the first one
+}
+
+// maxSpans is how many spans one exchange reads.
+const maxSpans = 64
 
 type answer struct {
 	now        time.Time // the leader's clock; zero if nothing was written
@@ -68,9 +75,7 @@ func (s *Store) exclusive(ctx context.Context, do func() error) error {
 	if ctx.Err() != nil { // both cases were ready
 		return ctx.Err()
 	}
-	if len(s.view.have) > 20_000 {
-		s.forget()
-	}
+	s.view.trim()
 	err := do()
 	for try := 0; errors.Is(err, outOfRange) && try < 3; try++ {
 		s.forget()
@@ -88,7 +93,7 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 	if write != nil && !s.clock.IsZero() { // kafka-go shows readers the writer's time, not the one that the broker added
 		write.time = s.clock.Add(time.Since(s.wrote))
 	}
-	a, err := s.log.exchange(ctx, write, span{v.end - 1, v.end + 64})
+	a, err := s.log.exchange(ctx, write, span{from: v.end - 1, to: v.end + 64})
 	if err != nil {
 		return now, err
 	}
@@ -116,34 +121,77 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 			if n := len(spans); n > 0 && at <= spans[n-1].to+4 {
 				spans[n-1].to = at
 			} else {
-				spans = append(spans, span{at, at})
+				spans = append(spans, span{from: at, to: at})
 			}
 		}
-		a, err := s.log.exchange(ctx, nil, spans[:min(len(spans), 64)]...)
+		a, err := s.log.exchange(ctx, nil, spans[:min(len(spans), maxSpans)]...)
 		if err != nil {
 			return err
 		}
-		if v.keep(a); v.have[v.missing[0]] == nil && v.missing[0] >= a.start || len(v.have) > 100_000 {
+		v.keep(a)
+		if len(v.have) > 100_000 {
 			return s.explain(ctx, errForeign)
+		}
+		if err := s.insist(ctx, v.missing[0]); err != nil {
+			return err
 		}
 	}
 }
 
+// insist fetches a record that an answer has left out. A broker sends nothing while it gets old records from tiered storage.
+// Only if it sends later ones instead is the record gone.
+func (s *Store) insist(ctx context.Context, at int64) error {
+	v := &s.view
+	for pause := 10 * time.Millisecond; v.have[at] == nil && at >= v.start; pause *= 2 {
+		if pause > 2*time.Second || !backends.Sleep(ctx, pause) {
+			return s.explain(ctx, errEmpty)
+		}
+
+		a, err := s.log.exchange(ctx, nil, span{from: at, to: at, wait: time.Second})
+		if err != nil {
+			return err
+		}
+
+		v.keep(a)
+		if v.have[at] == nil && at >= v.start && len(a.found) > 0 {
+			return s.explain(ctx, errForeign)
+		}
+	}
+
+	return nil
+}
+
+func clockRecord() *record {
+	return &record{mark: mark{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)}
+}
+
 // look writes a record that changes nothing, to learn the leader's clock and the end of the log. Reading is not enough: a leader
 // that was replaced, and does not know it yet, still answers readers.
-func (s *Store) look(ctx context.Context) (now time.Time, err error) {
-	now, err = s.sync(ctx, &record{mark: mark{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)})
-	if s.readOnly && errors.Is(err, noRight) {
-		if _, err = s.sync(ctx, nil); err == nil {
-			err = s.find(ctx, func(v *view) {
-				if root := v.root(); root != nil {
-					now = root.time.UTC()
-				}
-			})
+func (s *Store) look(ctx context.Context) (time.Time, error) { return s.sync(ctx, clockRecord()) }
+
+// glance is look for a report, which decides nothing. It writes at most once a minute, and not at all without the right.
+func (s *Store) glance(ctx context.Context) (now time.Time, wrote bool, err error) {
+	hasClock := time.Since(s.wrote) < time.Minute
+	if !hasClock && time.Since(s.denied) > time.Minute {
+		now, err = s.look(ctx)
+		if !errors.Is(err, noRight) {
+			return now, true, err
 		}
-		now = s.guess.After(now)
+
+		s.denied = time.Now()
 	}
-	return now, err
+
+	if _, err := s.sync(ctx, nil); err != nil || hasClock {
+		return s.clock.Add(time.Since(s.wrote)), false, err
+	}
+
+	err = s.find(ctx, func(v *view) {
+		if root := v.root(); root != nil {
+			now = root.time.UTC()
+		}
+	})
+
+	return s.guess.After(now), false, err
 }
 
 func newID() string { return rand.Text()[:8] }
@@ -158,47 +206,63 @@ func (r *record) item(name string) backends.Item {
 
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	err = s.exclusive(ctx, func() error {
-		if now, err = s.look(ctx); err != nil {
+		wrote := true
+		if s.readOnly {
+			now, wrote, err = s.glance(ctx)
+		} else {
+			now, err = s.look(ctx)
+		}
+
+		if err == nil && wrote {
+			err = s.upkeep(ctx, names, now)
+		}
+
+		if err != nil {
 			return err
 		}
-		var upkeep *record
-		err := s.find(ctx, func(v *view) {
-			items, upkeep = nil, nil
-			if root := v.root(); root == nil || v.end-root.at > 32 { // nobody should have to search long for the last change
-				upkeep = v.change("x/signpost", []byte(`{"lockrun":1,"did":"went on"}`))
-			}
-			for _, name := range names {
-				last := v.last(name)
-				if items = append(items, last.item(name)); last != nil && last.data != nil && now.Sub(last.time) > 200*24*time.Hour {
-					upkeep = v.change(name, last.data) // before the topic forgets it
-				}
+
+		items = make([]backends.Item, len(names))
+
+		return s.find(ctx, func(v *view) {
+			for i, name := range names {
+				items[i] = v.last(name).item(name)
 			}
 		})
-		if err == nil && upkeep != nil {
-			_, err = s.sync(ctx, upkeep)
-		}
-		if s.readOnly && errors.Is(err, noRight) {
-			return nil
-		}
-		return err
 	})
+
 	return items, now, err
 }
 
-// List implements backends.Store. A Load after it finds the documents in memory.
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	err = s.exclusive(ctx, func() error {
-		if _, err := s.sync(ctx, nil); err != nil {
-			return err
+// upkeep writes at most one change: the first of these documents that the topic would soon forget, or else a signpost, so
+// that nobody has to search long for the last change.
+func (s *Store) upkeep(ctx context.Context, names []string, now time.Time) error {
+	var change *record
+	err := s.find(ctx, func(v *view) {
+		change = nil
+		for _, name := range names {
+			if last := v.last(name); change == nil && s.fading(last, now) {
+				change = v.change(name, last.data)
+			}
 		}
-		return s.find(ctx, func(v *view) { names = v.list(prefix) })
+
+		if root := v.root(); change == nil && (root == nil || v.end-root.at > 32) {
+			change = v.change("x/signpost", []byte(`{"lockrun":1,"did":"went on"}`))
+		}
 	})
-	return names, err
+	if err == nil && change != nil {
+		_, err = s.sync(ctx, change)
+	}
+
+	return err
 }
 
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	data = append([]byte{}, data...)
-	err = s.exclusive(ctx, func() error { is, now, err = s.swap(ctx, name, version, data); return err })
+	err = s.exclusive(ctx, func() error {
+		is, now, err = s.swap(ctx, name, data, func(found string) bool { return found == version })
+		return err
+	})
+
 	return is, now, err
 }
 
@@ -206,16 +270,30 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return s.exclusive(ctx, func() error {
 		for _, name := range names {
-			if _, _, err := s.swap(ctx, name, "", nil); err != nil && !errors.Is(err, backends.ErrConflict) {
+			_, _, err := s.swap(ctx, name, nil, func(found string) bool { return found != "" })
+			if err != nil && !errors.Is(err, backends.ErrConflict) {
 				return err
 			}
 		}
+
 		return nil
 	})
 }
 
-// swap writes data if the document has this version, or deletes a document of any version if data is nil.
-func (s *Store) swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	return s.exclusive(ctx, func() error {
+		is, _, err := s.swap(ctx, name, nil, func(found string) bool { return found != "" && found == version })
+		if errors.Is(err, backends.ErrConflict) && is.Version == "" {
+			return nil
+		}
+
+		return err
+	})
+}
+
+// swap writes data if the document's version fits. Nil data deletes it.
+func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(string) bool) (is backends.Item, now time.Time, err error) {
 	if s.clock.IsZero() { // a change has to carry the leader's time
 		_, err = s.look(ctx)
 	} else if time.Since(s.looked) > 50*time.Millisecond { // all readers have to look at what came between this exchange and the change
@@ -230,7 +308,7 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte) (is
 		switch {
 		case last != nil && last.ID == id:
 			return is, now, nil
-		case data != nil && is.Version == version, data == nil && is.Version != "": // perhaps again, if the last try came too late to count
+		case fits(is.Version): // perhaps again, if the last try came too late to count
 			id = next.ID
 			now, err = s.sync(ctx, next)
 		case now.IsZero(): // what is known here may be old, so it proves no conflict
@@ -240,28 +318,6 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte) (is
 		}
 	}
 	return is, now, err
-}
-
-// Watch implements backends.Watcher. It waits on its own connection, so that it blocks no other call.
-func (s *Store) Watch(ctx context.Context, name, version string) error {
-	l := &link{target: s.target, wait: 2 * time.Second}
-	defer l.hangUp()
-	for {
-		var is backends.Item
-		var end int64
-		err := s.exclusive(ctx, func() error {
-			if _, err := s.sync(ctx, nil); err != nil {
-				return err
-			}
-			return s.find(ctx, func(v *view) { is, end = v.last(name).item(name), v.end })
-		})
-		if err != nil || is.Version != version {
-			return err
-		}
-		if _, err = l.exchange(ctx, nil, span{end, end}); err != nil {
-			return err
-		}
-	}
 }
 
 func (s *Store) Close() error {

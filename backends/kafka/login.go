@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/rand"
@@ -8,9 +10,12 @@ import (
 	"crypto/sha512"
 	"crypto/subtle"
 	"encoding/base64"
+	"errors"
 	"hash"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -22,20 +27,86 @@ type login struct {
 
 var hashes = map[string]func() hash.Hash{"SCRAM-SHA-256": sha256.New, "SCRAM-SHA-512": sha512.New}
 
-func loginOf(u *backends.URL) (*login, error) {
+// account is the user of the URL.
+type account struct {
+	user     string
+	password func() string
+	named    string       // the mechanism of the URL; "": the strongest that works
+	worked   atomic.Value // the mechanism of the last login
+}
+
+func accountOf(u *backends.URL) (*account, error) {
 	const usage = "kafka://user@host:9092/topic?sasl=plain"
-	l := &login{strings.ToUpper(u.Param("sasl")), u.User, u.Password}
+	named := strings.ToUpper(u.Param("sasl"))
+
 	switch {
-	case l.user == "" && l.mechanism == "":
+	case named != "" && named != "PLAIN" && hashes[named] == nil:
+		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512 (IAM, OAuth and Kerberos are not supported)", usage)
+	case u.User == "" && named == "":
 		return nil, nil
-	case l.user == "":
+	case u.User == "":
 		return nil, u.Wrong("sasl is given without a user", usage)
-	case l.mechanism == "":
-		l.mechanism = "SCRAM-SHA-512"
-	case l.mechanism != "PLAIN" && hashes[l.mechanism] == nil:
-		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512", usage)
 	}
-	return l, nil
+
+	return &account{user: u.User, password: u.CurrentPassword, named: named}, nil
+}
+
+// usable returns which of a broker's mechanisms to try, the strongest first. A user may have a password for only one kind of
+// SCRAM. PLAIN reveals the password, so it is only for brokers without SCRAM.
+func usable(offered []string) (all []string) {
+	for _, mechanism := range []string{"SCRAM-SHA-512", "SCRAM-SHA-256"} {
+		if slices.Contains(offered, mechanism) {
+			all = append(all, mechanism)
+		}
+	}
+
+	if all == nil && slices.Contains(offered, "PLAIN") {
+		return []string{"PLAIN"}
+	}
+
+	return all
+}
+
+// connect dials a broker and logs in. A broker hangs up after a failed login, so each mechanism needs a connection.
+func (l *link) connect(ctx context.Context, broker string) error {
+	if l.account == nil {
+		return l.openSocket(ctx, broker)
+	}
+
+	worked, _ := l.account.worked.Load().(string)
+	first := cmp.Or(l.account.named, worked, "SCRAM-SHA-512")
+	err := l.connectWith(ctx, broker, first)
+
+	for _, other := range usable(l.mechanisms) {
+		refused := errors.Is(err, noMechanism) || errors.Is(err, badLogin)
+		if refused && other != first && l.account.named == "" {
+			l.hangUp()
+			err = l.connectWith(ctx, broker, other)
+		}
+	}
+
+	return err
+}
+
+func (l *link) connectWith(ctx context.Context, broker, mechanism string) error {
+	if err := l.openSocket(ctx, broker); err != nil {
+		return err
+	}
+
+	if err := l.send(ctx, &handshakeRequest{Mechanism: mechanism}); err != nil {
+		return err
+	}
+
+	attempt := &login{mechanism: mechanism, user: l.account.user, password: l.account.password()}
+	err := attempt.prove(func(text string) (string, error) {
+		err := l.send(ctx, &loginRequest{Auth: []byte(text)})
+		return l.challenge, err
+	})
+	if err == nil {
+		l.account.worked.Store(mechanism)
+	}
+
+	return l.explain(ctx, err)
 }
 
 // prove logs in. say sends a message to the broker and returns the answer.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // read keeps what an answer says, or returns the refusal in it.
@@ -25,7 +27,8 @@ func (l *link) read(a protocol.Message) (err error) {
 	switch a := a.(type) {
 	case *produceAnswer:
 		p := a.Topics[0].Partitions[0]
-		if c, l.now = p.Code, time.UnixMilli(p.Time).UTC(); c == 0 && p.Time < 0 {
+		c, l.now, l.appended = p.Code, time.UnixMilli(p.Time).UTC(), p.Offset
+		if c == 0 && p.Time < 0 {
 			return errOwnTimes
 		}
 	case *fetchAnswer:
@@ -38,7 +41,8 @@ func (l *link) read(a protocol.Message) (err error) {
 		for _, b := range a.Brokers {
 			l.nodes[b.ID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 		}
-		for _, p := range a.Topics[0].Partitions {
+		l.cluster, l.partitions = a.Cluster, a.Topics[0].Partitions
+		for _, p := range l.partitions {
 			if p.Index == 0 {
 				l.partition = p
 			}
@@ -52,7 +56,8 @@ func (l *link) read(a protocol.Message) (err error) {
 	case *createAnswer:
 		c, text = a.Topics[0].Code, ": "+a.Topics[0].Message
 	case *handshakeAnswer:
-		if c = a.Code; len(a.Mechanisms) > 0 {
+		c, l.mechanisms = a.Code, a.Mechanisms
+		if len(a.Mechanisms) > 0 {
 			text = ", only " + strings.ToLower(strings.Join(a.Mechanisms, ", "))
 		}
 	case *loginAnswer:
@@ -69,8 +74,8 @@ func (l *link) about() []protocol.Message {
 	edgeAt := func(which int64) protocol.Message {
 		return &offsetsRequest{Replica: -1, Topics: inTopic(l.topic, edge{Time: which})}
 	}
-	s := resource{Type: 2, Name: l.topic}
-	for _, c := range settings(3) {
+	s := resource{Type: 2, Name: l.topic, Names: []string{"max.message.bytes"}}
+	for _, c := range settings(0, 0) {
 		s.Names = append(s.Names, c[0])
 	}
 	return []protocol.Message{&metadataRequest{Topics: []string{l.topic}}, edgeAt(-2), edgeAt(-1),
@@ -84,19 +89,50 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 		if err := l.ask(ctx); err != nil {
 			return answer{}, err
 		}
-		read[0] = span{max(l.edges[1]-4, l.edges[0]), l.edges[1] + 64}
+		read[0] = span{from: max(l.edges[1]-4, l.edges[0]), to: l.edges[1] + 64}
 	}
-	var all []protocol.Message
-	if write != nil {
-		set := protocol.RecordSet{Version: 2, Attributes: protocol.Gzip, Records: &packer{record: write}}
-		all = append(all, &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Records: set})})
-	}
+
+	var fetches []protocol.Message
 	for _, s := range read {
 		most := int32(min(s.to-s.from, 32))<<11 + 1 // not more, since kafka-go takes 64 KB of memory for each record
-		all = append(all, &fetchRequest{Replica: -1, MaxWait: int32(l.wait.Milliseconds()), MinBytes: 1, MaxBytes: most,
-			Topics: inTopic(l.topic, wanted{Offset: s.from, MaxBytes: most})})
+		fetch := l.fetch(0, s.from, most)
+		fetch.MaxWait = int32(s.wait.Milliseconds())
+		fetches = append(fetches, fetch)
 	}
-	err := l.ask(ctx, all...)
+
+	if write == nil {
+		err := l.ask(ctx, fetches...)
+		return l.answer, err
+	}
+
+	return l.produce(ctx, write, fetches)
+}
+
+// fetch returns the request for records from an offset on. It needs no fetch session, and any leader may answer.
+func (l *link) fetch(partition int32, offset int64, maxBytes int32) *fetchRequest {
+	return &fetchRequest{Replica: -1, MinBytes: 1, MaxBytes: maxBytes, SessionEpoch: -1,
+		Topics: inTopic(l.topic, wanted{Partition: partition, LeaderEpoch: -1, Offset: offset, MaxBytes: maxBytes})}
+}
+
+// produce appends a record, and fetches from a log that has it. Kafka serves a connection's requests in order, so that takes
+// one round trip. Redpanda may serve a fetch before the record is replicated.
+func (l *link) produce(ctx context.Context, write *record, fetches []protocol.Message) (answer, error) {
+	set := protocol.RecordSet{Version: 2, Attributes: protocol.Gzip, Records: &packer{record: write}}
+	request := &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Records: set})}
+
+	err := l.ask(ctx, append([]protocol.Message{request}, fetches...)...)
+	now, offset := l.now, l.appended
+
+	for pause := time.Millisecond; err == nil && l.end <= offset; pause *= 2 {
+		if pause > time.Second || !backends.Sleep(ctx, pause) {
+			return answer{}, l.explain(ctx, errEmpty)
+		}
+
+		err = l.ask(ctx, fetches...)
+	}
+
+	l.now = now
+
 	return l.answer, err
 }
 

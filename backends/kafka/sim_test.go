@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,7 +64,7 @@ func (p *partition) exchange(_ context.Context, write *record, read ...span) (a 
 	a.start, a.end = p.start, p.start+int64(len(p.records))
 	for _, s := range read {
 		if s.from < 0 {
-			s = span{max(a.end-4, a.start), a.end}
+			s = span{from: max(a.end-4, a.start), to: a.end}
 		}
 		if s.from < a.start || s.from > a.end {
 			return a, outOfRange
@@ -99,7 +100,7 @@ func (p *partition) others() {
 }
 
 func (p *partition) open() *Store {
-	s := &Store{link: &link{}, log: p, busy: make(chan struct{}, 1)}
+	s := &Store{link: &link{target: target{retention: new(atomic.Pointer[retention])}}, log: p, busy: make(chan struct{}, 1)}
 	s.forget()
 	return s
 }
@@ -163,12 +164,18 @@ func (p *partition) check(s *Store) {
 			want[name] = string(r.data)
 		}
 	}
-	for _, folder := range []string{"a/", "b/", "a/1/", "c/"} {
+	for _, folder := range []string{"a/", "b/", "a/1/", "a/1", "c/"} {
 		names, err := s.List(p.t.Context(), folder)
 		slices.Sort(names)
 		all := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(n string) bool { return !strings.HasPrefix(n, folder) })
 		if err != nil || !slices.Equal(names, all) {
 			p.t.Fatalf("%s has %v, not %v, %v", folder, all, names, err)
+		}
+		for i, after := range all {
+			page, err := s.ListFrom(p.t.Context(), folder, after, 3)
+			if err != nil || !slices.Equal(page, all[i+1:min(i+4, len(all))]) {
+				p.t.Fatalf("%s has %v, but after %s come %v, %v", folder, all, after, page, err)
+			}
 		}
 		items, _, err := s.Load(p.t.Context(), append(names, "a/none")...)
 		for _, it := range items {

@@ -12,11 +12,11 @@ import (
 )
 
 // settings returns the topic's settings as names and values. Leases are unsafe without the first ones; see vital.
-func settings(replicas int) [][2]string {
+func settings(replicas int, keep time.Duration) [][2]string {
 	return [][2]string{
 		{"message.timestamp.type", "LogAppendTime"}, // the brokers' clocks decide
 		{"cleanup.policy", "delete"},
-		{"retention.ms", "34646400000"}, // 401 days, since done-marks count for 400
+		{"retention.ms", strconv.FormatInt(keep.Milliseconds(), 10)},
 		{"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(max(1, replicas-1))}, // so one broker may be lost, and no record with it
 		{"unclean.leader.election.enable", "false"},
@@ -30,23 +30,32 @@ func (l *link) checkSettings(settings [][2]string) error {
 	var wrong, right []string
 	for _, s := range settings {
 		is := l.settings[s[0]]
-		n, err := strconv.Atoi(is)
-		if least, _ := strconv.Atoi(s[1]); is != "" && is != s[1] && (err != nil || n >= 0 && (least < 0 || n < least)) {
+		n, err := strconv.ParseInt(is, 10, 64)
+		if least, _ := strconv.ParseInt(s[1], 10, 64); is != "" && is != s[1] && (err != nil || n >= 0 && (least < 0 || n < least)) {
 			wrong, right = append(wrong, s[0]+"="+is), append(right, s[0]+"="+s[1])
 		}
 	}
 	if wrong == nil {
 		return nil
 	}
-	return &backends.Error{Err: fmt.Errorf("the topic has %s", strings.Join(wrong, " and ")), Permanent: true,
-		Remedy: fmt.Sprintf("run kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config %s",
-			l.brokers[0], l.topic, strings.Join(right, ","))}
+	return backends.Permanent("the topic has "+strings.Join(wrong, " and "), l.alter(right...))
+}
+
+// alter is the remedy for wrong settings.
+func (t *target) alter(settings ...string) string {
+	return fmt.Sprintf("run kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config %s",
+		t.brokers[0], t.topic, strings.Join(settings, ","))
+}
+
+// newSettings are those of a topic that Init creates. Other jobs may use it with the default age of done-marks.
+func (t *target) newSettings(replicas int) [][2]string {
+	return settings(replicas, max(t.doneAge, backends.DefaultKeep.DoneAge)+day)
 }
 
 // InitPlan implements backends.Initer.
 func (t *target) InitPlan() string {
 	plan := fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --create --topic %s --partitions 1 --replication-factor 3", t.brokers[0], t.topic)
-	for _, s := range settings(3) {
+	for _, s := range t.newSettings(3) {
 		plan += " \\\n  --config " + s[0] + "=" + s[1]
 	}
 	return plan + "\n"
@@ -80,29 +89,8 @@ func (s *Store) Init(ctx context.Context) error {
 
 func (t *target) create(replicas int) *createRequest {
 	topic := newTopic{Name: t.topic, Partitions: 1, Replicas: int16(replicas)}
-	for _, s := range settings(replicas) {
+	for _, s := range t.newSettings(replicas) {
 		topic.Settings = append(topic.Settings, setting{Name: s[0], Value: s[1]})
 	}
 	return &createRequest{Topics: []newTopic{topic}, Timeout: 2500}
-}
-
-// Doctor implements backends.Doctor.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	servers := backends.CheckServers(s, len(s.brokers), func(i int) error {
-		l := &link{target: s.target}
-		defer l.hangUp()
-		return l.meet(ctx, s.brokers[i])
-	})
-	l := &link{target: s.target}
-	defer l.hangUp()
-	err := l.ask(ctx)
-	in, replicas, brokers := len(l.partition.InSync), len(l.partition.Replicas), len(l.nodes)
-	if err == nil {
-		err = l.checkSettings(settings(replicas))
-	}
-	if err == nil && (in < replicas || replicas < min(3, brokers)) {
-		err = &backends.Error{Err: fmt.Errorf("%d of %d replicas are in sync, on %d brokers", in, replicas, brokers),
-			Remedy: "start the brokers that are down, or give the topic 3 replicas with kafka-reassign-partitions.sh"}
-	}
-	return []backends.Check{servers, backends.Checked(s, "topic", "settings and replicas are good", err)}
 }

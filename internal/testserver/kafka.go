@@ -29,7 +29,7 @@ const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 // KafkaConfig configures brokers. The zero value means no login, no TLS and no automatic topics.
 type KafkaConfig struct {
 	TLS        *Certs            // clients speak TLS
-	Users      map[string]string // clients log in as one of these: name, password
+	Users      map[string]string // clients log in as one of these: name, password. A name that ends in 256 has no SCRAM-SHA-512
 	ACL        bool              // with Users: deny whatever KafkaCluster.Allow has not allowed
 	AutoCreate bool              // create topics on first use
 	Proxied    bool              // clients reach each broker through its Proxy
@@ -122,6 +122,9 @@ func kafkaBootstrap(users map[string]string, java []string) ([]byte, error) {
 	var scram []string
 	for _, user := range slices.Sorted(maps.Keys(users)) {
 		for _, mechanism := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+			if strings.HasSuffix(user, "256") && mechanism == "SCRAM-SHA-512" {
+				continue
+			}
 			scram = append(scram, "--add-scram", fmt.Sprintf("%s=[name=%s,password=%s]", mechanism, user, users[user]))
 		}
 	}

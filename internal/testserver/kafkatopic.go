@@ -132,8 +132,9 @@ func (c *KafkaCluster) SetTopic(topic, name, value string) {
 
 // Operations for Allow.
 const (
-	AllowAll  int8 = 2
-	AllowRead int8 = 3
+	AllowAll   int8 = 2
+	AllowRead  int8 = 3
+	AllowWrite int8 = 4
 )
 
 // Allow grants a user an operation on a topic. It needs KafkaConfig.ACL.

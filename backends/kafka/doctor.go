@@ -1,0 +1,107 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(ctx context.Context) (scope string, err error) {
+	err = s.exclusive(ctx, func() error {
+		if err := s.ask(ctx); err != nil {
+			return err
+		}
+
+		scope = fmt.Sprintf("topic %s of the cluster %s", s.topic, s.cluster)
+
+		return nil
+	})
+
+	return scope, err
+}
+
+// Doctor implements backends.Doctor.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	servers := make(chan backends.Check)
+	go func() { servers <- s.checkServers(ctx) }() // one that hangs uses up all the time
+
+	topic := s.checkTopic(ctx)
+
+	return append([]backends.Check{<-servers}, topic...)
+}
+
+func (s *Store) checkServers(ctx context.Context) backends.Check {
+	return backends.CheckServers(s, len(s.brokers), func(i int) error {
+		l := &link{target: s.target}
+		defer l.hangUp()
+
+		if err := l.meet(ctx, s.brokers[i]); l.nodes == nil { // other errors are about the topic
+			return err
+		}
+
+		return nil
+	})
+}
+
+func (s *Store) checkTopic(ctx context.Context) []backends.Check {
+	l := &link{target: s.target}
+	defer l.hangUp()
+
+	unusable := l.ask(ctx)
+	if l.nodes == nil {
+		return []backends.Check{backends.Checked(s, "connection", "", unusable), backends.Checked(s, "topic", "", unusable)}
+	}
+
+	in, replicas := len(l.partition.InSync), len(l.partition.Replicas)
+	inSync := fmt.Sprintf("%d of %d replicas are in sync, on %d brokers", in, replicas, len(l.nodes))
+
+	wanted := append(settings(replicas, s.doneAge), [2]string{"max.message.bytes", "65536"})
+	wrong := cmp.Or(unusable, l.checkSettings(wanted))
+	if wrong == nil && (in < replicas || replicas < min(3, len(l.nodes))) {
+		wrong = &backends.Error{Err: errors.New(inSync),
+			Remedy: "start the brokers that are down, or give the topic 3 replicas with kafka-reassign-partitions.sh"}
+	}
+
+	checks := []backends.Check{
+		backends.Checked(s, "connection", "cluster "+l.cluster, nil),
+		backends.Checked(s, "topic", "it exists, and has enough replicas", wrong),
+	}
+
+	for _, setting := range wanted {
+		if value := l.settings[setting[0]]; value != "" {
+			checks = append(checks, backends.Checked(s, setting[0], value, l.checkSettings([][2]string{setting})))
+		}
+	}
+
+	if unusable != nil {
+		return checks
+	}
+
+	if len(l.settings) == 0 {
+		unseen := backends.Checked(s, "settings", "not checked: the user may not see them", nil)
+		unseen.Remedy = "allow DescribeConfigs on the topic; a short retention would lose leases and done runs unnoticed"
+		checks = append(checks, unseen)
+	}
+
+	return append(checks,
+		backends.Checked(s, "in sync", inSync, nil),
+		backends.Checked(s, "size", "not checked: watch the brokers' disks", nil),
+		s.checkWrite(ctx, l))
+}
+
+// checkWrite appends a record that changes nothing, and reads it back.
+func (s *Store) checkWrite(ctx context.Context, l *link) backends.Check {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+
+	_, err := l.exchange(ctx, clockRecord(), span{from: -1})
+	if err != nil && !errors.Is(err, noRight) {
+		return backends.Checked(s, "append", "", err)
+	}
+
+	return backends.Checked(s, "rights", "leases can be taken", err)
+}

@@ -1,0 +1,99 @@
+package kafka
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strings"
+)
+
+// lead is a part of the index that a listing has yet to follow: a branch, or a name that it has found.
+type lead struct {
+	prefix string // of all names behind it, if each is followed by a zero byte
+	at     int64  // the last change of these names
+	found  bool   // prefix is a whole name, of a document that exists
+}
+
+// mayHave reports whether a name behind l can begin with prefix, and be greater than after.
+func (l lead) mayHave(prefix, after string) bool {
+	least := after + "\x01"
+
+	return (strings.HasPrefix(l.prefix, prefix) || strings.HasPrefix(prefix, l.prefix)) &&
+		(l.prefix > least || strings.HasPrefix(least, l.prefix))
+}
+
+// follow returns what is one step behind each of these leads, in byte order.
+func (v *view) follow(leads []lead) (next []lead) {
+	for _, l := range leads {
+		if l.found {
+			next = append(next, l)
+			continue
+		}
+
+		r := v.settle(l.at)
+		if r == nil {
+			continue
+		}
+
+		if doc := v.get(r.doc); doc != nil && doc.data != nil {
+			next = append(next, lead{prefix: r.name + "\x00", found: true})
+		}
+
+		for f, b := range r.Index {
+			if len(l.prefix) <= f.level() && f.level() <= len(r.name) && b.At >= v.start && !b.Dead {
+				next = append(next, lead{prefix: r.name[:f.level()] + string([]byte{byte(f)}), at: b.At})
+			}
+		}
+	}
+
+	slices.SortFunc(next, func(a, b lead) int { return strings.Compare(a.prefix, b.prefix) })
+
+	return next
+}
+
+// List implements backends.Store. A Load after it finds the documents in memory.
+func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
+	return s.ListFrom(ctx, prefix, "", math.MaxInt)
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
+	err = s.exclusive(ctx, func() error {
+		names, err = s.list(ctx, prefix, after, limit)
+		return err
+	})
+
+	return names, err
+}
+
+// list follows the first leads first, so that it reads little beyond the limit.
+func (s *Store) list(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
+	if _, err := s.sync(ctx, nil); err != nil {
+		return nil, err
+	}
+
+	var root *record
+	if err := s.find(ctx, func(v *view) { root = v.root() }); err != nil || root == nil {
+		return nil, err
+	}
+
+	for leads := []lead{{at: root.at}}; len(leads) > 0 && len(names) < limit; {
+		if leads[0].found {
+			names = append(names, strings.TrimSuffix(leads[0].prefix, "\x00"))
+			leads = leads[1:]
+			continue
+		}
+
+		var next []lead
+		n := min(len(leads), limit-len(names), 4*maxSpans)
+		if err := s.find(ctx, func(v *view) { next = v.follow(leads[:n]) }); err != nil {
+			return nil, err
+		}
+
+		next = slices.DeleteFunc(next, func(l lead) bool { return !l.mayHave(prefix, after) })
+		leads = append(next, leads[n:]...)
+		s.view.trim()
+	}
+
+	return names, nil
+}

@@ -1,0 +1,97 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// target is what the URL and the options say. All links of a store share what its pointers point to.
+type target struct {
+	name, topic string
+	clientID    string
+	brokers     []string
+	account     *account // nil: no login
+	dialer      interface {
+		DialContext(ctx context.Context, network, addr string) (net.Conn, error)
+	}
+	timeout time.Duration
+	doneAge time.Duration
+
+	several   *atomic.Bool               // other brokers may come to lead the partition
+	retention *atomic.Pointer[retention] // nil: not known
+}
+
+const example = "kafka://b1:9092,b2:9092/topic"
+
+// Open does not use the network.
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := checkURL(u); err != nil {
+		return nil, err
+	}
+
+	config, err := u.OptionalTLS()
+	if err != nil {
+		return nil, err
+	}
+
+	account, err := accountOf(u)
+	if err != nil {
+		return nil, err
+	}
+
+	o = o.WithDefaults()
+	l := &link{target: target{
+		name:      u.String(),
+		topic:     strings.TrimPrefix(u.Path, "/"),
+		clientID:  cmp.Or(u.Param("client_id"), "lockrun"),
+		brokers:   u.Addrs("9092"),
+		account:   account,
+		dialer:    &net.Dialer{},
+		timeout:   o.Timeout,
+		doneAge:   o.Keep.DoneAge,
+		several:   new(atomic.Bool),
+		retention: new(atomic.Pointer[retention]),
+	}}
+	if config != nil {
+		l.dialer = &tls.Dialer{Config: config}
+	}
+
+	register()
+	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: make(chan struct{}, 1)}
+	s.forget()
+
+	return s, nil
+}
+
+// checkURL also accepts partitions, over which the first release spread its keys. Documents are always in partition 0.
+func checkURL(u *backends.URL) error {
+	if err := u.Only("sasl", "client_id", "partitions", "tls", "ca", "cert", "key", "server_name"); err != nil {
+		return err
+	}
+
+	topic := strings.TrimPrefix(u.Path, "/")
+	partitions, _ := strconv.Atoi(cmp.Or(u.Param("partitions"), "1"))
+
+	switch {
+	case len(u.Hosts) == 0 || topic == "":
+		return u.Wrong("it does not name brokers and a topic", example)
+	case strings.HasPrefix(topic, "__"):
+		return u.Wrong("topics that begin with __ are Kafka's own", example)
+	case partitions < 1 || partitions > 1000:
+		return u.Wrong("partitions is not a number from 1 to 1000", "the URL without it")
+	case strings.ContainsFunc(u.Param("client_id"), func(r rune) bool { return r <= ' ' || r > '~' }):
+		return u.Wrong("client_id has a space, or a character that is not ASCII", "it with letters, digits and dashes")
+	}
+
+	return nil
+}
+
+func (t *target) Name() string { return t.name }

@@ -10,77 +10,82 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/supervise"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// logUnprotected says what this system or build cannot protect.
-func (r *runner) logUnprotected() {
-	if r.ui.Watched() {
-		for _, gap := range supervise.Unprotected() {
-			r.ui.Notice("not protected here: %s", gap.What)
-		}
+// logUnprotected says what this system cannot protect.
+func logUnprotected(say *ui.Voice) {
+	if !say.Watched() {
+		return
 	}
-}
 
-// logState is called by the heartbeat, so it must not block.
-func (r *runner) logState(s leaseState, cause error) {
-	switch {
-	case s == stateDoubtful:
-		r.ui.Info("a renewal failed, trying again: %v", cause)
-	case s == stateHeld:
-		r.ui.Info("renewals work again")
-	case s == stateLost && r.cfg.OnLost == "continue":
-		r.ui.Warn("the lease is lost, but the command goes on: %v", cause)
-		r.observers.Lost(cause)
-	case s == stateLost:
-		r.ui.Info("stopping the command, because the lease is lost: %v", cause)
+	for _, gap := range supervise.Unprotected() {
+		say.Notice("not protected here: %s", gap.What)
 	}
 }
 
 // report passes the end of the run to the result file, the --record store, hooks and pings.
-func (r *runner) report(e ending) {
-	rec := r.finalRecord(e)
-	r.writeResult(rec, e.exitCode(r.cfg), e.Reason)
-	if r.cfg.Record != nil && !e.unrecorded {
-		r.copyRecord(rec)
-	}
-	r.observers.Ended(rec, pingPath(e), r.signals)
+func (c *claim) report(e ending, observers *observe.Observers) {
+	rec := c.finalRecord(e)
+
+	c.writeResult(rec, e.exitCode(c.cfg), e.Reason)
+	c.copyEnding(e)
+	observers.Ended(rec, pingPath(e), c.signals.Signals)
 }
 
 func (c *call) writeResult(rec backends.Record, code int, message string) {
 	if c.cfg.ResultFile == "" {
 		return
 	}
+
 	if err := observe.WriteResult(c.cfg.ResultFile, rec, code, message); err != nil {
 		c.ui.Warn("cannot write the result file: %v", err)
 	}
 }
 
-// copyRecord writes rec to the --record store.
-func (r *runner) copyRecord(rec backends.Record) {
-	if r.outage != nil && r.cfg.Fallback != nil && r.cfg.Record.Same(*r.cfg.Fallback) {
-		return // it has the record already
+// copyEnding writes the run to the --record store, unless that has it already as the fallback.
+func (c *claim) copyEnding(e ending) {
+	if c.cfg.Record == nil || e.unrecorded {
+		return
 	}
-	err := r.untilAnswered(r.cfg.BackendTimeout, func(ctx context.Context) error {
-		b, err := openStore(r.cfg, *r.cfg.Record)
+
+	usedFallback := c.cfg.Fallback != nil && (c.lease != nil || c.outage != nil)
+	if usedFallback && c.cfg.Record.Same(*c.cfg.Fallback) {
+		return
+	}
+
+	_ = c.signals.hurriable(func(ctx context.Context) error {
+		c.copyRecord(ctx, c.finalRecord(e))
+		return nil
+	})
+}
+
+// copyRecord writes rec to the --record store.
+func (c *call) copyRecord(ctx context.Context, rec backends.Record) {
+	_, err := holder.Retry(ctx, c.cfg.BackendTimeout, func(ctx context.Context) (none struct{}, err error) {
+		records, err := openStore(c.cfg, *c.cfg.Record)
 		if err != nil {
-			return err
+			return none, err
 		}
-		defer b.Close()
-		return b.Record(ctx, rec)
+		defer records.Close()
+
+		return none, records.Record(ctx, rec)
 	})
 	if err != nil {
-		r.ui.Warn("cannot copy the run to the --record store: %v (key %q)", err, rec.Key)
+		c.ui.Warn("cannot copy the run to the --record store: %v (key %q)", err, rec.Key)
 	}
 }
 
 // writeRecord records a run that no release has recorded.
-func (r *runner) writeRecord(rec backends.Record) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(r.cfg.BackendTimeout, time.Second))
+func (c *call) writeRecord(store backends.Backend, rec backends.Record) {
+	ctx, cancel := context.WithTimeout(context.Background(), min(c.cfg.BackendTimeout, time.Second))
 	defer cancel()
-	if err := r.store.Record(ctx, rec); err != nil {
-		r.ui.Info("cannot write the run record: %v", err)
+
+	if err := store.Record(ctx, rec); err != nil {
+		c.ui.Info("cannot write the run record: %v", err)
 	}
 }
 
@@ -100,64 +105,93 @@ func pingPath(e ending) string {
 }
 
 // record returns the record of a run that has not ended. Its time is the store's if there is a lease, and this host's otherwise.
-func (r *runner) record(outcome backends.Outcome, reason string) backends.Record {
+func (c *claim) record(outcome backends.Outcome, reason string) backends.Record {
 	rec := backends.Record{
-		Key: r.req.Key, RunID: r.req.RunID, Schedule: r.req.Schedule, Holder: r.req.Holder, Host: r.req.Host, PID: r.req.PID,
-		Outcome: outcome, Reason: reason, Waited: r.req.Waited, StartedAt: time.Now().UTC(),
+		Key:       c.req.Key,
+		RunID:     c.req.RunID,
+		Schedule:  c.req.Schedule,
+		Zone:      c.req.Zone,
+		Holder:    c.req.Holder,
+		Host:      c.req.Host,
+		PID:       c.req.PID,
+		Outcome:   outcome,
+		Reason:    reason,
+		Waited:    c.req.Waited,
+		StartedAt: time.Now().UTC(),
 	}
-	if r.store != nil {
-		rec.Backend = r.store.Name()
+
+	if c.store != nil {
+		rec.Backend = c.store.Name()
 	}
-	if r.lease != nil {
-		g := r.lease.Grant()
-		rec.Token, rec.Slot, rec.Attempt, rec.StartedAt = g.Token, &g.Slot, g.Attempt, g.AcquiredAt
-	} else if r.started != 0 {
-		rec.StartedAt = rec.StartedAt.Add(r.started - boottime.Now())
+	if c.lease != nil {
+		rec.Slot = new(c.lease.Slot)
+		rec.Attempt = c.lease.Attempt
+		rec.StartedAt = c.lease.AcquiredAt
 	}
-	if r.outage != nil {
-		rec.Token = 0 // the job got none either
+	if c.lease != nil && c.outage == nil { // the fallback's tokens cannot be compared with the backend's
+		rec.Token = c.lease.Token
 	}
+
 	return rec
 }
 
+// endOf returns what the history is to say of an ending.
+func (c *claim) endOf(e ending) backends.End {
+	end := e.End
+	end.Reason = c.withOutage(e.Reason)
+	if e.Outcome != backends.Succeeded {
+		end.Output = e.output
+	}
+
+	return end
+}
+
 // finalRecord returns the record of a run that has ended.
-func (r *runner) finalRecord(e ending) backends.Record {
-	rec := r.record(e.Outcome, e.Reason)
-	rec.ExitCode, rec.Tries, rec.EndedAt = e.ExitCode, e.Tries, rec.StartedAt.Add(e.Duration)
+func (c *claim) finalRecord(e ending) backends.Record {
+	rec := c.record(e.Outcome, e.Reason)
+	rec.ExitCode = e.ExitCode
+	rec.Tries = e.Tries
+	rec.Signal = e.Signal
 	if e.unlocked {
 		rec.Outcome = backends.Unlocked
 	}
-	if r.lease != nil || e.Tries > 0 {
-		rec.Reason, rec.Duration, rec.Output = r.withOutage(e.Reason), &e.Duration, r.keptOutput(e.Outcome)
+
+	if c.lease != nil || e.Tries > 0 {
+		end := c.endOf(e)
+		rec.Reason = end.Reason
+		rec.Output = end.Output
+		rec.Duration = &end.Duration
 	}
-	if r.lease == nil {
+
+	now := boottime.Now()
+	started := cmp.Or(e.started, now)
+	if c.lease == nil {
+		rec.StartedAt = rec.StartedAt.Add(started - now)
+		rec.EndedAt = rec.StartedAt.Add(e.Duration)
 		return rec
 	}
+
 	// On a busy host, the command starts long after the grant.
-	rec.EndedAt = cmp.Or(e.releasedAt, rec.EndedAt.Add(cmp.Or(r.started, boottime.Now())-r.lease.askedAt))
-	_, _, until := r.lease.deadlines()
-	expired := rec.StartedAt.Add(until - r.lease.askedAt)
-	if rec.Outcome == backends.Lost && r.cfg.OnLost != "continue" && rec.EndedAt.After(expired) {
+	rec.EndedAt = cmp.Or(e.releasedAt, rec.StartedAt.Add(started-c.lease.AskedAt+e.Duration))
+
+	expired := rec.StartedAt.Add(c.lease.Deadlines().Expiry - c.lease.AskedAt)
+	if rec.Outcome == backends.Lost && c.cfg.OnLost != "continue" && rec.EndedAt.After(expired) {
 		rec.EndedAt = expired // the guard killed the job in time, but a frozen lockrun learns it later
 	}
+
 	return rec
 }
 
 // withOutage adds to a reason why the run did not have the backend's lease.
-func (r *runner) withOutage(reason string) string {
-	if r.outage == nil {
+func (c *claim) withOutage(reason string) string {
+	if c.outage == nil {
 		return reason
 	}
-	how := "without a lease"
-	if r.lease != nil {
-		how = "under the lease of the fallback " + r.store.Name()
-	}
-	return strings.TrimPrefix(fmt.Sprintf("%s; %s, because: %v", reason, how, r.outage), "; ")
-}
 
-func (r *runner) keptOutput(outcome backends.Outcome) string {
-	if outcome == backends.Succeeded {
-		return ""
+	how := "without a lease"
+	if c.lease != nil {
+		how = "under the lease of the fallback " + c.store.Name()
 	}
-	return r.output.String()
+
+	return strings.TrimPrefix(fmt.Sprintf("%s; %s, because: %v", reason, how, c.outage), "; ")
 }

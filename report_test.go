@@ -53,20 +53,20 @@ func TestARefusedCommandLineHasAResult(t *testing.T) {
 func TestEndOfARecordWithoutARelease(t *testing.T) {
 	_, open := inMemory()
 	r := holding(t, open, "--ttl 1m")
-	r.started = r.lease.askedAt + 3*time.Second
+	started := r.lease.AskedAt + 3*time.Second
 	check := func(outcome backends.Outcome, ran, want time.Duration) backends.Record {
 		t.Helper()
-		rec := r.finalRecord(ending{End: backends.End{Outcome: outcome, Tries: 1, Duration: ran}})
+		rec := r.finalRecord(ending{End: backends.End{Outcome: outcome, Tries: 1, Duration: ran}, started: started})
 		if got := rec.EndedAt.Sub(rec.StartedAt); got != want {
 			t.Errorf("it ends after %v, want %v", got, want)
 		}
 		return rec
 	}
 	check(backends.Failed, 5*time.Second, 8*time.Second)
-	check(backends.Lost, time.Hour, time.Minute-r.lease.t.Drift) // lockrun was frozen, and the guard killed the job
+	check(backends.Lost, time.Hour, time.Minute-r.lease.Drift) // lockrun was frozen, and the guard killed the job
 	r.cfg.OnLost = "continue"
 	check(backends.Lost, time.Hour, time.Hour+3*time.Second)
-	r.lease, r.started = nil, boottime.Now()-time.Hour
+	r.lease, started = nil, boottime.Now()-time.Hour
 	if rec := check(backends.Failed, time.Hour, time.Hour); time.Since(rec.EndedAt).Abs() > time.Minute {
 		t.Errorf("without a lease it ends at %v", rec.EndedAt)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"time"
@@ -14,211 +15,231 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// runner is the state of one run.
+// runner runs a command under the lease of its claim.
 type runner struct {
-	call
-	signals   *supervise.Signals
+	*claim
+	starter   *supervise.Starter
 	observers *observe.Observers
-
-	store  backends.Backend // nil until it is open
-	req    backends.Request
-	lease  *keeper // nil if there is none
-	outage error   // why the run uses the fallback's lease, or none
-
-	splayed time.Duration // how long --splay made it wait
-	started time.Duration // the last start of the command, on the boot clock
-	output  output.Tail
-	hurried bool // a signal during the release asked lockrun to exit
-}
-
-// withRunner catches signals before it calls do, so that none is missed while the store is asked.
-func (c *call) withRunner(do func(*runner) int) int {
-	signals, err := supervise.Listen()
-	if err != nil {
-		c.ui.Err("%v", err)
-		return exitAs(c.cfg, codeInternal)
-	}
-	return do(&runner{call: *c, signals: signals, req: newRequest(c.cfg)})
+	output    output.Tail
 }
 
 // doRun runs a command under a lease. Reports come last, so they can neither change the exit code nor delay a kill.
 func doRun(c *call) int {
-	return c.withRunner(func(r *runner) int {
+	starter := new(supervise.Starter)
+	starter.PrepareIfIdle() // the guard starts while the store is asked
+
+	return c.withClaim(func(claim *claim) int {
+		r := &runner{claim: claim, starter: starter}
+		r.onWait = r.prepare
 		r.observers = observe.New(r.cfg, r.ui, r.environment)
-		r.logUnprotected()
+		logUnprotected(r.ui)
+
 		e := r.run()
-		r.report(e)
-		r.output.Flush(r.signals, e.stopped)
+
+		r.report(e, r.observers)
+		r.output.Flush(r.signals.Signals, e.cutShort)
 		return e.exitCode(r.cfg)
 	})
 }
 
-// run goes through the steps of a run.
+// run goes through the steps of a run: find the command, take the lease, keep it, run the job, release the lease.
 func (r *runner) run() ending {
 	defer r.close()
+	defer r.starter.Discard()
+
 	path, err := supervise.Find(r.cfg.Command[0], r.io.Env)
 	if err != nil {
 		return r.notFound(err)
 	}
-	if err = r.splay(); err == nil {
-		err = r.acquire()
-	}
-	if codeOf(err) == codeUnavailable && r.cfg.Fallback != nil {
-		err = r.fallBack(err)
-	}
-	switch {
-	case err == nil:
-	case codeOf(err) != codeUnavailable:
-		return r.refused(err)
-	case r.cfg.OnUnavail != "run":
-		return r.unavailable(err)
-	default:
+
+	switch err := r.acquire(); {
+	case isOutage(err) && r.cfg.OnUnavail == "run":
 		r.ui.Warn("%v; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", err, r.req.Key)
 		r.observers.Event(config.EventUnavailable, r.record(backends.Unavailable, err.Error()))
 		r.outage = err
+	case codeOf(err) == codeUnavailable:
+		return r.unavailable(err)
+	case err != nil:
+		return r.refused(err)
+	case r.outage != nil:
+		r.observers.Event(config.EventFallback, r.record("", r.withOutage("")))
 	}
-	return r.execute(path)
+
+	beat := startHeartbeat(r.lease, r.cfg.OnLost == "kill", r.ui, r.observers)
+	defer beat.end()
+
+	e, tree := r.execute(path, beat)
+	if tree != nil {
+		defer tree.Close() // after the release, which need not wait for it
+	}
+
+	return r.release(e)
 }
 
-// execute runs the command, again if --retries says so, and releases the lease.
-func (r *runner) execute(path string) ending {
-	var deadline supervise.Deadline
-	if r.lease != nil {
-		defer r.startHeartbeat(&deadline)()
+// prepare starts the guard during a wait, so that the handover is quick. Far back in the queue it would only take up memory.
+func (r *runner) prepare(place int) {
+	if place <= 100 {
+		r.starter.Prepare()
 	}
-	if r.late() {
-		return r.finish(r.tooLate())
+}
+
+// execute runs the command, again if --retries says so. It returns the last tree, if one was started.
+func (r *runner) execute(path string, beat *heartbeat) (ending, *supervise.Tree) {
+	if beat.overdue() {
+		return r.tooLate(), nil
 	}
+
 	began := boottime.Now()
 	delays := backends.Backoff{First: 2 * r.cfg.RetryDelay, Most: max(2*r.cfg.RetryDelay, time.Hour)} // jitter takes up to half off
-	for try := 1; ; try++ {
-		r.started = boottime.Now()
-		tree, err := supervise.Start(r.job(path, try, r.timeLeft(began)), r.signals, &deadline)
+
+	for n := 1; ; n++ {
+		last := try{number: n, started: boottime.Now()}
+		tree, err := r.starter.Start(r.job(path, n, timeLeft(r.cfg.Timeout, began)), r.signals.Signals, &beat.deadline)
 		r.output.Started()
-		if err != nil && r.late() {
-			return r.finish(r.tooLate())
-		}
-		if err != nil {
-			return r.finish(notStarted(err))
-		}
-		defer tree.Close() // after the release, which need not wait for it
-		if r.lease != nil && r.cfg.OnLost == "kill" {
-			r.lease.whenLost(func() { tree.Stop(supervise.CauseLost) })
-		}
-		if try == 1 {
+		switch {
+		case err != nil && beat.overdue():
+			return r.tooLate(), nil
+		case err != nil:
+			return notStarted(err), nil
+		case n == 1:
 			r.observers.Started(r.record("", ""))
 		}
-		res := tree.Wait()
+
+		last.Result = beat.wait(tree)
 		r.output.Drain()
-		if !r.awaitRetry(res, try, delays.Next(), r.timeLeft(began)) {
-			return r.finish(r.exited(res, try))
+
+		if !r.awaitRetry(&last, beat, delays.Next(), timeLeft(r.cfg.Timeout, began)) {
+			last.stopRequest = context.Cause(beat.stopped)
+			last.outputErr = r.output.Err()
+			return r.exited(last), tree
 		}
 		tree.Close() // or the next try would count this guard as a process of the job
 	}
 }
 
-// startHeartbeat renews the lease from now on. Each renewal moves the deadline by which the job must be dead.
-func (r *runner) startHeartbeat(deadline *supervise.Deadline) (stop func()) {
-	r.lease.onState = r.logState
-	if r.cfg.OnLost != "continue" {
-		r.lease.onDeadline = deadline.Set
-		term, kill, _ := r.lease.deadlines()
-		deadline.Set(term, kill)
-	}
-	return r.lease.start()
-}
-
-// late reports whether the command would have to be stopped as soon as it starts, because the lease is lost or lockrun was frozen.
-func (r *runner) late() bool {
-	if r.lease == nil {
-		return false
-	}
-	term, _, _ := r.lease.deadlines()
-	return boottime.Now() >= term || r.lease.current() >= stateLost
-}
+var descendantPolicies = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}
 
 func (r *runner) job(path string, try int, timeout time.Duration) supervise.Job {
-	j := supervise.Job{
-		Path: path, Argv: r.cfg.Command, Env: r.environment(), Owner: r.req.Owner, Grace: r.cfg.Grace, Timeout: timeout,
-		Retried: try <= r.cfg.Retries,
-		Warn:    func(s string) { r.ui.Warn("%s", s) },
-		Notice:  func(s string) { r.ui.Notice("%s", s) },
+	job := supervise.Job{
+		Path:        path,
+		Argv:        r.cfg.Command,
+		Env:         r.environment(),
+		Owner:       r.req.Owner,
+		Grace:       r.cfg.Grace,
+		Timeout:     timeout,
+		Descendants: descendantPolicies[r.cfg.Descendants],
+		Retried:     try <= r.cfg.Retries,
+		Warn:        r.warn,
+		Notice:      func(s string) { r.ui.Notice("%s", s) },
 	}
-	j.Descendants = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}[r.cfg.Descendants]
+
 	if r.lease != nil {
-		j.Grace, j.Keep = r.lease.t.Grace, r.lease.Files()
+		job.Grace = r.lease.Timing.Grace
+		job.Keep = r.lease.Files()
 	}
 	if r.cfg.KeepOutput > 0 {
-		j.Stdout, j.Stderr = r.output.Capture(int(r.cfg.KeepOutput), r.io.Out, r.io.Err, r.ui)
+		job.Stdout, job.Stderr = r.output.Capture(int(r.cfg.KeepOutput), r.io.Out, r.io.Err, r.ui)
 	}
-	return j
+
+	return job
 }
 
 // environment returns the job's environment. Hooks get it too, with more variables.
 func (r *runner) environment(more ...string) []string {
+	rec := r.record("", "")
+
 	token, slot, attempt := "", "0", ""
+	if rec.Token != 0 {
+		token = strconv.FormatInt(rec.Token, 10)
+	}
 	if r.lease != nil {
-		g := r.lease.Grant()
-		token, slot, attempt = strconv.FormatInt(g.Token, 10), strconv.Itoa(g.Slot), strconv.Itoa(g.Attempt)
+		slot = strconv.Itoa(r.lease.Slot)
+		attempt = strconv.Itoa(r.lease.Attempt)
 	}
-	if r.outage != nil {
-		token = "" // the fallback's tokens cannot be compared with the backend's
-	}
+
 	return config.ChildEnv(r.io.Env, append([]string{
-		"LOCKRUN_KEY=" + r.req.Key, "LOCKRUN_TOKEN=" + token, "LOCKRUN_OWNER=" + r.req.Owner,
-		"LOCKRUN_SLOT=" + slot, "LOCKRUN_RUN_ID=" + r.req.RunID, "LOCKRUN_ATTEMPT=" + attempt,
+		"LOCKRUN_KEY=" + r.req.Key,
+		"LOCKRUN_TOKEN=" + token,
+		"LOCKRUN_OWNER=" + r.req.Owner,
+		"LOCKRUN_SLOT=" + slot,
+		"LOCKRUN_RUN_ID=" + r.req.RunID,
+		"LOCKRUN_ATTEMPT=" + attempt,
+		"LOCKRUN_STORE=" + rec.Backend,
+		enclosingVariable + "=" + enclosingRuns(r.io.Env, r.req),
 	}, more...))
 }
 
-// timeLeft returns the rest of --timeout, or 0 if there is no timeout.
-func (r *runner) timeLeft(began time.Duration) time.Duration {
-	if r.cfg.Timeout == 0 {
+// timeLeft returns the rest of a timeout, or 0 if there is none.
+func timeLeft(timeout, began time.Duration) time.Duration {
+	if timeout == 0 {
 		return 0
 	}
-	return max(r.cfg.Timeout-(boottime.Now()-began), time.Millisecond)
+	return max(timeout-(boottime.Now()-began), time.Millisecond)
 }
 
-// awaitRetry reports whether to run the command again, after waiting for the delay. A signal or a lost lease ends the retries.
-func (r *runner) awaitRetry(res supervise.Result, try int, delay, timeLeft time.Duration) bool {
-	failed := res.Gone && res.Cause == supervise.CauseNone && res.Code != 0
-	if !failed || try > r.cfg.Retries {
+// awaitRetry reports whether to run the command again, after waiting for the delay. A signal, a request to stop or a lost lease
+// ends the retries; the first two are noted in last.
+func (r *runner) awaitRetry(last *try, beat *heartbeat, delay, timeLeft time.Duration) bool {
+	failed := last.Gone && last.Cause == supervise.CauseNone && last.Code != 0
+	if !failed || last.number > r.cfg.Retries {
 		return false
 	}
 	if timeLeft > 0 && timeLeft <= delay {
-		r.ui.Notice("the command exited with %d, and --timeout leaves no time for another try", res.Code)
+		r.ui.Notice("the command exited with %d, and --timeout leaves no time for another try", last.Code)
 		return false
 	}
-	r.ui.Notice("the command exited with %d; trying again in %s (%d of %d)", res.Code, ui.Duration(delay), try, r.cfg.Retries)
-	lost := make(chan struct{})
-	if r.lease != nil {
-		r.lease.whenLost(func() { close(lost) })
+
+	r.ui.Notice("the command exited with %d; trying again in %s (%d of %d)", last.Code, ui.Duration(delay), last.number, r.cfg.Retries)
+	interruption, cancel := beat.interruption()
+	defer cancel()
+
+	last.Signal = r.signals.Await(interruption.Done(), time.After(delay))
+	if last.Signal == 0 {
+		last.Signal = r.signals.Pending()
 	}
-	return r.signals.Await(lost, time.After(delay)) == 0 && r.signals.Pending() == 0 && !r.late()
+	if beat.stopped.Err() != nil {
+		last.Cause = supervise.CauseStopped
+	}
+
+	return last.Signal == 0 && last.Cause == supervise.CauseNone && !beat.overdue()
 }
 
-// finish releases the lease and says what went wrong. The ending changes if the lease turns out to be gone.
-func (r *runner) finish(e ending) ending {
-	var err error
-	if r.lease != nil && !e.survivors && !r.lease.panicked() {
-		e.releasedAt, err = r.release(e.End)
+// release releases the lease and says what went wrong. The ending changes if the lease turns out to be gone.
+func (r *runner) release(e ending) ending {
+	e.output = r.output.String()
+
+	if r.lease != nil && !e.survivors && !r.lease.Panicked() {
+		e.releaseErr = r.signals.hurriable(func(ctx context.Context) (err error) {
+			e.releasedAt, err = r.lease.Release(ctx, r.endOf(e))
+			return err
+		})
 	}
-	gone := errors.Is(err, backends.ErrLost)
+
+	gone := errors.Is(e.releaseErr, backends.ErrLost)
 	if gone && e.Tries > 0 && e.Outcome != backends.Lost {
-		r.markLost(&e, "the lease was gone when the command ended ("+r.whoBroke(&e)+"); another run may have overlapped")
+		e = r.lostAtRelease(e)
 	}
-	if e.Reason != "" {
+
+	if e.Outcome == backends.Succeeded {
+		r.warn(e.Reason)
+	} else if e.Reason != "" {
 		r.ui.Err("%s", e.Reason)
 	}
+
 	switch {
-	case err == nil:
+	case e.releaseErr == nil:
 	case gone:
 		rec := r.finalRecord(e)
-		rec.Token = r.lease.Grant().Token // the fallback finds the run by its own token
-		r.writeRecord(rec)
+		rec.Token = r.lease.Token // the fallback finds the run by its own token
+		r.writeRecord(r.store, rec)
 	case e.Outcome == backends.Lost:
-		r.ui.Info("cannot release the lost lease either: %v", err)
+		r.ui.Info("cannot release the lost lease either: %v", e.releaseErr)
+	case e.Outcome == backends.Succeeded && r.req.RunID != "":
+		r.ui.Warn("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %v (key %q)",
+			r.req.RunID, e.releaseErr, r.req.Key)
 	default:
-		r.ui.Warn("cannot release the lock, so it stays taken until the lease runs out: %v (key %q)", err, r.req.Key)
+		r.ui.Warn("cannot release the lock, so it stays taken until the lease runs out: %v (key %q)", e.releaseErr, r.req.Key)
 	}
+
 	return e
 }

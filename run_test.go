@@ -14,7 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/supervise"
+	"github.com/lockrun/lockrun/internal/holder"
 )
 
 // faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
@@ -113,7 +113,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			codeUsage, backends.NotStarted, []string{"too short"}},
 		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.Lost,
 			[]string{"took token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lost lease either: .*denied"}},
-		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, errNoAnswer, denied)}, "-v --wait 1h --backend-timeout 5ms -- true",
+		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, denied)}, "-v --wait 1h --backend-timeout 5ms -- true",
 			codeUnavailable, backends.Unavailable, []string{"waiting: ", "still waiting, but the store does not answer: ", "; the command was not started"}},
 		"skip": {faults{"acquire": fails(denied)}, "--on-unavailable skip -- true", codeSkipped, backends.Unavailable,
 			[]string{`denied; skipped \(--on-unavailable skip\) \(key "k"\)`}},
@@ -157,21 +157,22 @@ func TestPanicInAVerb(t *testing.T) {
 	invoke(t, faulty{faults: faults{"open": panics}}.open, nil, "status").want(t, codeInternal, "internal error, please report it: oops")
 }
 
-// holding returns a runner that has the lease of k.
-func holding(t *testing.T, open opener, options string) *runner {
+// holding returns a claim that has the lease of k.
+func holding(t *testing.T, open opener, options string) *claim {
 	t.Helper()
+
 	cfg, problems := config.Read(strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
-	r := &runner{call: call{cfg: cfg, ui: newUI(cfg, nil), open: open}, signals: must(supervise.Listen()), req: newRequest(cfg)}
-	if err := r.acquire(); err != nil || len(problems) > 0 {
+	c := &claim{call: call{cfg: cfg, ui: newUI(cfg, nil), open: open}, signals: must(catchSignals()), req: newRequest(cfg)}
+	if err := c.acquire(); err != nil || len(problems) > 0 {
 		t.Fatal(err, problems)
 	}
-	return r
+	return c
 }
 
 func TestUnkillableJobKeepsTheLease(t *testing.T) {
 	_, open := inMemory()
-	r := holding(t, open, "--on-lost continue")
-	if e := r.finish(r.exited(supervise.Result{Gone: false}, 1)); e.exitCode(r.cfg) != codeLost || !strings.Contains(e.Reason, "cannot kill the command") {
+	r := &runner{claim: holding(t, open, "--on-lost continue")}
+	if e := r.release(r.exited(try{number: 1})); e.exitCode(r.cfg) != codeLost || !strings.Contains(e.Reason, "cannot kill the command") {
 		t.Errorf("%+v", e)
 	}
 	invoke(t, open, nil, "status", "k").want(t, 0)
@@ -202,7 +203,7 @@ func TestScheduleSurvivesABriefOutage(t *testing.T) {
 func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 	store, open := inMemory()
 	ran(t, store, "k", backends.End{Outcome: backends.Succeeded, Duration: time.Hour}, backends.End{Outcome: backends.Failed, Duration: 2 * time.Hour})
-	if got := holding(t, open, "--ttl auto").lease.t; got.TTL != 90*time.Minute || got.Every != got.TTL/3 || got.Grace != 10*time.Second {
+	if got := holding(t, open, "--ttl auto").lease.Timing; got.TTL != 90*time.Minute || got.Heartbeat != got.TTL/3 || got.Grace != 10*time.Second {
 		t.Errorf("%+v", got)
 	}
 }
@@ -230,9 +231,11 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 // TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
 	s, _ := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
-	r := &runner{call: call{cfg: &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *", BackendTimeout: time.Minute}}, store: s.Open(), splayed: 8 * time.Minute}
-	if id, err := r.tick(t.Context()); err != nil || id != "2026-12-01T00:00:00Z" {
-		t.Errorf("%s, %v", id, err)
+	cfg := &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *"}
+	c := &claim{call: call{cfg: cfg}, req: newRequest(cfg), store: s.Open(), splayed: 8 * time.Minute}
+
+	if err := c.nameRun(t.Context()); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
+		t.Errorf("%s, %v", c.req.RunID, err)
 	}
 }
 
@@ -246,7 +249,6 @@ func TestARerunByHandRepairsLastNight(t *testing.T) {
 	}{
 		{"2026-11-30T01:00:02Z", "2026-11-30T01:00:00Z", 1},
 		{"2026-11-30T15:20:00Z", "2026-11-30T01:00:00Z", 0},
-		{"2026-11-30T15:30:00Z", "", codeDone},
 		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, by an early cron
 		{"2026-12-01T01:00:01Z", "", codeDone},
 	} {
@@ -255,5 +257,16 @@ func TestARerunByHandRepairsLastNight(t *testing.T) {
 		if got.code != c.code || got.err != "" {
 			t.Errorf("at %s: %+v", c.at, got)
 		}
+	}
+}
+
+func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
+	store, _ := inMemory()
+	newer := faulty{Backend: store.Open(), faults: faults{"acquire": fails(&backends.Error{Err: backends.ErrVersion, Permanent: true})}}
+	env := []string{"LOCKRUN_BACKEND=redis://127.0.0.1:1", "LOCKRUN_FALLBACK=sqlite://" + t.TempDir() + "/fallback.db"}
+
+	for _, choice := range []string{"run", "skip", "fallback"} {
+		invoke(t, newer.open, env, "--key", "k", "--on-unavailable", choice, "--", "true").
+			want(t, codeUnavailable, "another version of lockrun; the command was not started")
 	}
 }

@@ -3,40 +3,42 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"os"
-	"os/exec"
 	"strconv"
-	"syscall"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/process"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/supervise"
-	"github.com/lockrun/lockrun/internal/take"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // doAcquire takes a lease for a shell script and prints its token.
 func doAcquire(c *call) int {
 	if c.cfg.WhilePID != 0 {
-		return c.withRunner((*runner).startMinder)
+		return c.withClaim(startMinder)
 	}
-	return c.withRunner(func(r *runner) int {
-		defer r.close()
-		if err := r.acquire(); err != nil {
-			return r.refused(err).exitCode(r.cfg)
+
+	return c.withClaim(func(c *claim) int {
+		defer c.close()
+
+		if err := c.acquire(); err != nil {
+			return refuseScript(c, err)
 		}
-		code := r.printToken(r.lease.Grant().Token)
+
+		code := c.printToken(c.lease.Token)
 		if code != codeOK {
-			_ = take.Abandon(r.store, r.req, take.AbandonTime) // without the token, nobody could release it
+			_ = c.lease.Abandon() // without the token, nobody could release it
 		}
 		return code
 	})
+}
+
+// refuseScript ends an acquire that did not get the lease.
+func refuseScript(c *claim, err error) int {
+	e := c.refused(err)
+	c.copyEnding(e)
+
+	return e.exitCode(c.cfg)
 }
 
 // printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
@@ -46,6 +48,7 @@ func (c *call) printToken(token int64) int {
 	if fd := ui.FdOf(c.io.Out); fd >= 0 && !(fd == 1 && supervise.WasClosed(fd)) {
 		err = ui.WriteRaw(fd, strconv.FormatInt(token, 10)+"\n")
 	}
+
 	if err != nil {
 		c.ui.Err("cannot print the token, so the lease was released: %v", err)
 		return codeNo
@@ -55,153 +58,78 @@ func (c *call) printToken(token int64) int {
 
 // doRenew restarts the TTL of a lease.
 func doRenew(c *call) int {
-	return c.withLease(func(ctx context.Context, b backends.Backend, l backends.Lease) error {
-		ttl := cmp.Or(c.cfg.TTL, l.Grant().TTL)
-		err := l.Renew(ctx, ttl)
-		if err == nil {
-			c.ui.Info("renewed token %d of %q on %s for %s", c.cfg.Token, c.cfg.Key, b.Name(), ui.Duration(ttl))
-		}
-		return err
-	})
-}
+	return c.withScriptLease(func(store backends.Backend) error {
+		ctx, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
+		defer cancel()
 
-// doRelease releases a lease and records a success. A script that fails exits without it, which is recorded as a crash.
-func doRelease(c *call) int {
-	return c.withLease(func(ctx context.Context, b backends.Backend, l backends.Lease) error {
-		at, err := b.Now(ctx)
+		lease, err := store.Attach(ctx, c.cfg.Key, c.cfg.Token)
 		if err != nil {
 			return err
 		}
-		took := max(at.Sub(l.Grant().AcquiredAt), 0)
-		err = l.Release(ctx, backends.End{Outcome: backends.Succeeded, Duration: took})
-		if err == nil {
-			c.ui.Info("released token %d of %q on %s after %s", c.cfg.Token, c.cfg.Key, b.Name(), ui.Duration(took))
+
+		ttl := cmp.Or(c.cfg.TTL, lease.Grant().TTL)
+		if err := lease.Renew(ctx, ttl); err != nil {
+			return err
 		}
-		return err
+
+		c.ui.Info("renewed token %d of %q on %s for %s", c.cfg.Token, c.cfg.Key, store.Name(), ui.Duration(ttl))
+		return nil
 	})
 }
 
-// withLease calls do with the lease that --key and --token name.
-func (c *call) withLease(do func(context.Context, backends.Backend, backends.Lease) error) int {
-	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		l, err := b.Attach(ctx, c.cfg.Key, c.cfg.Token)
-		if err == nil {
-			err = do(ctx, b, l)
-		}
-		var held *backends.HeldError
-		switch {
-		case errors.Is(err, backends.ErrLost):
-			c.ui.Err("the lease of %[2]q with token %[1]d is gone: it was released, broken or ran out; stop the work that needs it", c.cfg.Token, c.cfg.Key)
-			return codeLost, nil
-		case errors.As(err, &held):
-			c.ui.Err("token %d belongs to a running job on %s; to stop that job: lockrun unlock %q --token %[1]d", held.Token, held.Holder, c.cfg.Key)
-			return codeSkipped, nil
-		}
-		return codeOK, err
-	})
-}
-
-// minderName is the name of the background process that takes and renews a lease for --while-pid.
-//
-// The holder is the script, which relies on the lease whatever happens to the minder. So the minder ignores signals, and if it
-// is killed the lease lasts until it expires.
-const minderName = "lockrun-minder"
-
-// minderOrders are followed by a confirmation once the token is printed. Without that, the minder abandons the lease.
-type minderOrders struct {
-	Config      config.Config
-	ScriptStart string // see process.StartOf
-}
-
-// minderAnswer has the token, or else the exit code for lockrun acquire.
-type minderAnswer struct {
-	Token int64
-	Code  int
-}
-
-// startMinder has a minder take the lease, and prints the token.
-func (r *runner) startMinder() int {
-	orders := minderOrders{*r.cfg, process.StartOf(r.cfg.WhilePID)}
-	if orders.ScriptStart == "" {
-		r.ui.Err("--while-pid %d: there is no such process; use $$ for the script itself", r.cfg.WhilePID)
-		return exitAs(r.cfg, codeUsage)
+// doRelease ends a script's lease as a job with the exit code of --status would. Without that, it records a success.
+func doRelease(c *call) int {
+	end := backends.End{Outcome: backends.Succeeded, ExitCode: c.cfg.Status}
+	if c.cfg.Status != nil && *c.cfg.Status != 0 {
+		end.Outcome = backends.Failed
 	}
-	process.HideFiles()
-	var answer *minderAnswer
-	cmd := &exec.Cmd{Args: []string{minderName, r.cfg.Key}, Env: r.io.Env, Stderr: r.io.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
-	minder, err := process.Start(cmd, orders, &answer)
+
+	return c.withScriptLease(func(store backends.Backend) error {
+		held, err := holder.ReleaseDetached(context.Background(), store, c.cfg.Key, c.cfg.Token, end, holderOptions(c.cfg))
+		if err != nil {
+			return err
+		}
+
+		c.ui.Info("released token %d of %q on %s after %s", c.cfg.Token, c.cfg.Key, store.Name(), ui.Duration(held))
+		if c.cfg.Record != nil {
+			c.copyRelease(store, end.Outcome)
+		}
+		return nil
+	})
+}
+
+// copyRelease copies the record of a script to the --record store. Only the lease's store knows how that run began.
+func (c *call) copyRelease(store backends.Backend, outcome backends.Outcome) {
+	rec, found := holder.FindRecord(store, c.cfg.Key, c.cfg.Token, c.cfg.BackendTimeout, outcome)
+	if !found {
+		c.ui.Warn("cannot copy the run to the --record store: its record cannot be read from %s (key %q)", store.Name(), c.cfg.Key)
+		return
+	}
+
+	c.copyRecord(context.Background(), rec)
+}
+
+// withScriptLease opens the store for do, and explains a refusal of the lease that --key and --token name.
+func (c *call) withScriptLease(do func(backends.Backend) error) int {
+	store, err := c.open(c.cfg)
 	if err != nil {
-		r.ui.Err("cannot start the background process: %v", err)
-		return exitAs(r.cfg, codeInternal)
+		return c.failed(err)
 	}
-	code := codeNo
-	switch sig := r.signals.Await(minder.Answered, nil); {
-	case sig != 0:
-		code = codeOf(interrupted(sig))
-	case answer != nil && answer.Token == 0:
-		return answer.Code // the minder has said why
-	case answer != nil && r.printToken(answer.Token) != codeOK:
-	case answer != nil && minder.Send(true) == nil:
-		return codeOK
-	default:
-		r.ui.Err("the background process died, so nobody renews the lease; see lockrun status")
-		return exitAs(r.cfg, codeInternal)
-	}
-	minder.HangUp()
-	r.signals.Await(minder.Exited, time.After(take.AbandonTime))
-	return code
-}
+	defer holder.Close(store)
 
-// minderMain is the main function of the minder.
-func minderMain(std IO) error {
-	var o minderOrders
-	orders := process.Orders()
-	if err := orders.Decode(&o); err != nil {
-		return err
-	}
-	_ = os.Chdir("/") // so that it keeps no file system busy
-	c := &call{cfg: &o.Config, io: std, ui: newUI(&o.Config, std.Err), open: openBackend}
-	code := c.withRunner(func(r *runner) int { return r.mind(orders, o.ScriptStart) })
-	c.ui.Flush()
-	process.Answer(minderAnswer{Code: code}) // only read if there was no token
-	return nil
-}
+	err = do(store)
+	held, isHeld := errors.AsType[*backends.HeldError](err)
 
-// mind takes the lease, and keeps it if lockrun acquire confirms that it has printed the token.
-func (r *runner) mind(orders *json.Decoder, scriptStart string) int {
-	defer r.close()
-	var confirmed bool
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		defer cancel()
-		_ = orders.Decode(&confirmed)
-	}()
-	if err := r.ask(ctx); err != nil {
-		if ctx.Err() != nil {
-			return codeNo // lockrun acquire has hung up
-		}
-		return r.refused(err).exitCode(r.cfg)
+	switch {
+	case errors.Is(err, backends.ErrLost):
+		c.ui.Err("the lease of %q with token %d is gone: it was released, broken or ran out; stop the work that needs it",
+			c.cfg.Key, c.cfg.Token)
+	case isHeld:
+		c.ui.Err("token %d belongs to a running job on %s; to stop that job: lockrun stop %s --token %[1]d",
+			held.Token, held.Holder, ui.ShellWord(c.cfg.Key))
+	case err != nil:
+		return c.failed(err)
 	}
-	r.ui.Flush()
-	process.Answer(minderAnswer{Token: r.lease.Grant().Token})
-	if <-ctx.Done(); !confirmed {
-		_ = take.Abandon(r.store, r.req, take.AbandonTime)
-		return codeNo
-	}
-	process.Detach()
-	r.renewWhile(r.cfg.WhilePID, scriptStart)
-	return codeOK
-}
 
-// renewWhile renews the lease until it is gone or the script exits. A script that exits without a release has crashed.
-func (r *runner) renewWhile(pid int, start string) {
-	defer r.lease.start()()
-	for ; r.lease.current() != stateLost; time.Sleep(200 * time.Millisecond) {
-		r.signals.Pending() // they were meant for the script, and must not hurry the release
-		if process.StartOf(pid) != start {
-			reason := fmt.Sprintf("process %d ended without releasing the lease", pid)
-			_, _ = r.release(backends.End{Outcome: backends.Crashed, Reason: reason, Duration: boottime.Now() - r.lease.askedAt})
-			return
-		}
-	}
+	return exitAs(c.cfg, codeOf(err))
 }

@@ -21,31 +21,35 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/take"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // drivers maps URL schemes to stores. This table is the only thing that links a store in.
 var drivers = map[string]backends.OpenFunc{
-	"sqlite":         sqlite.Open,
-	"redis":          redis.Open,
-	"rediss":         redis.Open,
-	"redis+sentinel": redis.Open,
-	"redis+cluster":  redis.Open,
-	"redis+quorum":   quorum.Of(redis.Open),
-	"mysql":          sqldb.Open,
-	"postgres":       sqldb.Open,
-	"postgresql":     sqldb.Open,
-	"firestore":      firestore.Open,
-	"s3":             objects.Open,
-	"gs":             objects.Open,
-	"azblob":         objects.Open,
-	"dynamodb":       dynamo.Open,
-	"kafka":          kafka.Open,
-	"zookeeper":      zookeeper.Open,
-	"etcd":           etcd.Open,
-	"kubernetes":     kubernetes.Open,
-	"nats":           nats.Open,
+	"sqlite":          sqlite.Open,
+	"redis":           redis.Open,
+	"rediss":          redis.Open,
+	"redis+sentinel":  redis.Open,
+	"redis+cluster":   redis.Open,
+	"redis+quorum":    quorum.Of(redis.Open),
+	"rediss+sentinel": redis.Open,
+	"rediss+cluster":  redis.Open,
+	"rediss+quorum":   quorum.Of(redis.Open),
+	"mysql":           sqldb.Open,
+	"postgres":        sqldb.Open,
+	"postgresql":      sqldb.Open,
+	"firestore":       firestore.Open,
+	"s3":              objects.Open,
+	"gs":              objects.Open,
+	"azblob":          objects.Open,
+	"dynamodb":        dynamo.Open,
+	"kafka":           kafka.Open,
+	"zookeeper":       zookeeper.Open,
+	"etcd":            etcd.Open,
+	"kubernetes":      kubernetes.Open,
+	"nats":            nats.Open,
+	"tls":             nats.Open, // as the tools of NATS write it
 }
 
 // opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
@@ -68,17 +72,20 @@ func openBackend(cfg *config.Config) (backends.Backend, error) {
 	if len(cfg.Backends) == 1 || !slices.Contains([]string{"run", "acquire", "renew", "release", "unlock"}, cfg.Verb) {
 		return openStore(cfg, cfg.Backends[0])
 	}
-	s := &take.Several{}
+
+	var stores []backends.Backend
 	for _, st := range cfg.Backends {
-		b, err := openStore(cfg, st)
+		store, err := openStore(cfg, st)
 		if err != nil {
-			_ = s.Close()
+			for _, opened := range stores {
+				_ = opened.Close()
+			}
 			return nil, err
 		}
-		s.All = append(s.All, b)
+		stores = append(stores, store)
 	}
-	s.Backend = s.All[0]
-	return s, nil
+
+	return holder.Combine(stores...), nil
 }
 
 // openFallback opens the store whose lease is taken if the backend cannot answer.
@@ -106,6 +113,7 @@ func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err err
 	}
 	if !u.HasPassword {
 		u.Password = st.Password
+		u.PasswordFile = st.PasswordFile
 	}
 	o := backends.Options{Keep: cfg.Keep, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout}
 	store, err := open(u, o)

@@ -29,7 +29,7 @@ func TestRowsWithoutAResult(t *testing.T) {
 }
 
 func TestChallenge(t *testing.T) {
-	check := func(first *holder, second wrapper, end time.Duration, want string) {
+	check := func(first *holding, second wrapper, end time.Duration, want string) {
 		t.Helper()
 		w := &watch{job: first.job, fault: time.Now()}
 		if got := w.challenge(t, second, end); !strings.Contains(got, want) {

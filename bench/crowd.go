@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/take"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -65,11 +64,10 @@ func race(t tb, hosts []backends.Backend) (took time.Duration, unanswered int) {
 	var all sync.WaitGroup
 	gate, key := make(chan struct{}), backends.NewOwner()
 	for _, host := range hosts {
-		asker := take.Asker{Backend: host, Request: request(key), Timeout: 5 * time.Second, Now: boottime.Now}
 		all.Go(func() {
 			defer host.Close()
 			<-gate
-			if _, err := asker.Acquire(context.Background()); err == nil {
+			if _, err := holder.Acquire(context.Background(), host, request(key), holder.Options{}); err == nil {
 				won.Add(1)
 			} else if !backends.Positive(err) {
 				unknown.Add(1)

@@ -119,18 +119,18 @@ func timed(t tb, argv []string, copies, code int) func() time.Duration {
 	}
 }
 
-// holder is a tool with a job that prints its pid, and then sleeps until finish is called or this program ends.
-type holder struct {
+// holding is a tool with a job that prints its pid, and then sleeps until finish is called or this program ends.
+type holding struct {
 	*command
 	printed *os.File
 	gate    *os.File // a named pipe, because not every tool passes stdin on
 	job     int
 }
 
-func newHolder(t tb, wrap wrapper) *holder {
+func newHolder(t tb, wrap wrapper) *holding {
 	gate := filepath.Join(tempDir(t), "gate")
 	must(t, syscall.Mkfifo(gate, 0o600))
-	h := &holder{command: newCommand(t, wrap.around("/bin/sh", "-c", `exec <"$0"; echo $$; read line`, gate)), gate: open(t, gate)}
+	h := &holding{command: newCommand(t, wrap.around("/bin/sh", "-c", `exec <"$0"; echo $$; read line`, gate)), gate: open(t, gate)}
 	var err error
 	h.printed, h.stdout, err = os.Pipe()
 	must(t, err)
@@ -139,20 +139,20 @@ func newHolder(t tb, wrap wrapper) *holder {
 }
 
 // hold returns once the job runs.
-func hold(t tb, wrap wrapper) *holder {
+func hold(t tb, wrap wrapper) *holding {
 	h := newHolder(t, wrap)
 	h.start(1)
 	h.awaitJob()
 	return h
 }
 
-func (h *holder) awaitJob() {
+func (h *holding) awaitJob() {
 	if !h.startsWithin(patience) {
 		h.fail("did not start its job")
 	}
 }
 
-func (h *holder) startsWithin(d time.Duration) bool {
+func (h *holding) startsWithin(d time.Duration) bool {
 	must(h.t, h.printed.SetReadDeadline(time.Now().Add(d)))
 	line := make([]byte, 32)
 	n, _ := h.printed.Read(line) // a write this small arrives in one piece
@@ -160,7 +160,7 @@ func (h *holder) startsWithin(d time.Duration) bool {
 	return err == nil
 }
 
-func (h *holder) finish() { fmt.Fprintln(h.gate) }
+func (h *holding) finish() { fmt.Fprintln(h.gate) }
 
 // alive counts a zombie as dead.
 func alive(pid int) bool {

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/caught"
+	"github.com/lockrun/lockrun/internal/supervise"
+)
+
+// signals are those that ask lockrun to exit while there is no job to forward them to.
+type signals struct {
+	*supervise.Signals
+	hurried bool // one has arrived after the job's end
+}
+
+func catchSignals() (*signals, error) {
+	s, err := supervise.Listen()
+	return &signals{Signals: s}, err
+}
+
+// interrupted is the error of a run that a signal ended before it had the lease.
+type interrupted syscall.Signal
+
+func (interrupted) Error() string { return "ended by a signal while waiting for the lease" }
+
+// interruptible calls f, and cancels its context when a signal arrives. It returns that signal, or 0.
+func (s *signals) interruptible(f func(context.Context) error) (syscall.Signal, error) {
+	sig, err := s.cancelAfter(0, f)
+	if sig == 0 {
+		sig = s.Pending()
+	}
+
+	return sig, err
+}
+
+// hurriable calls f at the end of a run. A signal leaves it a second.
+func (s *signals) hurriable(f func(context.Context) error) error {
+	if s.hurried {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		return f(ctx)
+	}
+
+	sig, err := s.cancelAfter(time.Second, f)
+	s.hurried = sig != 0
+
+	return err
+}
+
+// cancelAfter calls f, and cancels its context so long after a signal. f must return soon after that.
+func (s *signals) cancelAfter(delay time.Duration, f func(context.Context) error) (syscall.Signal, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	var err error
+	returned := make(chan struct{})
+	go func() {
+		defer close(returned)
+		defer caught.Panic(func(bug error) { err = bug })
+		err = f(ctx)
+	}()
+
+	sig := s.Await(returned, nil)
+	if sig != 0 {
+		time.AfterFunc(delay, cancel)
+	}
+	<-returned
+
+	return sig, err
+}

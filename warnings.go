@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
+// the cases in which a run is dropped or doubled instead. Each returns a warning, or "".
+
+// warn prints a warning, if there is one.
+func (c *call) warn(warning string) {
+	if warning != "" {
+		c.ui.Warn("%s", warning)
+	}
+}
+
+// refusalWarning explains a refusal that the user cannot have meant.
+func (c *claim) refusalWarning(err error) string {
+	done, isDone := errors.AsType[*backends.DoneError](err)
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+	scheduled := c.req.Schedule != ""
+
+	switch {
+	case errors.As(err, new(nestedError)):
+		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", c.req.Key)
+	case isHeld && c.req.Replace && held.Unstoppable:
+		return "nothing ran: " + unstoppable(c.req.Key, held.Holder, held.Token)
+	case isHeld && held.Final && scheduled && c.cfg.Standby > 0:
+		return offTickWarning(c.req, c.tick, "has already been tried")
+	case isDone && scheduled:
+		return c.doneTickWarning(done)
+	case isDone && exitAs(c.cfg, codeDone) == codeOK:
+		return fmt.Sprintf("nothing ran: %v; to run it again, add --rerun", done)
+	}
+	return ""
+}
+
+// doneTickWarning looks for signs that the scheduler and --schedule disagree.
+func (c *claim) doneTickWarning(done *backends.DoneError) string {
+	if done.Schedule != "" && !schedule.Same(done.Schedule, c.req.Schedule) {
+		return fmt.Sprintf("nothing ran: tick %s of %q was done by a run with the schedule %q, and this one has %q; "+
+			"give each job a key of its own, and each host the same schedule", c.req.RunID, c.req.Key, done.Schedule, c.req.Schedule)
+	}
+	if warning := zoneWarning(c.req, done.Zone); warning != "" {
+		return "nothing ran: " + warning
+	}
+	if warning := offTickWarning(c.req, c.tick, "is done"); warning != "" {
+		return warning
+	}
+
+	return c.startedTwiceWarning()
+}
+
+// offTickWarning is for a start so far from its tick that it was probably meant as a run of its own.
+func offTickWarning(req backends.Request, tick holder.Tick, state string) string {
+	late := tick.Started.Sub(tick.At)
+	if late <= min(15*time.Minute, tick.Next.Sub(tick.At).Abs()/2) {
+		return ""
+	}
+
+	return fmt.Sprintf("nothing ran: %q was started %s after its tick %s, which %s; "+
+		"make --schedule %q (read in %s) match the times at which it is started, or add --rerun",
+		req.Key, ui.Duration(late), req.RunID, state, req.Schedule, req.Zone)
+}
+
+// startedTwiceWarning is for a scheduler that fires again minutes after the tick. That looks like a host that is late, unless
+// this very host has done the tick. A punctual start asks the store nothing.
+func (c *claim) startedTwiceWarning() string {
+	const apart = 50 * time.Second // two starts by cron, which may be slow
+	if c.tick.Started.Sub(c.tick.At) < apart {
+		return ""
+	}
+
+	runs, _ := successes(context.Background(), c.store, c.req.Key, 1, time.Second)
+	for _, run := range runs {
+		here := run.Host == c.req.Host && run.Holder == c.req.Holder
+		if here && run.RunID == c.req.RunID && c.tick.Started.Sub(run.StartedAt) >= apart {
+			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; "+
+				"make --schedule %q match the times at which it is started, or add --rerun", c.req.Key, c.req.RunID, c.req.Schedule)
+		}
+	}
+
+	return ""
+}
+
+// zoneWarning is for hosts that read one expression in different time zones, so that each has ticks of its own.
+func zoneWarning(req backends.Request, other string) string {
+	if other == "" || req.Zone == "" || schedule.SameZone(other, req.Zone) {
+		return ""
+	}
+
+	return fmt.Sprintf("%q last ran by the time zone %s, but this host reads its schedule in %s, so it may run once in each; "+
+		"give all hosts one zone, or begin --schedule with CRON_TZ=ZONE", req.Key, other, req.Zone)
+}
+
+// waiting says who is in the way.
+func (c *claim) waiting(held *backends.HeldError) {
+	if c.onWait != nil {
+		c.onWait(held.Place)
+	}
+
+	if held.Place == 0 {
+		c.progress("waiting: %v", held)
+	} else {
+		c.progress("waiting: %v; this run has place %d in the queue", held, held.Place)
+	}
+}
+
+// progress prints a notice, in CI too: a step that is silent for long looks stuck there, and may be ended.
+func (c *call) progress(format string, a ...any) {
+	if config.Variable(c.io.Env, "CI") != "" {
+		c.ui.Announce(format, a...)
+	} else {
+		c.ui.Notice(format, a...)
+	}
+}

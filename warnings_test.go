@@ -1,0 +1,82 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+// Each story is a series of starts of one key on one day.
+func TestSchedulerAndScheduleDisagree(t *testing.T) {
+	const nightly, hourly = "CRON_TZ=UTC 0 2 * * *", "CRON_TZ=UTC 0 * * * *"
+	type start struct {
+		at, host, schedule string
+		code               int
+		warning            string
+	}
+
+	for name, story := range map[string][]start{
+		"a healthy fleet": {
+			{"01:59:40", "early", nightly, 0, ""},
+			{"02:00:01", "early", nightly, codeDone, ""},
+			{"02:00:02", "other spelling", "CRON_TZ=Etc/UTC 00 02 * * *", codeDone, ""},
+			{"02:14:00", "late", nightly, codeDone, ""},
+		},
+		"cron fires more often": {
+			{"02:00:00", "a", nightly, 0, ""},
+			{"08:00:00", "b", nightly, codeDone, "started 6h after its tick .* or add --rerun"},
+		},
+		"cron fires again soon": {
+			{"02:00:00", "a", nightly, 0, ""},
+			{"02:10:00", "a", nightly, codeDone, `this host has started "k" twice`},
+		},
+		"half of a short interval": {
+			{"02:00:00", "a", "*/10 * * * *", 0, ""},
+			{"02:04:00", "b", "*/10 * * * *", codeDone, ""},
+			{"02:06:00", "c", "*/10 * * * *", codeDone, "started 6m after its tick"},
+		},
+		"a host's clock is ahead": {
+			{"01:00:00", "a", hourly, 0, ""},
+			{"01:57:00", "b", hourly, codeDone, "started 57m after its tick"},
+		},
+		"two jobs share a key": {
+			{"02:00:00", "a", hourly, 0, ""},
+			{"02:00:01", "a", nightly, codeDone, "was done by a run with the schedule .* a key of its own"},
+		},
+		"zones give different ticks": {
+			{"01:00:00", "a", "CRON_TZ=Europe/Berlin 0 2 * * *", 0, ""},
+			{"02:00:00", "b", nightly, 0, "last ran by the time zone Europe/Berlin, but this host reads its schedule in UTC"},
+		},
+		"zones share this tick": {
+			{"02:00:00", "a", "CRON_TZ=Europe/London 0 2 * * *", 0, ""},
+			{"02:00:00", "b", nightly, codeDone, "nothing ran: .* time zone Europe/London"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var now time.Time
+			_, open := withClock(func() time.Time { return now })
+
+			for _, s := range story {
+				now = must(time.Parse(time.DateTime, "2026-11-30 "+s.at))
+				got := invoke(t, open, nil, "--key", "k", "--holder", s.host, "--schedule", s.schedule, "--", "true")
+
+				if s.warning == "" {
+					got.want(t, s.code)
+				} else {
+					got.want(t, s.code, "warning: .*"+s.warning)
+				}
+			}
+		})
+	}
+}
+
+func TestStandbyFarFromAFailedTickWarns(t *testing.T) {
+	now := time.Date(2026, 11, 30, 2, 0, 0, 0, time.UTC)
+	_, open := withClock(func() time.Time { return now })
+	line := []string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 2 * * *", "--standby", "1h", "--", "false"}
+
+	invoke(t, open, nil, line...).want(t, 1)
+	invoke(t, open, nil, line...).want(t, codeSkipped)
+
+	now = now.Add(9 * time.Hour)
+	invoke(t, open, nil, line...).want(t, codeSkipped, "warning: nothing ran: .* has already been tried.*--rerun")
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -17,6 +18,19 @@ func TestStore(t *testing.T) {
 	server := testserver.StartEtcd(t)
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
 		return driver.Opener(t, "etcd://"+server.Addr()+"/test/"+rand.Text())
+	})
+
+	t.Run("a handover", func(t *testing.T) { testHandover(t, server) })
+	t.Run("a deleted key", func(t *testing.T) { testDeletedKey(t, server) })
+	t.Run("a hanging member", func(t *testing.T) {
+		backendtest.PassesSilentServer(t, server.Addr(), func(hosts string) backends.Store { return driver.Open(t, "etcd://"+hosts) })
+	})
+	t.Run("scope", func(t *testing.T) {
+		scope, err := driver.Open(t, "etcd://"+server.Addr()).Scope(t.Context())
+		id := strings.TrimPrefix(scope, "prefix /lockrun/ of the cluster ")
+		if err != nil || !strings.Contains(server.Log(), `"cluster-id":"`+id+`"`) {
+			t.Errorf("%q, %v", scope, err)
+		}
 	})
 }
 

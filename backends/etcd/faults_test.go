@@ -11,6 +11,10 @@ import (
 
 // enableLogins makes the user root, and the user reader who may only read.
 func enableLogins(t *testing.T, server *testserver.Etcd) {
+	enableLoginsWith(t, new(backends.HTTP), server)
+}
+
+func enableLoginsWith(t *testing.T, client *backends.HTTP, server *testserver.Etcd) {
 	for _, step := range []struct {
 		what string
 		body object
@@ -24,7 +28,9 @@ func enableLogins(t *testing.T, server *testserver.Etcd) {
 		{"user/grant", object{"user": "reader", "role": "reading"}},
 		{"enable", object{}},
 	} {
-		post(t, server, "auth/"+step.what, step.body)
+		if _, err := client.Ask(t.Context(), "POST", server.URL()+"/v3/auth/"+step.what, nil, step.body, new(any)); err != nil {
+			t.Fatal(step.what, err)
+		}
 	}
 }
 
@@ -75,8 +81,8 @@ func post(t *testing.T, server *testserver.Etcd, path string, body object) {
 }
 
 func TestOtherHTTPServers(t *testing.T) {
-	for status, want := range map[int]string{200: "cannot parse its answer", 401: "does not accept the login", 404: "etcd 3.4 or later", 408: "most of the servers"} {
-		backendtest.Refuses(t, driver.Open(t, "etcd://"+backendtest.AnsweringHTTP(t, status, "")), status > 401, want)
+	for status, want := range map[int]string{200: "cannot parse its answer", 401: "does not accept the login", 404: "etcd 3.4 or later.*enable-grpc-gateway", 408: "most of the servers"} {
+		backendtest.Refuses(t, driver.Open(t, "etcd://"+backendtest.AnsweringHTTP(t, status, "")), status == 404, want)
 	}
 }
 

@@ -18,7 +18,7 @@ func StartEtcd(t TB) *Etcd {
 }
 
 // StartEtcds starts a cluster of n servers. With certs, they require TLS and a client certificate.
-func StartEtcds(t TB, n int, certs *Certs) []*Etcd {
+func StartEtcds(t TB, n int, certs *Certs, flags ...string) []*Etcd {
 	t.Helper()
 	Need(t, "etcd")
 	all, processes, members := make([]*Etcd, n), make([]*Process, n), make([]string, n)
@@ -36,6 +36,7 @@ func StartEtcds(t TB, n int, certs *Certs) []*Etcd {
 		if certs != nil {
 			e.argv = append(e.argv, "--cert-file", certs.File, "--key-file", certs.KeyFile, "--trusted-ca-file", certs.File, "--client-cert-auth")
 		}
+		e.argv = append(e.argv, flags...)
 	}
 	run(processes...)
 	for i := range all {

@@ -1,0 +1,159 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/hedge"
+)
+
+const loginPath = "/v3/auth/authenticate"
+
+var errStaleLogin = &backends.Error{Err: errors.New("it does not accept the login"), Remedy: "check user and password"}
+
+type object = map[string]any
+
+type keyValue struct{ Key, Value []byte }
+
+type reply struct {
+	Header struct {
+		Cluster json.Number `json:"cluster_id"`
+	}
+	Succeeded bool
+	KVs       []keyValue
+	Responses []struct {
+		Range struct{ KVs []keyValue } `json:"response_range"`
+	}
+
+	member int // that sent it
+	now    time.Time
+}
+
+// url is that of the member that answered last.
+func (s *Store) url() string { return s.urls[s.at.Load()] }
+
+// ask sends a request to the member that answered last. At the start, and if that one fails, it takes whichever answers first.
+func (s *Store) ask(ctx context.Context, what string, body any) (*reply, time.Time, error) {
+	patience := s.timeout
+	if len(s.urls) > 1 {
+		patience = hedge.Patience(ctx, s.timeout)
+	}
+
+	first := int(s.at.Load())
+	if s.reached.Load() {
+		r, err := s.askMember(ctx, patience, first, what, body)
+		if err == nil || backends.IsPermanent(err) || ctx.Err() != nil {
+			return r, r.now, err
+		}
+
+		s.reached.Store(false)
+		first++
+	}
+
+	r, err := hedge.First(ctx, len(s.urls), func(ctx context.Context, i int) (*reply, error) {
+		return s.askMember(ctx, patience, (first+i)%len(s.urls), what, body)
+	}, func(*reply) {})
+	if err == nil {
+		s.at.Store(int32(r.member))
+		s.reached.Store(true)
+	}
+
+	return r, r.now, err
+}
+
+// askMember logs in again if it has to, even twice: an administrator may make several changes in a row.
+func (s *Store) askMember(ctx context.Context, patience time.Duration, member int, what string, body any) (*reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	const statusCancelled = 499 // older gateways send 408
+
+	r := &reply{member: member}
+	for range 3 {
+		a, err := s.Ask(ctx, "POST", s.urls[member]+"/v3/kv/"+what, nil, body, r,
+			http.StatusBadRequest, http.StatusUnauthorized, http.StatusRequestTimeout, statusCancelled)
+
+		switch {
+		case err != nil:
+			return r, s.explain(err)
+		case a.Status < 300:
+			r.now = a.Now
+			return r, nil
+		case s.wantsLogin(a):
+			s.token.Store("")
+		case a.Status == http.StatusBadRequest:
+			return r, s.explain(s.Fail(a))
+		default:
+			return r, &backends.Error{Err: errors.New("it cancelled the request"), Remedy: s.help(a.Status, "")}
+		}
+	}
+
+	return r, errStaleLogin
+}
+
+// wantsLogin reports whether the token has expired. A JWT also does with each change of any user or role.
+func (s *Store) wantsLogin(a *backends.Answer) bool {
+	_, text := a.Reason()
+
+	return a.Status == http.StatusUnauthorized || strings.Contains(text, "revision of auth store is old") ||
+		s.user != "" && strings.Contains(text, "user name is empty")
+}
+
+// explain corrects the remedy where etcdctl would work, and only the gateway does not.
+func (s *Store) explain(err error) error {
+	known, ok := errors.AsType[*backends.Error](err)
+	if !ok {
+		return err
+	}
+
+	better := *known
+	switch text := known.Err.Error(); {
+	case strings.Contains(text, "CommonName"):
+		better.Remedy = "use a client certificate without a common name, and log in with user and password"
+	case s.TLS != nil && strings.Contains(text, "answered 503") && !strings.Contains(text, "etcdserver:"):
+		better.Remedy = "etcd's gateway cannot reach its own server; " +
+			"with client certificates, the server's certificate needs the usage clientAuth and a trusted authority"
+	}
+
+	return &better
+}
+
+func (s *Store) help(status int, _ string) string {
+	switch status {
+	case http.StatusBadRequest:
+		return "check user and password"
+	case http.StatusForbidden:
+		return "let the user's role read and write: etcdctl role grant-permission ROLE readwrite --prefix " + s.prefix
+	case http.StatusPreconditionFailed:
+		return "leave the user out of the URL, or enable authentication in etcd"
+	case http.StatusNotFound:
+		return "lockrun needs etcd 3.4 or later, with its JSON gateway; in a config file, set enable-grpc-gateway: true"
+	case http.StatusTooManyRequests:
+		return "if its database is full, compact and defragment it, and disarm the alarm"
+	}
+	return "check that most of the servers are running and can reach each other"
+}
+
+// sign adds the token of the login. The servers forget tokens that were not used for some minutes.
+func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
+	if s.user == "" || r.URL.Path == loginPath {
+		return nil
+	}
+	token, _ := s.token.Load().(string)
+	if token == "" {
+		var got struct{ Token string }
+		_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+loginPath, nil, object{"name": s.user, "password": s.password()}, &got)
+		if err != nil {
+			return err
+		}
+		token = got.Token
+		s.token.Store(token)
+	}
+	r.Header.Set("Authorization", token)
+	return nil
+}

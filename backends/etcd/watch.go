@@ -1,0 +1,82 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Watch implements backends.Watcher.
+func (s *Store) Watch(ctx context.Context, name, version string) error {
+	_, err := s.Next(ctx, name, version)
+	return err
+}
+
+// Next implements backends.Follower. If a watch breaks, a read finds another member or logs in again, for a second one.
+func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, error) {
+	if s.reached.Load() {
+		item, err := s.follow(ctx, name, version)
+		if err == nil || ctx.Err() != nil {
+			return item, err
+		}
+	}
+
+	items, _, err := s.Load(ctx, name)
+	if err != nil || items[0].Version != version {
+		return items[0], err
+	}
+
+	return s.follow(ctx, name, version)
+}
+
+// report is one message of a watch.
+type report struct {
+	Result struct {
+		Created, Canceled bool
+		Reason            string `json:"cancel_reason"`
+		Events            []struct {
+			Type string
+			KV   keyValue
+		}
+	}
+}
+
+// follow reads the document once the server has begun to watch. The watch occupies one connection, so that read also leaves a
+// second one ready for the write that follows the change.
+func (s *Store) follow(ctx context.Context, name, version string) (backends.Item, error) {
+	none := backends.Item{Name: name}
+
+	request, err := json.Marshal(object{"create_request": object{"key": []byte(s.prefix + name)}})
+	if err != nil {
+		return none, err
+	}
+
+	body, err := s.Stream(ctx, "POST", s.url()+"/v3/watch", nil, request)
+	if err != nil {
+		return none, err
+	}
+	defer body.Close()
+
+	for reports := json.NewDecoder(body); ; {
+		var r report
+		if err := reports.Decode(&r); err != nil {
+			return none, backends.Unreachable(ctx, s.url(), err)
+		}
+
+		switch events := r.Result.Events; {
+		case len(events) > 0 && events[len(events)-1].Type == "DELETE":
+			return none, nil
+		case len(events) > 0:
+			return s.item(events[len(events)-1].KV), nil
+		case r.Result.Canceled:
+			return none, &backends.Error{Err: errors.New("it ended the watch: " + r.Result.Reason), Remedy: "check its log"}
+		case r.Result.Created:
+			items, _, err := s.Load(ctx, name)
+			if err != nil || items[0].Version != version {
+				return items[0], err
+			}
+		}
+	}
+}

@@ -63,11 +63,13 @@ func TestErrors(t *testing.T) {
 	if err := errors.Join(<-woken, job.Delete(t.Context(), "k/job")); err != nil {
 		t.Error(err)
 	}
+	backendtest.Findings(t, job, "^$")
 	reader := driver.Open(t, "nats://reader:right@"+closed.Addr()+"/b")
 	backendtest.Sees(t, reader, 1)
 	at := func(rest string) backends.Store { return driver.Open(t, "nats://"+rest) }
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at(addr + "/b") })
 	backendtest.Refuses(t, at(plain.Addr()+"/b"+files), backendtest.Permanent, "does not speak TLS")
+	backendtest.Refuses(t, driver.Open(t, "tls://"+plain.Addr()+"/b"), backendtest.Permanent, "does not speak TLS")
 	err = backendtest.Try(t.Context(), at(secure.Addr()+"/b?ca="+certs.File), "k")
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // the server's alert races with its hanging up
 	backendtest.Refuses(t, at(secure.Addr()+"/b"), backendtest.Permanent, "ca=FILE")
@@ -82,15 +84,7 @@ func TestErrors(t *testing.T) {
 
 func testServerFaults(t *testing.T, server *testserver.NATS) {
 	at := func(bucket string) *Store { return driver.Open(t, "nats://"+server.Addr()+"/"+bucket) }
-	send := func(subject, text string) {
-		l, err := at("b").connect(t.Context())
-		if err == nil {
-			_, err = l.send(subject, []byte(text), -1)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	send := func(subject, text string) { administer(t, at("b"), subject, text) }
 	send("$JS.API.STREAM.CREATE.KV_cache", `{"name": "KV_cache", "subjects": ["$KV.cache.>"], "max_age": 3600000000000}`)
 	backendtest.Refuses(t, at("cache"), backendtest.Permanent, "older than 1h0m0s")
 	send("$JS.API.STREAM.CREATE.KV_full", `{"name": "KV_full", "subjects": ["$KV.full.>"], "max_bytes": 100, "discard": "new"}`)
@@ -158,5 +152,6 @@ func TestCluster(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	backendtest.WrongURLs(t, Open, map[string]string{"nats://h": "a host and a bucket", "nats://u@h/b": "has no password", "nats://h/b?credentials=/none": "credentials cannot be used"})
+	backendtest.WrongURLs(t, Open, map[string]string{"nats://h": "a host and a bucket", "nats://h/b?domain=a.b": "domain=hub",
+		"nats://h/b?handshake_first=1": "neither true nor false", "nats://h/b?credentials=/none": "credentials cannot be used"})
 }

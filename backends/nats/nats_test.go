@@ -18,4 +18,8 @@ func TestStore(t *testing.T) {
 		driver.Init(t, url)
 		return driver.Opener(t, url)
 	})
+
+	t.Run("forgetful buckets", func(t *testing.T) { testForgetfulBuckets(t, server) })
+	t.Run("a deleted entry", func(t *testing.T) { testDeletedEntry(t, server) })
+	t.Run("a hanging server", func(t *testing.T) { testHangingServer(t, server) })
 }

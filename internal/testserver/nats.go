@@ -2,7 +2,10 @@ package testserver
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // NATS is one NATS server with JetStream, alone or in a cluster.
@@ -45,3 +48,27 @@ func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 
 // Name returns the server's name in the cluster.
 func (s *NATS) Name() string { return fmt.Sprint("n", s.port) }
+
+// StartNATSLeaf starts a server whose JetStream has this domain, and a leaf node without JetStream that connects to it.
+func StartNATSLeaf(t TB, domain string) (hub, leaf *NATS) {
+	t.Helper()
+
+	port := addr(freePort(t))
+	hub = StartNATS(t, "jetstream: { store_dir: "+newFolder(t)+", domain: "+domain+" }", "leafnodes { listen: "+port+" }")
+	leaf = StartNATS(t, "jetstream: disabled", `leafnodes { remotes: [{url: "nats://`+port+`"}] }`)
+
+	return hub, leaf
+}
+
+// Reload replaces a text in the configuration, and asks the server to read it again.
+func (s *NATS) Reload(old, with string) {
+	s.t.Helper()
+
+	config, err := os.ReadFile(filepath.Join(s.dir, "nats.conf"))
+	if err != nil {
+		s.t.Fatalf("reloading NATS: %v", err)
+	}
+
+	s.write("nats.conf", strings.ReplaceAll(string(config), old, with))
+	s.signal(syscall.SIGHUP)
+}

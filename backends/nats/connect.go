@@ -1,0 +1,172 @@
+package nats
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/hedge"
+)
+
+// client has the connection to one of the servers.
+type client struct {
+	url     *backends.URL // for the login
+	servers []string
+	options []nats.Option
+	conn    atomic.Pointer[nats.Conn]
+}
+
+func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
+	c := &client{url: u, servers: u.Addrs("4222")}
+	if _, err := c.login(); err != nil {
+		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user's credentials or the seed of an nkey")
+	}
+
+	secure, err := tlsOptions(u)
+	if err != nil {
+		return nil, err
+	}
+
+	if len(c.servers) > 1 {
+		timeout /= 2 // leave time for a second round
+	}
+
+	c.options = append(secure, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
+		// A forbidden request is never answered, so hang up instead of waiting.
+		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
+
+	return c, nil
+}
+
+func tlsOptions(u *backends.URL) (options []nats.Option, err error) {
+	switch u.Param("handshake_first") {
+	case "true":
+		options = append(options, nats.TLSHandshakeFirst())
+	case "", "false":
+	default:
+		return nil, u.Wrong("handshake_first is neither true nor false", "handshake_first=true")
+	}
+
+	configure := u.OptionalTLS
+	if u.Scheme == "tls" || options != nil {
+		configure = u.TLS
+	}
+
+	config, err := configure()
+	if config != nil {
+		options = append(options, nats.Secure(config))
+	}
+
+	return options, err
+}
+
+// login reads the credentials as they are now. A user or a password alone is a token.
+func (c *client) login() (options []nats.Option, err error) {
+	if file := c.url.Param("credentials"); file != "" {
+		text, err := os.ReadFile(file)
+		key := nats.UserCredentials(file)
+		if err == nil && !strings.Contains(string(text), "JWT") {
+			key, err = nats.NkeyOptionFromSeed(file)
+		}
+
+		if err != nil {
+			return nil, fmt.Errorf("credentials cannot be used: %w", err)
+		}
+
+		options = append(options, key)
+	}
+
+	user, password := c.url.User, c.url.CurrentPassword()
+	if user != "" && password != "" {
+		return append(options, nats.UserInfo(user, password)), nil
+	}
+
+	return append(options, nats.Token(user+password)), nil
+}
+
+// connection returns the current connection, or a new one to the server that answers first.
+func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
+	old := c.conn.Load()
+	if old != nil && !old.IsClosed() {
+		return old, nil
+	}
+
+	first := rand.N(len(c.servers))
+	conn, err := hedge.First(ctx, len(c.servers), func(ctx context.Context, i int) (*nats.Conn, error) {
+		return c.dial(ctx, c.servers[(first+i)%len(c.servers)])
+	}, (*nats.Conn).Close)
+	if err != nil {
+		return nil, err
+	}
+
+	if !c.conn.CompareAndSwap(old, conn) { // somebody else was faster
+		conn.Close()
+	}
+
+	return c.conn.Load(), nil
+}
+
+// dial connects to one server. The library knows no context, so its try may go on in the background.
+func (c *client) dial(ctx context.Context, server string) (*nats.Conn, error) {
+	login, err := c.login()
+	if err != nil {
+		return nil, &backends.Error{Err: err, Remedy: "put the file back"}
+	}
+
+	var conn *nats.Conn
+	done := make(chan error)
+	go func() {
+		var err error
+		conn, err = nats.Connect(server, append(login, c.options...)...)
+
+		select {
+		case done <- err:
+		case <-ctx.Done():
+			conn.Close()
+		}
+	}()
+
+	select {
+	case err = <-done:
+	case <-ctx.Done():
+		return nil, explain(ctx, server, ctx.Err())
+	}
+
+	if backends.IsHangUp(err) {
+		return nil, &backends.Error{Err: backends.InWords(server+": it closed the connection", err),
+			Remedy: "check whether the port needs TLS or handshake_first=true, and the server's log"}
+	}
+
+	return conn, explain(ctx, server, err)
+}
+
+// explain says in plain words why there is no answer.
+func explain(ctx context.Context, server string, err error) error {
+	switch {
+	case errors.Is(err, nats.ErrNoServers):
+		err = syscall.ECONNREFUSED
+	case errors.Is(err, nats.ErrSecureConnWanted):
+		err = tls.RecordHeaderError{}
+	case errors.Is(err, nats.ErrNoResponders):
+		err = &backends.Error{Err: errors.New("JetStream does not answer"),
+			Remedy: "enable it, and check that most of the servers are running; on a leaf node, name its domain with domain="}
+	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
+		err = backends.Permanent("it does not accept the login",
+			"check user, password and credentials; a user without a password counts as a token")
+	case errors.Is(err, nats.ErrPermissionViolation):
+		_, what, _ := strings.Cut(err.Error(), "violation: ")
+		err = backends.Permanent(what, "allow the user to do that")
+	}
+
+	return backends.Unreachable(ctx, server, err)
+}

@@ -1,0 +1,141 @@
+package nats
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// administer sends a request as somebody with NATS's own tools would.
+func administer(t *testing.T, s *Store, subject, text string) {
+	t.Helper()
+
+	l, err := s.connect(t.Context())
+	if err == nil {
+		_, err = l.send(subject, []byte(text), -1)
+	}
+
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTokenAsUser(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartNATS(t, "authorization { token: s3cret }")
+
+	s := driver.Init(t, "nats://s3cret@"+server.Addr()+"/b")
+	backendtest.Acquire(t, s, "k")
+
+	if shown := fmt.Sprint(s.Name(), s.Doctor(t.Context())); strings.Contains(shown, "s3cret") {
+		t.Error(shown)
+	}
+}
+
+func TestRotatedPassword(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartNATS(t, "authorization { users: [{user: job, password: outdated}] }")
+	driver.Init(t, "nats://job:outdated@"+server.Addr()+"/b")
+
+	s, rotate := driver.OpenWithPasswordFile(t, "nats://job@"+server.Addr()+"/b", "outdated")
+	held := backendtest.Acquire(t, s, "k")
+
+	rotate("rotated")
+	server.Reload("outdated", "rotated")
+	backendtest.Await(t, "the server to hang up", s.conn.Load().IsClosed)
+
+	backendtest.Renew(t, held)
+}
+
+func TestHandshakeFirst(t *testing.T) {
+	t.Parallel()
+	certs := testserver.NewCerts(t)
+	server := testserver.StartNATS(t, "tls { cert_file: "+certs.File+", key_file: "+certs.KeyFile+", handshake_first: true }")
+	url := "tls://" + server.Addr() + "/b?ca=" + certs.File
+
+	backendtest.Acquire(t, initialised(t, url+"&handshake_first=true"), "k")
+	backendtest.Refuses(t, driver.Open(t, url), backendtest.Temporary, "handshake_first=true")
+}
+
+func TestLeafNode(t *testing.T) {
+	t.Parallel()
+	hub, leaf := testserver.StartNATSLeaf(t, "hub")
+
+	s := initialised(t, "nats://"+leaf.Addr()+"/b?domain=hub")
+	backendtest.Acquire(t, s, "k")
+	backendtest.Findings(t, s, "^$")
+	backendtest.Sees(t, driver.Open(t, "nats://"+hub.Addr()+"/b"), 1)
+	backendtest.Refuses(t, driver.Open(t, "nats://"+leaf.Addr()+"/b"), backendtest.Temporary, "domain=")
+
+	if scope, err := s.Scope(t.Context()); err != nil || !strings.HasSuffix(scope, hub.Name()+", domain hub") {
+		t.Errorf("Scope = %q, %v", scope, err)
+	}
+}
+
+// Doctor warns before a limit is reached, fails at it, and deleting makes room again.
+func TestLimits(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartNATS(t, `accounts {
+		A { jetstream { max_file: 1500KB, max_bytes_required: true }, users: [{user: bucket, password: p}] }
+		B { jetstream { max_file: 1MB }, users: [{user: account, password: p}] }
+	}`)
+
+	for _, limited := range []string{"bucket", "account"} {
+		s := driver.Init(t, "nats://"+limited+":p@"+server.Addr()+"/b")
+		backendtest.Findings(t, s, "^$")
+
+		if _, _, err := s.Swap(t.Context(), "o/large", "", make([]byte, 900<<10)); err != nil {
+			t.Fatal(err)
+		}
+		backendtest.Findings(t, s, "^advice size: the "+limited+" uses 88% of its 1.0 MiB")
+
+		for size := 1 << 17; size > 0; size /= 2 { // fill it to the last bytes
+			_, _, _ = s.Swap(t.Context(), fmt.Sprint("o/", size), "", make([]byte, size))
+		}
+		backendtest.Findings(t, s, "^failed write: ")
+
+		if err := s.Delete(t.Context(), "o/large"); err != nil {
+			t.Error(err)
+		}
+		backendtest.Findings(t, s, "^$")
+	}
+}
+
+func testForgetfulBuckets(t *testing.T, server *testserver.NATS) {
+	bucket := func(name, setting string) *Store {
+		s := driver.Open(t, "nats://"+server.Addr()+"/"+name)
+		administer(t, s, "$JS.API.STREAM.CREATE.KV_"+name, fmt.Sprintf(`{"name": "KV_%s", "subjects": ["$KV.%[1]s.>"], %s}`, name, setting))
+
+		return s
+	}
+
+	backendtest.Refuses(t, bucket("interest", `"retention": "interest"`), backendtest.Permanent, "nobody consumes")
+
+	ring := bucket("ring", `"max_msgs": 100`)
+	backendtest.Findings(t, ring, "^failed size: .*--discard=new$")
+	if warning := backendtest.Acquire(t, ring, "k").Grant().Warning; !strings.Contains(warning, "--discard=new") {
+		t.Errorf("the warning is %q", warning)
+	}
+}
+
+func testDeletedEntry(t *testing.T, server *testserver.NATS) {
+	url := "nats://" + server.Addr() + "/deleted"
+	s := driver.Init(t, url)
+
+	backendtest.LosesData(t, driver.Opener(t, url), func() { administer(t, s, "$KV.deleted.k.lost", "") })
+	backendtest.LosesData(t, driver.Opener(t, url), func() {
+		administer(t, s, "$JS.API.STREAM.PURGE.KV_deleted", `{"filter": "$KV.deleted.k.lost"}`)
+	})
+}
+
+func testHangingServer(t *testing.T, server *testserver.NATS) {
+	driver.Init(t, "nats://"+server.Addr()+"/hanging")
+
+	backendtest.PassesSilentServer(t, server.Addr(), func(hosts string) backends.Store {
+		return driver.Open(t, "nats://"+hosts+"/hanging")
+	})
+}

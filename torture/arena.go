@@ -14,13 +14,15 @@ type arena struct {
 	g      *game
 	url    string // as lockrun is told
 	faults []fault
-	heals  []func() // end whatever fault is going on
+	heals  []func()               // end whatever fault is going on
+	cuts   []func() (mend func()) // together they keep everybody from the store
 }
 
 // fault is one thing that can go wrong with a store. do makes it happen and ends it again.
 type fault struct {
 	name    string
 	forgets bool // the store may lose what it had acknowledged
+	oneKey  bool // it hits only the key of the blow
 	do      func(b *blow)
 }
 
@@ -57,6 +59,12 @@ func behind[S server](a *arena, t testserver.TB, forgets bool, servers ...S) *ar
 // attack adds the faults of one of n servers and of the network in front of it.
 func (a *arena) attack(p *testserver.Proxy, s server, forgets bool, n int) {
 	a.heals = append(a.heals, func() { p.Heal(); revive(s) })
+	a.cuts = append(a.cuts, func() func() {
+		p.Refuse()
+		p.Reset()
+		return p.Heal
+	})
+
 	for _, f := range []fault{
 		{name: "connections reset", do: func(b *blow) { p.Reset(); b.wait(); p.Reset() }},
 		{name: "connections refused", do: func(b *blow) { p.Refuse(); b.wait() }},
@@ -76,8 +84,18 @@ func (a *arena) attack(p *testserver.Proxy, s server, forgets bool, n int) {
 		if n > 1 {
 			f.name = fmt.Sprintf("one of %d: %s", n, f.name)
 		}
-		a.faults = append(a.faults, fault{f.name, f.forgets, func(b *blow) { defer p.Heal(); f.do(b) }})
+		a.faults = append(a.faults, fault{name: f.name, forgets: f.forgets, do: func(b *blow) { defer p.Heal(); f.do(b) }})
 	}
+}
+
+// outage keeps everybody from the store for a while.
+func (a *arena) outage(length time.Duration) {
+	for _, cut := range a.cuts {
+		mend := cut()
+		defer mend()
+	}
+
+	time.Sleep(length)
 }
 
 // lose loses some of what passes, with its connection or without.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
@@ -19,18 +20,25 @@ const (
 	ruleSkip    = "a skip has a holder"
 	ruleGone    = "no process is left over"
 	ruleWorks   = "lockrun and its job can do their work"
+	ruleHistory = "the history is true"
+	ruleRelease = "a success outlasts an outage"
+	ruleStop    = "stop returns when the job is gone"
+	ruleStandby = "a standby repeats no failure"
 )
 
 // killBound is how soon a tree has to be dead once nothing keeps it from being killed; the contract says a second.
 const killBound = time.Second
 
-// checker judges a game by what its jobs printed and what was done to them. It asks no lockrun and no store.
+// checker judges a game by what its jobs printed and what was done to them. It believes no lockrun and no store.
 type checker struct {
 	runs    []run
 	windows []window
 	late    []delay
 	slack   time.Duration
 	now     time.Duration
+
+	history      []backends.Record
+	wholeHistory bool
 
 	spoiled map[int]bool // runs that are part of an overlap
 	excused map[string]int
@@ -41,6 +49,8 @@ type checker struct {
 func (g *game) judge() *checker {
 	g.mu.Lock()
 	k := &checker{windows: slices.Clone(g.windows), late: slices.Clone(g.late), slack: g.slack, now: boottime.Now()}
+	k.history = slices.Clone(g.history)
+	k.wholeHistory = g.wholeHistory
 	for _, r := range g.runs {
 		c := *r
 		if r.job != nil {
@@ -83,12 +93,15 @@ func (k *checker) check() {
 		}
 	}
 	for _, rs := range places {
-		k.tokens(rs)
+		if rs[0].key != severalStores { // there each host has tokens of its own
+			k.tokens(rs)
+		}
 		k.updates(rs)
 	}
 	for rs := range maps.Values(ids) {
-		k.successes(rs)
+		k.repeats(rs)
 	}
+	k.compareHistory()
 }
 
 // alone judges a run by itself.
@@ -103,6 +116,12 @@ func (k *checker) alone(r *run) {
 	}
 	if r.code == 75 && strings.HasPrefix(r.key, "lonely") {
 		k.wrong(ruleSkip, "nobody else asked for this key", r)
+	}
+	if r.act.kind == outageAtRelease && r.ended > 0 && r.confirmed() != backends.Succeeded {
+		k.wrong(ruleRelease, "", r)
+	}
+	if r.stopped > 0 && r.job.seen > r.stopped && !k.lostSince(r, false) {
+		k.wrong(ruleStop, fmt.Sprint("the job lived on for ", r.job.seen-r.stopped), r)
 	}
 	if gone := cmp.Or(r.gone, k.now); r.ended > 0 && gone > r.ended+killBound+k.slack {
 		k.wrong(ruleGone, fmt.Sprintf("something was alive for %v after lockrun's end", gone-r.ended), r)
@@ -133,7 +152,7 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 	}
 	for _, w := range k.windows {
 		to := cmp.Or(w.to, k.now)
-		if w.forgets && older.began <= to && w.from <= newer.job.start && until <= to+older.ttl/2+killBound+k.slack {
+		if w.forgets && w.hits(older.key) && older.began <= to && w.from <= newer.job.start && until <= to+older.ttl/2+killBound+k.slack {
 			return w.fault
 		}
 	}
@@ -179,15 +198,25 @@ func (k *checker) updates(rs []*run) {
 	}
 }
 
-// successes of one run id: one, unless the store forgot it. A warning says that the mark may be missing.
-func (k *checker) successes(rs []*run) {
-	rs = slices.DeleteFunc(rs, func(r *run) bool { return r.code != 0 || r.ended == 0 || r.stderr != "" })
-	for i := 1; i < len(rs); i++ {
-		first, r := rs[i-1], rs[i]
-		if !slices.ContainsFunc(k.windows, func(w window) bool {
-			return w.forgets && min(first.began, r.began) <= cmp.Or(w.to, k.now) && w.from <= max(first.ended, r.ended)
-		}) {
-			k.wrong(ruleOnce, "it succeeded twice", first, r)
+// repeats: no job starts after its run id has succeeded, and no standby after it has failed.
+func (k *checker) repeats(rs []*run) {
+	for _, first := range rs {
+		for _, r := range rs {
+			switch outcome := first.confirmed(); {
+			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
+			case outcome == backends.Succeeded:
+				k.wrong(ruleOnce, "it ran again", first, r)
+			case r.key == "standby" && first.act.kind != storm && !k.lostSince(first, true):
+				k.wrong(ruleStandby, fmt.Sprint("it ran again after the outcome ", outcome), first, r)
+			}
 		}
 	}
+}
+
+// forgotten reports whether a done-mark may have been lost or removed between two runs.
+func (k *checker) forgotten(first, second *run) bool {
+	return slices.ContainsFunc(k.windows, func(w window) bool {
+		between := min(first.began, second.began) <= cmp.Or(w.to, k.now) && w.from <= second.job.start
+		return (w.forgets || w.dropsMarks) && w.hits(first.key) && between
+	})
 }

@@ -29,6 +29,8 @@ type run struct {
 	stderr string
 	act    act   // what was done to it
 	job    *life // nil: the job was not started
+
+	stopped time.Duration // when lockrun stop said that the job was gone; 0: it did not
 }
 
 // act is something that was done to a run, for as long as it lasted.
@@ -71,7 +73,7 @@ func (g *game) contend(p plan) {
 		panic(err)
 	}
 	defer stderr.Close()
-	cmd := exec.Command(g.lockrun, g.args(r)...)
+	cmd := exec.Command(g.program(r), g.args(r)...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(g.environ(), "WRONG_CLOCK="+p.clock.String()), g.dir, write, stderr
 	err = testserver.StartCommand(cmd)
 	write.Close()
@@ -90,6 +92,7 @@ func (g *game) contend(p plan) {
 	hung.Stop()
 	close(ended)
 	harming.Wait()
+
 	g.mu.Lock()
 	r.ended = boottime.Now()
 	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
@@ -103,22 +106,39 @@ func (g *game) contend(p plan) {
 	pause(gone, killBound+g.slack) // what lives on is found by the checker
 }
 
+func (g *game) program(r *run) string {
+	if r.older {
+		return g.older
+	}
+	return g.lockrun
+}
+
 func (g *game) args(r *run) []string {
-	args := []string{"--key", r.key, "--ttl", r.ttl.String(), "--backend-timeout", g.timeout.String(), "--descendants", "kill",
-		"--slots", fmt.Sprint(r.slots), "--wait", r.wait.String()}
+	args := []string{"--key", r.key, "--holder", r.holder(), "--ttl", r.ttl.String(), "--slots", fmt.Sprint(r.slots), "--wait", r.wait.String()}
+	args = append(args, r.options...)
+
+	if r.harm.kind != outageAtRelease {
+		args = append(args, "--backend-timeout", g.timeout.String())
+	}
+	if r.mode != "script" {
+		args = append(args, "--descendants", "kill")
+	}
+	if r.key == severalStores {
+		args = append(args, "-b", fmt.Sprintf("sqlite://%s/host-%d.db", g.dir, r.host), "-b", g.arena.url)
+	}
 	if r.runID != "" {
 		args = append(args, "--run-id", r.runID)
 	}
 	if r.timeout > 0 {
 		args = append(args, "--timeout", r.timeout.String())
 	}
-	return append(args, "--", g.job, fmt.Sprint(r.n), r.work.String(), r.mode)
+	return append(args, "--", g.job, fmt.Sprint(r.n), r.work.String(), r.mode, fmt.Sprint(r.slots))
 }
 
 // environ is what all contenders get: the store, and nothing that the caller's environment says to lockrun.
 func (g *game) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "LOCKRUN_") || strings.HasPrefix(kv, "XDG_") })
-	return append(env, "LOCKRUN_BACKEND="+g.arena.url, "XDG_CONFIG_HOME="+g.dir)
+	return append(env, "LOCKRUN_BACKEND="+g.arena.url, "XDG_CONFIG_HOME="+g.dir, "LOCKRUN_HISTORY_KEEP=100000")
 }
 
 // listen reads what a job prints until its whole tree is gone. began receives the job's process id, once.
@@ -203,6 +223,10 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 	case freezeTree: // as a paused container is: nobody is left who could do anything
 		_ = lockrun.Signal(syscall.SIGSTOP) // so that it starts nothing more
 		strike(h, ended, append(g.guards(lockrun.Pid), lockrun, job)...)
+	case askToStop:
+		g.askToStop(r)
+	case outageAtRelease:
+		g.arena.outage(h.length)
 	case storm:
 		for _, s := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGTERM} {
 			_ = lockrun.Signal(s)
@@ -212,6 +236,14 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	r.act.to = boottime.Now()
+}
+
+func (g *game) askToStop(r *run) {
+	if _, stopped := g.order("stop", r.key, "--token", fmt.Sprint(r.job.token), "--wait", "20s"); stopped {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		r.stopped = boottime.Now()
+	}
 }
 
 // strike kills processes, or stops them for a while. Those that are gone need nothing.
@@ -237,7 +269,7 @@ func (g *game) guards(of int) (all []*os.Process) {
 	for _, list := range lists {
 		pids, _ := os.ReadFile(list)
 		for _, pid := range strings.Fields(string(pids)) {
-			if exe, _ := os.Readlink("/proc/" + pid + "/exe"); exe == g.lockrun {
+			if exe, _ := os.Readlink("/proc/" + pid + "/exe"); exe != "" && (exe == g.lockrun || exe == g.older) {
 				var n int
 				_, _ = fmt.Sscan(pid, &n)
 				if p, err := os.FindProcess(n); err == nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -19,6 +21,7 @@ import (
 // config is what a game is played with.
 type config struct {
 	lockrun string // programs, as absolute paths
+	older   string // a release that a third of the hosts run; "": none
 	job     string
 	seed    uint64
 	grants  int           // jobs to start before the game ends
@@ -32,6 +35,8 @@ type config struct {
 	rules   []string      // the game ends when one of them is found broken; none: it goes on
 	only    string        // faults of the store whose name holds this; "": all
 	crowded bool          // more of the runs contend for the first few keys
+	key     string        // all runs contend for this one; "": no
+	leisure time.Duration // the longest time between two commands of the operator
 }
 
 // game is one store under torture.
@@ -49,6 +54,9 @@ type game struct {
 	late    []delay
 	done    map[string]int // to runs and to the store
 	found   []violation    // while playing
+
+	history      []backends.Record // all that lockrun history has shown
+	wholeHistory bool              // it includes a complete reading after the last run
 }
 
 // window is a time in which something was wrong with the store.
@@ -56,7 +64,12 @@ type window struct {
 	fault    string
 	from, to time.Duration // to is 0 while it lasts
 	forgets  bool          // the store may have forgotten what it had acknowledged
+	key      string        // the only one that it concerns; "": all
+
+	dropsHistory, dropsMarks bool // an operator has asked for that
 }
+
+func (w window) hits(key string) bool { return w.key == "" || w.key == key }
 
 // delay records that this machine was too busy to run what was due.
 type delay struct{ at, by time.Duration }
@@ -92,7 +105,7 @@ func (r *report) String() string {
 }
 
 // play tortures one store.
-func play(t testserver.TB, c config, build func(t testserver.TB, g *game) *arena) *report {
+func play(t testserver.TB, c config, s store) *report {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockrun-torture-")
 	if err != nil {
@@ -101,7 +114,8 @@ func play(t testserver.TB, c config, build func(t testserver.TB, g *game) *arena
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	g := &game{config: c, t: t, dir: dir, stop: make(chan struct{}), done: map[string]int{}}
 	g.skew = 5 * time.Hour
-	g.arena = build(t, g)
+	g.arena = s.build(t, g)
+	g.arena.faults = append(g.arena.faults, g.commonFaults(s.open)...)
 	g.arena.g = g
 	g.init(g.arena.url)
 	began := boottime.Now()
@@ -133,6 +147,7 @@ func (g *game) attack() {
 	}
 	over := make(chan struct{})
 	all.Go(func() { g.watch(over) })
+	all.Go(func() { g.operate(rand.New(rand.NewPCG(g.seed, 1<<62))) })
 	// A server that cannot be brought to fail ends this function, and the others are not to go on without it.
 	defer all.Wait()
 	defer close(over)
@@ -185,33 +200,55 @@ func (g *game) watch(over <-chan struct{}) {
 	}
 }
 
-// fault does one thing to the store, after a while, and notes from when to when it was wrong.
+// fault does one thing to the store, after a while.
 func (g *game) fault(r *rand.Rand) {
 	all := slices.DeleteFunc(slices.Clone(g.arena.faults), func(f fault) bool { return !strings.Contains(f.name, g.only) })
 	if !g.rest(between(r, 200*time.Millisecond, 2500*time.Millisecond)) || len(all) == 0 {
 		return
 	}
 	f, length := all[r.IntN(len(all))], between(r, 50*time.Millisecond, g.ttls[len(g.ttls)-1]*2)
+	b := &blow{Rand: r, length: length, key: g.someKey(r), wait: func() { g.rest(length) }}
+
+	w := window{fault: f.name, forgets: f.forgets}
+	if f.oneKey {
+		w.key = b.key
+	}
+	g.during(w, func() { f.do(b) })
+}
+
+func (g *game) someKey(r *rand.Rand) string { return cmp.Or(g.key, shared[r.IntN(len(shared))].key) }
+
+// during notes from when to when do was at work.
+func (g *game) during(w window, do func()) {
 	g.mu.Lock()
+	w.from = boottime.Now()
 	i := len(g.windows)
-	g.windows = append(g.windows, window{fault: f.name, from: boottime.Now(), forgets: f.forgets})
-	g.done[f.name]++
+	g.windows = append(g.windows, w)
+	g.done[w.fault]++
 	g.mu.Unlock()
-	f.do(&blow{r, length, shared[r.IntN(len(shared))].key, func() { g.rest(length) }})
+
+	do()
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.windows[i].to = boottime.Now()
 }
 
-// calm ends all faults, and checks that each key can be had.
+// calm ends all faults, checks that each key can be had, and reads the history.
 func (g *game) calm() {
 	for _, heal := range g.arena.heals {
 		heal()
 	}
 	for _, s := range shared[:4] {
-		if out, err := g.ask("--key", s.key, "--slots", fmt.Sprint(s.slots), "--ttl", "5s", "--wait", "20s", "--", "true"); err != nil {
+		if out, err := g.ask("--key", s.key, "--slots", fmt.Sprint(s.slots), "--ttl", "5s", "--wait", "1m", "--", "true"); err != nil {
 			g.violated("keys can be had afterwards", fmt.Sprintf("%s: %v, %s", s.key, err, out))
 		}
+	}
+
+	g.timeout = time.Minute
+	g.wholeHistory = g.readHistory()
+	if !g.wholeHistory {
+		g.violated(ruleHistory, "it cannot be read afterwards")
 	}
 }
 
@@ -222,10 +259,12 @@ func (g *game) violated(rule, what string) {
 }
 
 // ask runs one command of lockrun against the store.
-func (g *game) ask(args ...string) ([]byte, error) {
+func (g *game) ask(args ...string) ([]byte, error) { return g.command(args...).CombinedOutput() }
+
+func (g *game) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(g.lockrun, args...)
 	cmd.Env = g.environ()
-	return cmd.CombinedOutput()
+	return cmd
 }
 
 // init creates what a store needs once. Servers that have just been started are slow.

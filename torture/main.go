@@ -3,12 +3,13 @@
 //	go run ./torture                                  # every store, 5,000 grants each; some minutes for each of them
 //	go run ./torture -on sqlite,redis -grants 500     # short
 //	go run ./torture -on mariadb -seed 7              # the schedule of an earlier run again
+//	go run ./torture -mixed                           # beside hosts that run the latest release
 //	go run ./torture -mutants                         # broken lockruns, each of which has to be found out
 //
 // Contenders are real lockrun processes. The jobs that they guard claim a file lock that the kernel gives to one at a time, write
 // a counter in a way that loses updates if two do it at once, and print their tokens. Meanwhile the processes are killed, stopped
 // and frozen, and the stores lose connections, replies, time and data. The clocks of the contenders are hours apart.
-// check.go has the rules for the verdict.
+// An operator stops jobs, forgets keys and prunes them. check.go and history.go have the rules for the verdict.
 //
 // The exit code is 0 if nothing was found, 1 if something was, and 2 if the attack itself failed.
 package main
@@ -22,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/compat/releases"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -30,12 +32,13 @@ type options struct {
 	config
 	builder
 	on      string
+	mixed   bool
 	mutants bool
 	mutant  string
 }
 
 func main() {
-	o := &options{config: config{harmed: 20, timeout: 2 * time.Second, slack: 2 * time.Second,
+	o := &options{config: config{harmed: 20, timeout: 2 * time.Second, slack: 2 * time.Second, leisure: time.Second,
 		ttls: []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}}}
 	flag.StringVar(&o.on, "on", "", "stores to torture, with commas; \"\": all")
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "what all schedules follow from")
@@ -44,6 +47,7 @@ func main() {
 	flag.IntVar(&o.workers, "workers", 8, "contenders at a time")
 	flag.StringVar(&o.only, "fault", "", "only those faults of the store whose name holds this; \"none\": none")
 	flag.StringVar(&o.source, "source", ".", "where lockrun's source is")
+	flag.BoolVar(&o.mixed, "mixed", false, "let a third of the hosts run the latest release")
 	flag.BoolVar(&o.mutants, "mutants", false, "build lockruns that are broken on purpose, and find them out")
 	flag.StringVar(&o.mutant, "mutant", "", "only those mutants whose name holds this")
 	flag.Parse()
@@ -70,11 +74,17 @@ func (o *options) run() (code int, err error) {
 	if o.lockrun, err = o.buildLockrun(wrongClock); err != nil {
 		return 2, err
 	}
+	if o.mixed {
+		if o.older, err = releases.Latest().Binary(); err != nil {
+			return 2, err
+		}
+	}
+
 	for _, s := range stores {
 		if o.on != "" && !slices.Contains(strings.Split(o.on, ","), s.name) {
 			continue
 		}
-		r, err := perform(func(t testserver.TB) *report { return play(t, o.config, s.build) })
+		r, err := perform(func(t testserver.TB) *report { return play(t, o.config, s) })
 		if err != nil {
 			fmt.Printf("\n%s: the attack itself FAILED: %v\n", s.name, err)
 			code = 2

@@ -20,8 +20,11 @@ type mutant struct {
 	name  string
 	store string // where it is tortured
 	fault string // the only faults of the store that it needs; "none": none
+	key   string // the only one that it needs; "": all
 	edits []edit
 	rules []string // of which one has to be found broken
+
+	leisure time.Duration // of the operator, if it matters
 }
 
 type edit struct{ file, from, to string }
@@ -100,8 +103,10 @@ func (m *mutant) play(t testserver.TB, c config, b builder) *report {
 	}
 	c.only, c.harmed, c.rules, c.crowded, c.atMost = m.fault, 50, m.rules, m.rules[0] == ruleOverlap, 4*time.Minute
 	c.timeout = 700 * time.Millisecond // so that faults are noticed that do not last
+	c.key = m.key
+	c.leisure = cmp.Or(m.leisure, c.leisure)
 	i := slices.IndexFunc(stores, func(s store) bool { return s.name == m.store })
-	return play(t, c, stores[i].build)
+	return play(t, c, stores[i])
 }
 
 // found returns nil if a mutant was found out, by one of its rules.

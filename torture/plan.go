@@ -10,6 +10,9 @@ import (
 // plan is everything about one run that is decided beforehand, from the seed, the worker and the number of the run alone.
 // So the same seed asks for the same again, whatever the machine does meanwhile.
 type plan struct {
+	host    int
+	older   bool // it is run by an earlier release
+	options []string
 	key     string
 	slots   int
 	runID   string
@@ -30,7 +33,9 @@ type harm struct {
 }
 
 // harms are what can be done to a run, with how often in a hundred harmed runs.
-var harms = map[string]int{killRun: 16, stopRun: 20, killJob: 8, stopJob: 8, killBoth: 10, stopBoth: 12, freezeTree: 8, storm: 12, killGuard: 6}
+var harms = map[string]int{
+	killRun: 14, stopRun: 18, killJob: 10, stopJob: 6, killBoth: 10, stopBoth: 10, freezeTree: 8, storm: 10, killGuard: 6, askToStop: 8,
+}
 
 const (
 	killRun    = "kill -9 lockrun"
@@ -42,15 +47,38 @@ const (
 	freezeTree = "freeze whole tree"
 	storm      = "storm of signals"
 	killGuard  = "kill -9 guard"
+	askToStop  = "lockrun stop"
+
+	outageAtRelease = "outage at a release"
 )
 
 // shared are the keys that runs contend for. The rest is lonely: each is asked for by one run only, so that whoever is
 // told that somebody else holds it has been told a lie.
-var shared = []struct {
-	key   string
-	slots int
-	share int
-}{{"hot-a", 1, 12}, {"hot-b", 1, 12}, {"hot-slots", 2, 12}, {"tick", 3, 14}, {"warm-a", 1, 12}, {"warm-b", 1, 12}, {"warm-slots", 3, 12}}
+var shared = []sharedKey{
+	{key: "hot-a", slots: 1, share: 10},
+	{key: "hot-b", slots: 1, share: 10},
+	{key: "hot-slots", slots: 2, share: 10},
+	{key: "tick", slots: 3, share: 12, runIDs: true},
+	{key: "warm", slots: 1, share: 8},
+	{key: "replaced", slots: 1, share: 8},
+	{key: "alone-or-not", slots: 3, share: 8, current: true},
+	{key: "standby", slots: 1, share: 10, runIDs: true, current: true},
+	{key: severalStores, slots: 2, share: 10, runIDs: true, current: true},
+}
+
+type sharedKey struct {
+	key     string
+	slots   int
+	share   int // of a hundred runs
+	runIDs  bool
+	current bool // an older release does not keep its promise
+}
+
+// severalStores is the key for which each host names a store of its own first.
+const severalStores = "several-stores"
+
+// jobFailure is the exit code of a job in the mode failing.
+const jobFailure = 3
 
 // perID is how many runs of each worker ask for the same run id.
 const perID = 4
@@ -60,19 +88,12 @@ func (c *config) newPlan(worker, n int) plan {
 	r := rand.New(rand.NewPCG(c.seed, uint64(worker+1)<<32|uint64(n)))
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
 	p.clock = time.Duration(worker%3-1) * c.skew
-	at := r.IntN(100)
-	if c.crowded {
-		at /= 2
+	p.host = worker
+	p.older = c.older != "" && worker%3 == 1 // those whose clock is right, which is all that a release can have
+	if key, ok := c.pickKey(r); ok {
+		p.contendFor(key, n, r)
 	}
-	for _, s := range shared {
-		if at -= s.share; at < 0 {
-			p.key, p.slots = s.key, s.slots
-			break
-		}
-	}
-	if p.key == "tick" {
-		p.runID = strconv.Itoa(n / perID)
-	}
+
 	if r.IntN(3) > 0 {
 		p.wait = between(r, 50*time.Millisecond, 3*time.Second)
 	}
@@ -91,11 +112,51 @@ func (c *config) newPlan(worker, n int) plan {
 		p.mode = "stubborn"
 	case 1:
 		p.mode = "linger"
+	case 2, 3, 4:
+		p.mode = "failing"
 	}
 	if r.IntN(100) < c.harmed {
 		p.beHarmed(r)
 	}
+	if p.harm.kind == killJob && !p.older {
+		p.mode = "script"
+	}
+
 	return p
+}
+
+// pickKey returns false for a lonely run.
+func (c *config) pickKey(r *rand.Rand) (sharedKey, bool) {
+	at := r.IntN(100)
+	if c.crowded {
+		at /= 2
+	}
+
+	for _, s := range shared {
+		at -= s.share
+		if c.key == s.key || c.key == "" && at < 0 {
+			return s, true
+		}
+	}
+	return sharedKey{}, false
+}
+
+func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
+	p.key = s.key
+	p.slots = s.slots
+	p.older = p.older && !s.current
+	if s.runIDs {
+		p.runID = strconv.Itoa(n / perID)
+	}
+
+	switch {
+	case s.key == "standby":
+		p.options = []string{"--standby", "3s"}
+	case s.key == "replaced" && !p.older:
+		p.options = []string{"--replace"}
+	case s.key == "alone-or-not" && r.IntN(2) == 0:
+		p.slots = 1
+	}
 }
 
 func (p *plan) beHarmed(r *rand.Rand) {
@@ -112,6 +173,9 @@ func (p *plan) beHarmed(r *rand.Rand) {
 	p.work = max(p.work, p.harm.after+p.ttl/4) // or it is over by then
 	if kind := p.harm.kind; kind == stopRun || kind == stopBoth || kind == freezeTree {
 		p.work = max(p.work, p.harm.after+p.harm.length)
+	}
+	if p.harm.kind == askToStop || p.key == "replaced" {
+		p.work = max(p.work, p.harm.after+6*time.Second) // long enough to notice the request
 	}
 }
 

@@ -8,56 +8,70 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/dynamo"
+	"github.com/lockrun/lockrun/backends/etcd"
+	"github.com/lockrun/lockrun/backends/firestore"
+	"github.com/lockrun/lockrun/backends/kafka"
+	"github.com/lockrun/lockrun/backends/kubernetes"
+	"github.com/lockrun/lockrun/backends/nats"
+	"github.com/lockrun/lockrun/backends/objects"
+	"github.com/lockrun/lockrun/backends/quorum"
+	"github.com/lockrun/lockrun/backends/redis"
+	"github.com/lockrun/lockrun/backends/sqldb"
+	"github.com/lockrun/lockrun/backends/sqlite"
+	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
 type store struct {
 	name  string
+	open  backends.OpenFunc
 	build func(t testserver.TB, g *game) *arena
 }
 
 // stores are the backends that can be tortured. The function starts what is needed, or skips.
 var stores = []store{
-	{"sqlite", sqliteArena},
-	{"redis", func(t testserver.TB, g *game) *arena {
+	{"sqlite", sqlite.Open, sqliteArena},
+	{"redis", redis.Open, func(t testserver.TB, g *game) *arena {
 		r := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
 		return behind(&arena{url: r.URL()}, t, false, r)
 	}},
-	{"redis-quorum", func(t testserver.TB, g *game) *arena {
+	{"redis-quorum", quorum.Of(redis.Open), func(t testserver.TB, g *game) *arena {
 		q := testserver.StartQuorum(t, 3, testserver.RedisConfig{Persist: true})
 		return behind(&arena{url: q.URL()}, t, false, q.Servers...)
 	}},
-	{"redis-sentinel", sentinelArena},
-	{"redis-cluster", clusterArena},
-	{"mariadb", func(t testserver.TB, g *game) *arena {
+	{"redis-sentinel", redis.Open, sentinelArena},
+	{"redis-cluster", redis.Open, clusterArena},
+	{"mariadb", sqldb.Open, func(t testserver.TB, g *game) *arena {
 		m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
 		return behind(&arena{url: m.URL()}, t, false, m)
 	}},
-	{"postgres", func(t testserver.TB, g *game) *arena {
+	{"postgres", sqldb.Open, func(t testserver.TB, g *game) *arena {
 		p := testserver.StartPostgres(t, testserver.PostgresConfig{})
 		return behind(&arena{url: p.URL()}, t, false, p)
 	}},
-	{"kafka", kafkaArena},
-	{"zookeeper", func(t testserver.TB, g *game) *arena {
+	{"kafka", kafka.Open, kafkaArena},
+	{"zookeeper", zookeeper.Open, func(t testserver.TB, g *game) *arena {
 		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
 		// A server that crashes while it follows a new leader may lose what was committed: ZOOKEEPER-4646.
 		return behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
 	}},
-	{"etcd", func(t testserver.TB, g *game) *arena {
+	{"etcd", etcd.Open, func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()
 		servers := testserver.StartEtcds(t, voters, nil)
 		return behind(&arena{url: "etcd://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
-	{"firestore", func(t testserver.TB, g *game) *arena {
+	{"firestore", firestore.Open, func(t testserver.TB, g *game) *arena {
 		f := testserver.StartFirestore(t)
 		return behind(&arena{url: f.URL("torture")}, t, true, f)
 	}},
-	{"s3", cloudArena("s3://torture?endpoint=http://$ADDR")},
-	{"gs", cloudArena("gs://torture?endpoint=http://$ADDR")},
-	{"azblob", cloudArena("azblob://devstoreaccount1/torture?endpoint=http://$ADDR/devstoreaccount1")},
-	{"dynamodb", cloudArena("dynamodb://torture?endpoint=http://$ADDR")},
-	{"kubernetes", kubernetesArena},
-	{"nats", func(t testserver.TB, g *game) *arena {
+	{"s3", objects.Open, cloudArena("s3://torture?endpoint=http://$ADDR")},
+	{"gs", objects.Open, cloudArena("gs://torture?endpoint=http://$ADDR")},
+	{"azblob", objects.Open, cloudArena("azblob://devstoreaccount1/torture?endpoint=http://$ADDR/devstoreaccount1")},
+	{"dynamodb", dynamo.Open, cloudArena("dynamodb://torture?endpoint=http://$ADDR")},
+	{"kubernetes", kubernetes.Open, kubernetesArena},
+	{"nats", nats.Open, func(t testserver.TB, g *game) *arena {
 		g.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // a cluster needs up to nine seconds to find a new leader
 		servers := testserver.StartNATSCluster(t, voters)
 		return behind(&arena{url: "nats://" + addrs(servers) + "/torture"}, t, false, servers...)
@@ -115,14 +129,14 @@ func kubernetesArena(t testserver.TB, g *game) *arena {
 // replicas have it.
 func masters(master func(key string) *testserver.Redis, failover func(key string), replaced func(key string, old *testserver.Redis)) []fault {
 	return []fault{
-		{"failover", true, func(b *blow) { failover(b.key) }},
-		{"master killed", true, func(b *blow) {
+		{name: "failover", forgets: true, do: func(b *blow) { failover(b.key) }},
+		{name: "master killed", forgets: true, do: func(b *blow) {
 			old := master(b.key)
 			old.Kill()
 			replaced(b.key, old)
 			old.Restart()
 		}},
-		{"master frozen for a moment", false, func(b *blow) {
+		{name: "master frozen for a moment", do: func(b *blow) {
 			m := master(b.key)
 			m.Freeze()
 			time.Sleep(b.length / 10)
@@ -146,13 +160,18 @@ func clusterArena(t testserver.TB, g *game) *arena {
 func sqliteArena(t testserver.TB, g *game) *arena {
 	g.skew = 0 // there is only one host
 	db := filepath.Join(g.dir, "lockrun.db")
-	return &arena{url: "sqlite://" + db, faults: []fault{
-		{"store deleted by hand", true, func(*blow) {
+	lock := func() func() { return lockStore(db) }
+
+	return &arena{url: "sqlite://" + db, cuts: []func() func(){lock}, faults: []fault{
+		{name: "store deleted by hand", forgets: true, do: func(*blow) {
 			for _, suffix := range []string{"", "-wal", "-shm"} {
 				_ = os.Remove(db + suffix)
 			}
 		}},
-		{"store locked by another", false, func(b *blow) { lockStore(db, b.wait) }},
+		{name: "store locked by another", do: func(b *blow) {
+			defer lock()()
+			b.wait()
+		}},
 	}}
 }
 
@@ -160,13 +179,12 @@ func sqliteArena(t testserver.TB, g *game) *arena {
 const walWriteLock = 120
 
 // lockStore keeps everybody from writing, as a program with a transaction open does.
-func lockStore(db string, wait func()) {
+func lockStore(db string) (unlock func()) {
 	f, err := os.OpenFile(db+"-shm", os.O_RDWR, 0)
 	if err != nil {
-		return // nobody has opened the store yet
+		return func() {} // nobody has opened the store yet
 	}
-	defer f.Close() // unlocks
-	if unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK, Start: walWriteLock, Len: 1}) == nil {
-		wait()
-	}
+
+	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK, Start: walWriteLock, Len: 1})
+	return func() { _ = f.Close() }
 }

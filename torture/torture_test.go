@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/compat/releases"
 )
 
 const ms = time.Millisecond
@@ -11,29 +14,39 @@ const ms = time.Millisecond
 // The checker is shown histories that it has to accept, and those that it has to refuse, by exactly these rules.
 func TestChecker(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(a, b *run) // b begins after a has ended
-		window window
-		late   time.Duration
-		want   []string
+		change  func(a, b *run) // b begins after a has ended
+		window  window
+		late    time.Duration
+		history []backends.Outcome // of a and b
+		want    []string
 	}{
 		"one after the other":           {change: func(a, b *run) {}},
 		"two at once":                   {change: meet, want: []string{ruleOverlap}},
 		"two at once, one frozen whole": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 20 * ms, 220 * ms} }},
 		"two at once, one frozen later": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
 		"two at once, one stopped":      {change: func(a, b *run) { meet(a, b); a.act = act{stopRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},
-		"two at once, forgotten":        {change: meet, window: window{"x", 150 * ms, 160 * ms, true}},
-		"two at once, store frozen":     {change: meet, window: window{"x", 150 * ms, 160 * ms, false}, want: []string{ruleOverlap}},
+		"two at once, forgotten":        {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
+		"two at once, store frozen":     {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: false}, want: []string{ruleOverlap}},
 		"two at once, machine late":     {change: meet, late: 60 * ms},
 		"two at once, a little late":    {change: meet, late: 11 * ms, want: []string{ruleOverlap}},
 		"a token twice":                 {change: func(a, b *run) { b.job.token = a.job.token }, want: []string{ruleToken}},
 		"a token falls, in two slots":   {change: func(a, b *run) { b.job.token, b.job.slot = 1, "1" }},
-		"a token falls, forgotten":      {change: func(a, b *run) { b.job.token = 1 }, window: window{"x", 150 * ms, 160 * ms, true}},
+		"a token falls, forgotten":      {change: func(a, b *run) { b.job.token = 1 }, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
 		"an update is lost":             {change: func(a, b *run) { b.job.wrote = 1 }, want: []string{ruleUpdate}},
 		"a run id succeeds twice":       {change: func(a, b *run) { a.runID, b.runID = "id", "id" }, want: []string{ruleOnce}},
 		"a run id succeeds once":        {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
 		"a skip":                        {change: func(a, b *run) { b.code, b.job = 75, nil }},
 		"a skip without a holder":       {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
 		"a tree outlives lockrun":       {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
+
+		"two at once, another key lost": {change: meet, window: window{to: 160 * ms, forgets: true, key: "l"}, want: []string{ruleOverlap}},
+		"two at once after forget":      {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
+		"again after forget":            {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
+		"again after prune":             {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
+		"stop returns early":            {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
+		"a true history":                {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
+		"a run is missing":              {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
+		"a crash that never was":        {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded", "crashed"}, want: []string{ruleHistory, ruleHistory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := run{n: 1, plan: plan{key: "k", ttl: time.Second}, began: 5 * ms, ended: 100 * ms, gone: 100 * ms,
@@ -42,6 +55,11 @@ func TestChecker(t *testing.T) {
 				job: &life{token: 6, slot: "0", start: 200 * ms, seen: 290 * ms, wrote: 2, wroteAt: 290 * ms}}
 			c.change(&a, &b)
 			k := &checker{runs: []run{a, b}, windows: []window{c.window}, late: []delay{{210 * ms, c.late}}, now: time.Minute}
+			for i, outcome := range c.history {
+				k.wholeHistory = true
+				k.history = append(k.history, backends.Record{Holder: k.runs[i].holder(), Token: k.runs[i].job.token, Outcome: outcome})
+			}
+
 			k.check()
 			var got []string
 			for _, v := range k.found {
@@ -53,6 +71,8 @@ func TestChecker(t *testing.T) {
 		})
 	}
 }
+
+func sameID(a, b *run) { a.runID, b.runID = "id", "id" }
 
 // meet lets a stay for 30 ms after b has begun.
 func meet(a, b *run) {
@@ -86,11 +106,16 @@ func TestTorture(t *testing.T) {
 	}
 	// With a shorter TTL a guard that a busy machine runs 30 ms late has two holders.
 	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
-		ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second}
+		ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, leisure: time.Second}
+	c.older, err = releases.Latest().Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	for _, s := range stores[:2] {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			r := play(t, c, s.build)
+			r := play(t, c, s)
 			if t.Log(r); len(r.violations) > 0 || r.granted == 0 {
 				t.Fail()
 			}
@@ -99,6 +124,7 @@ func TestTorture(t *testing.T) {
 	t.Run("mutant", func(t *testing.T) {
 		t.Parallel()
 		c := c
+		c.older = ""
 		c.grants, c.workers, c.slack = 10_000, 6, time.Second
 		if err := mutants[0].found(mutants[0].play(t, c, b)); err != nil {
 			t.Error(err)

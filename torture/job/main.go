@@ -3,10 +3,16 @@
 // Command job is what lockrun guards under torture: it does work that any overlap spoils, and tells on stdout what it sees,
 // a line at a time, so that what it told before it was killed is known.
 //
-//	job RUN WORK MODE
+//	job RUN WORK MODE SLOTS
 //
-// RUN is the number by which the harness knows this run, WORK is how long it takes. MODE is plain; stubborn, which ignores the
-// signals that ask for an end; or linger, which leaves a process in a session of its own that does as well.
+// RUN is the number by which the harness knows this run, WORK is how long it takes. SLOTS is how many it has asked for;
+// with 1 it must be alone. The modes:
+//
+//	plain
+//	failing    exits 3
+//	stubborn   ignores the signals that ask for an end
+//	linger     leaves a process in a session of its own that ignores them
+//	script     has such a process as an ordinary child, for as long as it works
 //
 // The lines, with instants in nanoseconds of the boot clock:
 //
@@ -48,13 +54,24 @@ func main() {
 	if id := os.Getenv("LOCKRUN_RUN_ID"); id != "" {
 		claims = append(claims, newClaim(key+".run."+id))
 	}
-	if os.Args[3] == "linger" { // this process shares the claims, and so keeps them for as long as it lives
+	if os.Args[4] == "1" {
+		claims = append(claims, newClaim(key+".1"), newClaim(key+".2"))
+	}
+
+	mode := os.Args[3]
+	if mode == "failing" {
+		defer os.Exit(3)
+	}
+	if mode == "linger" || mode == "script" { // this process shares the claims, and so keeps them for as long as it lives
 		cmd := exec.Command("/proc/self/exe")
-		cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: true}
+		cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: mode == "linger"}
 		for _, c := range claims {
 			cmd.ExtraFiles = append(cmd.ExtraFiles, c.File)
 		}
 		check(cmd.Start())
+		if mode == "script" {
+			defer end(cmd)
+		}
 	}
 	count(key+"."+slot+".count", func() {
 		for end := boottime.Now() + work; boottime.Now() < end; {
@@ -72,6 +89,11 @@ func main() {
 			say("B")
 		}
 	})
+}
+
+func end(child *exec.Cmd) {
+	_ = child.Process.Kill()
+	_ = child.Wait()
 }
 
 func ignoreEnds() { signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) }

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// holder is the name under which the history knows a run.
+func (r *run) holder() string { return fmt.Sprint("run-", r.n) }
+
+// confirmed returns the outcome of a job whose release the store has confirmed, or "".
+func (r *run) confirmed() backends.Outcome {
+	if r.job == nil || r.ended == 0 || strings.Contains(r.stderr, "cannot release") {
+		return ""
+	}
+
+	return map[int]backends.Outcome{0: backends.Succeeded, jobFailure: backends.Failed, 80: backends.Stopped, 124: backends.TimedOut}[r.code]
+}
+
+// compareHistory holds what lockrun history has said against what the jobs really did.
+func (k *checker) compareHistory() {
+	records := map[string][]backends.Record{}
+	for _, record := range k.history {
+		records[record.Holder] = append(records[record.Holder], record)
+	}
+
+	for i := range k.runs {
+		if r := &k.runs[i]; r.gone != 0 {
+			k.compareRecords(r, records[r.holder()])
+		}
+	}
+}
+
+func (k *checker) compareRecords(r *run, records []backends.Record) {
+	outcome, recorded := r.confirmed(), false
+
+	for _, record := range records {
+		recorded = recorded || record.Outcome == outcome
+
+		switch {
+		case record.Outcome == backends.Succeeded && (r.job == nil || r.job.wrote == 0 || r.mode == "failing"):
+			k.wrong(ruleHistory, "it is recorded as a success, which the job was not", r)
+		case outcome != "" && record.Token == r.job.token && record.Outcome != outcome && !k.lostSince(r, false):
+			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s", outcome, record.Outcome), r)
+		}
+	}
+
+	if k.wholeHistory && outcome != "" && !recorded && !k.lostSince(r, true) {
+		k.wrong(ruleHistory, fmt.Sprintf("%s is not recorded", outcome), r)
+	}
+}
+
+// lostSince reports whether the store may have lost what a run has written. With cleaning, an operator's commands count too.
+func (k *checker) lostSince(r *run, cleaning bool) bool {
+	return slices.ContainsFunc(k.windows, func(w window) bool {
+		return (w.forgets || cleaning && w.dropsHistory) && w.hits(r.key) && r.began <= cmp.Or(w.to, k.now)+k.slack
+	})
+}

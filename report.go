@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/observe"
@@ -27,13 +29,31 @@ func logUnprotected(say *ui.Voice) {
 	}
 }
 
-// report passes the end of the run to the result file, the --record store, hooks and pings.
+// report passes the end of the run to the result file, the --record store, metrics, hooks and pings.
 func (c *claim) report(e ending, observers *observe.Observers) {
 	rec := c.finalRecord(e)
 
 	c.writeResult(rec, e.exitCode(c.cfg), e.Reason)
 	c.copyEnding(e)
+	if !e.unrecorded {
+		observers.Measured(rec, c.measures(e))
+	}
 	observers.Ended(rec, pingPath(e), c.signals.Signals)
+}
+
+// measures returns what only this process knows about the run, for --metrics-file and --pushgateway.
+func (c *claim) measures(e ending) observe.Measures {
+	m := observe.Measures{Acquire: max(c.asked-c.req.Waited, 0), ReleaseFailed: e.releaseErr != nil}
+	if c.cfg.Pushgateway != "" {
+		m.DefaultStore, _ = sqlite.DefaultPath(os.Getenv, os.Geteuid())
+	}
+	if c.lease != nil {
+		m.RenewFailures = c.lease.FailedRenewals()
+		m.FellBack = c.outage != nil
+		m.TookOver = c.lease.Takeover
+	}
+
+	return m
 }
 
 func (c *call) writeResult(rec backends.Record, code int, message string) {

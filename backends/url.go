@@ -32,30 +32,107 @@ type URL struct {
 //
 // A password with a special character that is not encoded makes the URL ambiguous: read the wrong way, half of the password would be
 // sent to a name server as a host. Such URLs are refused.
+//
+// Other names of a store become lockrun's: valkey is redis, mariadb is mysql, and jdbc:postgresql and postgresql+psycopg2
+// are postgresql. For these three stores, the login may also be given in the parameters user and password.
 func ParseURL(raw string) (*URL, error) {
-	scheme, rest, found := strings.Cut(raw, "://")
-	if !found || !validScheme(scheme) {
-		return nil, &UsageError{What: "backend URL", Why: "it does not begin with a scheme like sqlite:// or redis://",
-			Remedy: "write scheme://host/path, or the name of a [backends.NAME] of the configuration file"}
+	if isSQLiteName(raw) {
+		return &URL{Scheme: "sqlite", Path: strings.TrimPrefix(raw, "sqlite:"), Query: url.Values{}}, nil
 	}
-	u := &URL{Scheme: strings.ToLower(scheme)}
+
+	scheme, rest, found := strings.Cut(strings.TrimPrefix(raw, "jdbc:"), "://")
+	if !found || !validScheme(scheme) {
+		return nil, noScheme(raw)
+	}
+	u := &URL{Scheme: usualScheme(scheme)}
+
 	front, query, _ := strings.Cut(rest, "?")
 	authority, path, found := strings.Cut(front, "/")
 	if found {
 		path = "/" + path
 	}
-	login, hosts, found := strings.Cut(authority, "@")
-	if !found {
+	login, hosts, hasLogin := strings.Cut(authority, "@")
+	if !hasLogin {
 		login, hosts = "", authority
 	}
-	if !u.decode(login, path, query) || strings.ContainsFunc(rest, neverRaw) || strings.Contains(hosts, "@") || authority != "" && strings.Contains(path+query, "@") {
+
+	decoded := u.decode(login, path, query)
+	strayAt := strings.Contains(hosts, "@") || authority != "" && strings.Contains(path+query, "@")
+	if !decoded || strayAt || strings.ContainsFunc(rest, neverRaw) {
 		return nil, u.wrong("a special character is not encoded",
 			"write %40 for '@', %23 for '#', %2F for '/', %25 for '%' in user, password and path, or keep the password in a password_file")
 	}
-	if hosts != "" || found {
+
+	if u.isDatabase() {
+		u.takeLoginParameters(query)
+	}
+	if u.Scheme == "mysql" && strings.LastIndex(hosts, "tcp(") == 0 { // as Go programs write it
+		hosts = strings.TrimSuffix(hosts[len("tcp("):], ")")
+	}
+
+	if hosts != "" || hasLogin && !u.isDatabase() { // a database may have a socket instead
 		u.Hosts = strings.Split(hosts, ",")
 	}
-	return u, u.checkHosts(found)
+
+	return u, u.checkHosts(hasLogin)
+}
+
+// isSQLiteName reports whether raw is like sqlite:/path, as the history names that store. Nothing in it is encoded.
+func isSQLiteName(raw string) bool {
+	oneSlash := strings.HasPrefix(raw, "sqlite:/") && !strings.HasPrefix(raw, "sqlite://")
+	return oneSlash && utf8.ValidString(raw) && !strings.ContainsFunc(raw, isControl) && !strings.Contains(raw, "?")
+}
+
+// noScheme says how to write what is not a URL.
+func noScheme(raw string) error {
+	remedy := "write scheme://host/path, or the name of a [backends.NAME] of the configuration file"
+	switch {
+	case strings.Contains(raw, "tcp("), strings.Contains(raw, "unix("):
+		remedy = "write mysql://user@host:3306/database"
+	case strings.Contains(raw, "dbname="):
+		remedy = "write postgres://user@host:5432/database"
+	case strings.HasPrefix(raw, "sqlite:"):
+		remedy = "write sqlite:///path, with three slashes"
+	}
+
+	return &UsageError{What: "backend URL", Why: "it does not begin with a scheme like sqlite:// or redis://", Remedy: remedy}
+}
+
+// usualScheme returns lockrun's name for a scheme. After the name of an SQL database, "+" only names a client library.
+func usualScheme(scheme string) string {
+	scheme = strings.ToLower(scheme)
+
+	switch store, _, _ := strings.Cut(scheme, "+"); store {
+	case "postgres", "postgresql":
+		return store
+	case "mysql", "mysql2", "mariadb":
+		return "mysql"
+	case "valkey", "valkeys":
+		return strings.Replace(scheme, "valkey", "redis", 1)
+	}
+
+	return scheme
+}
+
+func (u *URL) isPostgres() bool { return u.Scheme == "postgres" || u.Scheme == "postgresql" }
+
+// isDatabase reports whether other programs have URLs for this store too.
+func (u *URL) isDatabase() bool {
+	return u.isPostgres() || u.Scheme == "mysql" || strings.HasPrefix(u.Scheme, "redis")
+}
+
+// takeLoginParameters moves a login out of Query. As in libpq, it wins over the one before the host, and "+" is no space.
+func (u *URL) takeLoginParameters(query string) {
+	values, _ := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")) // decode has checked it
+
+	u.User = cmp.Or(values.Get("user"), values.Get("username"), u.User)
+	if values.Has("password") {
+		u.Password, u.HasPassword = values.Get("password"), true
+	}
+
+	for _, name := range []string{"user", "username", "password"} {
+		delete(u.Query, name)
+	}
 }
 
 func validScheme(s string) bool {
@@ -88,6 +165,10 @@ func (u *URL) checkHosts(login bool) error {
 		if i := strings.LastIndexByte(h, ':'); i > strings.IndexByte(h, ']') {
 			name, port = h[:i], h[i+1:]
 		}
+		if u.isPostgres() && strings.HasPrefix(strings.ToUpper(name), "%2F") { // the folder of a socket
+			name = strings.ReplaceAll(name, "%", "")
+		}
+
 		n, err := strconv.Atoi(port)
 		address, isAddress := strings.CutPrefix(name, "[")
 		if isAddress {
@@ -133,10 +214,77 @@ func (u *URL) Param(name string) string { return url.Values(u.Query).Get(name) }
 // String is the URL without password and without the values of its parameters, for messages.
 func (u *URL) String() string {
 	s := u.Scheme + "://"
-	if u.User != "" {
+	if u.User != "" && !u.userMayBeSecret() {
 		s += url.PathEscape(u.User) + "@"
 	}
-	return s + strings.Join(u.Hosts, ",") + (&url.URL{Path: u.Path}).EscapedPath()
+
+	path := (&url.URL{Path: u.Path}).EscapedPath()
+	if u.User != "" || u.Hosts != nil { // there, a raw "@" could end a password
+		path = strings.ReplaceAll(path, "@", "%40")
+	}
+
+	return s + strings.Join(u.Hosts, ",") + path
+}
+
+// userMayBeSecret reports whether the URL is like scheme://WORD@host, where Redis and NATS mean a password or a token.
+// So may a scheme that lockrun does not know.
+func (u *URL) userMayBeSecret() bool {
+	alwaysUser := []string{"postgres", "postgresql", "mysql", "kafka", "zookeeper", "etcd"}
+	return u.Password == "" && !slices.Contains(alwaysUser, u.Scheme)
+}
+
+// WithoutSecrets returns raw without its passwords and tokens, for the job's environment. The rest stays as it was written,
+// so it names the same store. If raw cannot be parsed, the result is "".
+func WithoutSecrets(raw string) string {
+	u, err := ParseURL(raw)
+	if err != nil {
+		return ""
+	}
+	if isSQLiteName(raw) {
+		return raw
+	}
+
+	front, query, _ := strings.Cut(raw, "?")
+	scheme, rest, _ := strings.Cut(front, "://")
+	if login, place, found := strings.Cut(rest, "@"); found && !strings.Contains(login, "/") {
+		user, _, _ := strings.Cut(login, ":")
+		if u.userMayBeSecret() {
+			user = ""
+		}
+		front = scheme + "://" + user + "@" + place
+	}
+
+	query = withoutSecretParameters(query)
+	if query == "" {
+		return front
+	}
+
+	return front + "?" + query
+}
+
+// withoutSecretParameters expects a query that ParseURL has accepted.
+func withoutSecretParameters(query string) string {
+	var kept []string
+	for pair := range strings.SplitSeq(query, "&") {
+		rawName, rawValue, _ := strings.Cut(pair, "=")
+		name, _ := url.QueryUnescape(rawName)
+		value, _ := url.QueryUnescape(rawValue)
+		if isSecretParameter(strings.ToLower(name)) {
+			continue
+		}
+
+		if name == "endpoint" && strings.ContainsAny(value, "@?") { // a URL, with secrets of its own
+			pair = rawName + "=" + url.QueryEscape(cmp.Or(WithoutSecrets(value), "..."))
+		}
+		kept = append(kept, pair)
+	}
+
+	return strings.Join(kept, "&")
+}
+
+func isSecretParameter(name string) bool {
+	endings := []string{"password", "pwd", "secret", "token", "sig", "signature"}
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
 // Redact returns raw without its password and parameters, for messages. If raw cannot be parsed, only the scheme is left.
@@ -155,6 +303,7 @@ func Redact(raw string) string {
 func (u *URL) Addrs(port string) []string {
 	all := make([]string, len(u.Hosts))
 	for i, h := range u.Hosts {
+		h = strings.TrimSuffix(h, ":")
 		if _, _, err := net.SplitHostPort(h); err != nil {
 			h = net.JoinHostPort(strings.Trim(h, "[]"), port)
 		}

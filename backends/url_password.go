@@ -55,6 +55,8 @@ func rereadPassword(path string) string {
 // TrimPassword returns the text of a password file without the blank lines and the line break at its end.
 // Spaces on the password's own line belong to it.
 func TrimPassword(text string) string {
+	text = strings.TrimPrefix(text, "\uFEFF") // Notepad's byte order mark
+
 	end := len(strings.TrimRight(text, " \t\r\n"))
 	if i := strings.IndexAny(text[end:], "\r\n"); i >= 0 {
 		return text[:end+i]

@@ -14,7 +14,7 @@ func TestCurrentPasswordFollowsTheFile(t *testing.T) {
 	}
 
 	for text, want := range map[string]string{
-		"second":             "second",
+		"\uFEFFsecond":       "second",
 		"second\r\n\n \t\n ": "second",
 		" with spaces \n":    " with spaces ",
 		"\n":                 "first",

@@ -2,7 +2,9 @@ package backends
 
 import (
 	"errors"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -53,8 +55,8 @@ func TestAmbiguousPasswordsAreRefusedAndNotEchoed(t *testing.T) {
 }
 
 func TestURLsRefused(t *testing.T) {
-	for _, raw := range []string{"", "lockrun.db", "/var/lib/x.db", "sqlite:/x", "://h", "redis://h:port", "redis://h:1:2",
-		"redis://[::1", "redis://[::1]x", "redis://h1,,h2", "redis://u@", "redis://%00", "sqlite:///a%00b", "sqlite:///a%zz", "redis://h?a=%zz", "redis://h?a;b"} {
+	for _, raw := range []string{"", "lockrun.db", "/var/lib/x.db", "sqlite:x", "://h", "redis://h:port", "redis://h:1:2",
+		"redis://[::1", "redis://[::1]x", "redis://h1,,h2", "kafka://u@/t", "redis://%00", "sqlite:///a%00b", "sqlite:///a%zz", "redis://h?a=%zz", "redis://h?a;b"} {
 		var usage *UsageError
 		if u, err := ParseURL(raw); !errors.As(err, &usage) {
 			t.Errorf("ParseURL(%q) = %+v, %v; want *UsageError", raw, u, err)
@@ -133,26 +135,84 @@ func TestRedact(t *testing.T) {
 	}
 }
 
-func FuzzParseURL(f *testing.F) {
-	for _, s := range []string{"sqlite:///x", "redis://u:p@h:1,g:2/0?tls=true", "a://[::1]:2", "x://%00", "redis://u:p@@h"} {
-		f.Add(s)
+func TestURLsOfOtherPrograms(t *testing.T) {
+	for theirs, ours := range map[string]string{
+		"sqlite:/a b%.db":               "sqlite:///a%20b%25.db",
+		"valkey://h":                    "redis://h",
+		"valkeys+cluster://h":           "rediss+cluster://h",
+		"mariadb://u@h/db":              "mysql://u@h/db",
+		"mysql+pymysql://u@h/db":        "mysql://u@h/db",
+		"mysql://u:p@tcp(h:1)/db":       "mysql://u:p@h:1/db",
+		"postgresql+psycopg2://u@h/db":  "postgresql://u@h/db",
+		"postgres:///db?user=u&host=/s": "postgres://u@/db?host=/s",
+
+		"jdbc:postgresql://h/db?user=u&password=a+b": "postgresql://u:a+b@h/db",
+	} {
+		got, err1 := ParseURL(theirs)
+		want, err2 := ParseURL(ours)
+		if err := errors.Join(err1, err2); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s reads as %#v, %v", theirs, got, err)
+		}
 	}
+
+	for raw, hint := range map[string]string{"u:p@tcp(h:1)/db": "mysql://user@", "sqlite:x.db": "three slashes"} {
+		if _, err := ParseURL(raw); err == nil || !strings.Contains(err.Error(), hint) {
+			t.Errorf("%s: %v, want %q", raw, err, hint)
+		}
+	}
+}
+
+var withoutSecrets = map[string]string{
+	"redis://u:sEcReT@h/1?prefix=a%3A":                      "redis://u@h/1?prefix=a%3A",
+	"valkey://sEcReT@h":                                     "valkey://@h",
+	"redis+quorum://sEcReT@a,b,c":                           "redis+quorum://@a,b,c",
+	"tls://sEcReT@h":                                        "tls://@h",
+	"nats://sEcReT@h/b":                                     "nats://@h/b",
+	"postgres://u@h/db?pass%77ord=sEcReT":                   "postgres://u@h/db",
+	"jdbc:postgresql://h/db?sslpassword=sEcReT&ssl=true":    "jdbc:postgresql://h/db?ssl=true",
+	"redis+sentinel://h/m?sentinel_password_file=/f":        "redis+sentinel://h/m?sentinel_password_file=/f",
+	"azblob://a/c?endpoint=https://h/a%3Fsig%3DsEcReT&ca=x": "azblob://a/c?endpoint=https%3A%2F%2Fh%2Fa&ca=x",
+	"sqlite:///a:b@c.db":                                    "sqlite:///a:b@c.db",
+	"redis://u:sEcReT@x@h":                                  "",
+}
+
+func TestWithoutSecrets(t *testing.T) {
+	for raw, want := range withoutSecrets {
+		if got := WithoutSecrets(raw); got != want {
+			t.Errorf("WithoutSecrets(%q) = %q, want %q", raw, got, want)
+		}
+		if got := Redact(raw); strings.Contains(got, "sEcReT") {
+			t.Errorf("Redact(%q) = %q", raw, got)
+		}
+	}
+}
+
+// A URL is refused in one line, or names the same place when its secrets are taken out.
+func FuzzParseURL(f *testing.F) {
+	for _, raw := range []string{"a://[::1]:2", "x://%00", "mysql://u@tcp(h:1)/db", "postgres://%2Frun:1/db", "redis://:p@/?socket=/s"} {
+		f.Add(raw)
+	}
+	for _, raw := range slices.Sorted(maps.Keys(withoutSecrets)) {
+		f.Add(raw)
+	}
+
 	f.Fuzz(func(t *testing.T, raw string) {
 		u, err := ParseURL(raw)
 		if err != nil {
-			var usage *UsageError
-			if !errors.As(err, &usage) || strings.ContainsAny(err.Error(), "\n\x00") {
+			if !errors.As(err, new(*UsageError)) || strings.ContainsAny(err.Error(), "\n\x00") {
 				t.Fatalf("%q: %v", raw, err)
 			}
 			return
 		}
-		if len(u.Password) > 12 && strings.Contains(u.String(), u.Password) && !strings.Contains(u.Path+u.User+strings.Join(u.Hosts, ","), u.Password) {
-			t.Fatalf("%q shows its password", u)
+
+		for _, public := range []string{u.String(), WithoutSecrets(raw)} {
+			again, err := ParseURL(public)
+			if err != nil || again.HasPassword || again.Path != u.Path || !slices.Equal(again.Hosts, u.Hosts) {
+				t.Fatalf("%q became %q, which reads as %#v, %v", raw, public, again, err)
+			}
+			if again.User != u.User && !(again.User == "" && u.userMayBeSecret()) {
+				t.Fatalf("%q became %q, which has another user", raw, public)
+			}
 		}
-		again, err := ParseURL(u.String())
-		if err != nil || again.Path != u.Path || again.User != u.User || !reflect.DeepEqual(again.Hosts, u.Hosts) {
-			t.Fatalf("%q reads as %+v, %v instead of %+v", u.String(), again, err, u)
-		}
-		u.Only()
 	})
 }

@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -27,6 +28,19 @@ func CheckWrites(ctx context.Context, s Store, never string) []Check {
 		err = nil
 	}
 	return []Check{Checked(s, "write", "leases can be taken", err)}
+}
+
+// ProbeWrites creates, changes and deletes a document, as a run does. The name must be new, and in no folder of package lease.
+func ProbeWrites(ctx context.Context, s Store, name string) error {
+	created, _, err := s.Swap(ctx, name, "", []byte("{}"))
+	if err == nil {
+		_, _, err = s.Swap(ctx, name, created.Version, []byte("{}"))
+	}
+	if errors.Is(err, ErrConflict) {
+		err = Permanent("the server accepts a write, but does not keep it", "check for triggers, policies and proxies that change requests")
+	}
+
+	return cmp.Or(err, s.Delete(ctx, name))
 }
 
 // CheckServers asks each of n servers on its own, since a cluster hides a dead server until the next one fails.

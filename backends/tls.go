@@ -10,20 +10,50 @@ import (
 
 // TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's
 // roots, including SSL_CERT_FILE. A file that cannot be used gives a *UsageError.
+//
+// The server's certificate is checked in full, unless the parameter tls asks for less: verify-ca leaves out the name, and
+// skip-verify only encrypts. An authority that is given with ca is always checked.
 func (u *URL) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Param("server_name")}
-	return c, cmp.Or(u.setRoots(c), u.setCertificate(c))
+	err := cmp.Or(u.setRoots(c), u.setCertificate(c))
+
+	mode := u.Param("tls")
+	c.InsecureSkipVerify = mode == "verify-ca" || mode == "skip-verify"
+	if mode == "verify-ca" || mode == "skip-verify" && c.RootCAs != nil {
+		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyAuthority(s.PeerCertificates, c.RootCAs) }
+	}
+
+	return c, err
+}
+
+// verifyAuthority checks a server's certificates as crypto/tls does, except for the name.
+func verifyAuthority(chain []*x509.Certificate, roots *x509.CertPool) error {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, certificate := range chain[1:] {
+		options.Intermediates.AddCert(certificate)
+	}
+
+	if _, err := chain[0].Verify(options); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+
+	return nil
 }
 
 // OptionalTLS is like TLS, but returns nil unless the parameter tls or ca asks for it.
 func (u *URL) OptionalTLS() (*tls.Config, error) {
-	on := u.Param("tls")
-	switch {
-	case on != "" && on != "true" && on != "false":
-		return nil, u.wrong("tls is neither true nor false", "use tls=true")
-	case on == "true" || u.Param("ca") != "":
+	switch u.Param("tls") {
+	case "true", "verify-full", "verify-ca", "skip-verify":
+		return u.TLS()
+	case "", "false":
+	default:
+		return nil, u.wrong("tls is neither true nor false", "use tls=true, or for fewer checks tls=verify-ca or tls=skip-verify")
+	}
+
+	if u.Param("ca") != "" {
 		return u.TLS()
 	}
+
 	for _, name := range []string{"cert", "key", "server_name"} {
 		if u.Param(name) != "" {
 			return nil, u.wrong(name+" is given, but TLS is off", "add tls=true")

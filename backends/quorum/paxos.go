@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	mathrand "math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -24,35 +26,78 @@ type cell struct {
 
 var errForeign = backends.Permanent("what is stored there was not written through a quorum", "use another prefix")
 
+func parseCell(it backends.Item) (cell, error) {
+	c := cell{Is: backends.Item{Name: it.Name}, at: it.Version}
+	if c.at == "" {
+		return c, nil
+	}
+
+	err := json.Unmarshal(it.Data, &c)
+	if err != nil || c.Promise == "" {
+		return c, errForeign
+	}
+
+	return c, nil
+}
+
+// reading is one store's answer to Load.
+type reading struct {
+	items []backends.Item
+	now   time.Time
+}
+
+// mayHaveForgotten reports whether only some of the stores have a key's document. One of the others may have lost it,
+// and then its newest version may be on a store that has not answered yet.
+func mayHaveForgotten(answers map[int]reading) bool {
+	have := 0
+	for _, a := range answers {
+		if first := a.items[0]; first.Version != "" && strings.HasPrefix(first.Name, "k/") {
+			have++
+		}
+	}
+
+	return 0 < have && have < len(answers)
+}
+
 // read returns the cells of each name, by store.
 func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell, now time.Time, err error) {
-	type answer struct {
-		items []backends.Item
-		now   time.Time
-	}
-	answers, err := each(ctx, q, q.all, func(ctx context.Context, i int) (a answer, err error) {
+	load := func(ctx context.Context, i int) (a reading, err error) {
 		a.items, a.now, err = q.of[i].Load(ctx, names...)
 		return a, err
-	})
+	}
+	wait := func(answers map[int]reading) time.Duration {
+		low, high := q.bounds(answers)
+		switch {
+		case high.Sub(low) > maxSkew:
+			return math.MaxInt64
+		case mayHaveForgotten(answers):
+			return longPatience
+		}
+		return patience
+	}
+
+	answers, err := gather(ctx, q, q.all, load, wait)
 	if err != nil {
 		return nil, now, err
 	}
-	var times []time.Time
+
 	cells = make([]map[int]cell, len(names))
 	for i, a := range answers {
-		times = append(times, a.now)
 		for n, it := range a.items {
-			c := cell{Is: backends.Item{Name: it.Name}, at: it.Version}
-			if c.at != "" && (json.Unmarshal(it.Data, &c) != nil || c.Promise == "") {
-				return nil, now, errForeign
+			c, err := parseCell(it)
+			if err != nil {
+				return nil, now, err
 			}
+
 			if cells[n] == nil {
 				cells[n] = map[int]cell{}
 			}
 			cells[n][i] = c
 		}
 	}
-	return cells, q.clock(times), nil
+
+	now, err = q.clock(answers)
+	return cells, now, err
 }
 
 // write changes cells that nobody else has changed.
@@ -68,6 +113,21 @@ func (q *Store) write(ctx context.Context, cells map[int]cell, change func(c *ce
 		c.at = is.Version
 		return c, err
 	})
+}
+
+// accept writes a proposal to the stores that have promised. Once it is agreed on, the others get it in the background.
+func (q *Store) accept(ctx context.Context, promised map[int]cell, proposal cell) error {
+	accepted, err := q.write(ctx, promised, func(c *cell) { c.Accepted, c.Is = proposal.Accepted, proposal.Is })
+	if err != nil {
+		return err
+	}
+
+	for i, b := range q.backlogs {
+		_, has := accepted[i]
+		b.note(proposal.Is.Name, &proposal, has)
+	}
+
+	return nil
 }
 
 // newest returns the document that was accepted last, and whether a majority has it. If so, no newer one has been agreed on.
@@ -115,7 +175,9 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 		if err == nil {
 			is, _ = q.newest(cells)
 			f(&is)
-			if _, err = q.write(ctx, cells, func(c *cell) { c.Accepted, c.Is = ballot, is }); err == nil {
+
+			err = q.accept(ctx, cells, cell{Promise: ballot, Accepted: ballot, Is: is})
+			if err == nil {
 				return is, now, nil
 			}
 		}
@@ -128,21 +190,41 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 	}
 }
 
-// Load asks each store for all documents at once. If the stores do not agree it settles the document first, and then reads
-// those after it again, since they have to be read later.
-func (q *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
+// Load asks each store for all documents at once, and settles those on which the stores do not agree. If that is the first
+// one, it reads the others again, since they have to be read later.
+func (q *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	cells, now, err := q.read(ctx, names...)
-	for i := 0; i < len(names) && err == nil; i++ {
-		is, settled := q.newest(cells[i])
-		if !settled {
-			is, _, err = q.change(ctx, names[i], func(*backends.Item) bool { return false })
-			if err == nil && i+1 < len(names) {
-				rest, _, err := q.Load(ctx, names[i+1:]...)
-				return append(append(items, is), rest...), now, err
+	if err != nil {
+		return nil, now, err
+	}
+
+	items := make([]backends.Item, len(names))
+	var disputed []int
+	settle := func(i int) (err error) {
+		items[i], _, err = q.change(ctx, names[i], func(*backends.Item) bool { return false })
+		return err
+	}
+
+	for i := range names {
+		newest, settled := q.newest(cells[i])
+
+		switch {
+		case settled || q.readOnly:
+			items[i] = newest
+		case i > 0 || len(names) == 1:
+			disputed = append(disputed, i)
+		default:
+			err = settle(0)
+			if err == nil {
+				cells, _, err = q.read(ctx, names...)
 			}
 		}
-		items = append(items, is)
+		if err != nil {
+			return nil, now, err
+		}
 	}
+
+	err = backends.Each(len(disputed), func(n int) error { return settle(disputed[n]) })
 	return items, now, err
 }
 

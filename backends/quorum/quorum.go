@@ -2,14 +2,16 @@
 //
 // The algorithm is CASPaxos (Denis Rystsov, 2018), see change. A store that comes back empty has forgotten documents, and may
 // then vote for an old one. So leases are safe if one store forgets at a time, and heartbeats reach all of them in between.
+//
+// It is no backends.Remover. A store that missed a removal would bring the document back, and might outvote a newer one.
 package quorum
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +27,8 @@ type Store struct {
 	of       []backends.Store
 	all      []int  // the numbers of all stores
 	id       string // makes ballots of different processes different
+
+	backlogs []*backlog // by store
 
 	mu   sync.Mutex
 	blur time.Duration
@@ -42,6 +46,7 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 				return nil, err
 			}
 			q.of, q.all = append(q.of, s), append(q.all, i)
+			q.backlogs = append(q.backlogs, newBacklog(s, o.WithDefaults().Timeout))
 		}
 		hosts := slices.Clone(u.Hosts)
 		slices.Sort(hosts)
@@ -54,23 +59,12 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 
 func (q *Store) Name() string { return q.name }
 
-func (q *Store) Close() (err error) {
-	for _, s := range q.of {
-		err = cmp.Or(err, s.Close())
-	}
-	return err
-}
-
-// Doctor implements backends.Doctor.
-func (q *Store) Doctor(ctx context.Context) []backends.Check {
-	found := make([][]backends.Check, len(q.of))
-	_ = backends.Each(len(q.of), func(i int) error {
-		if d, ok := q.of[i].(backends.Doctor); ok {
-			found[i] = d.Doctor(ctx)
-		}
-		return nil
+// Close gives slow stores a moment to catch up.
+func (q *Store) Close() error {
+	return backends.Each(len(q.of), func(i int) error {
+		q.backlogs[i].close()
+		return q.of[i].Close()
 	})
-	return slices.Concat(found...)
 }
 
 // majority is how many stores are more than half.
@@ -80,82 +74,116 @@ func (q *Store) majority() int { return len(q.of)/2 + 1 }
 // change.
 const patience = 20 * time.Millisecond
 
+// longPatience applies when there is a reason to hear from a slow store.
+const longPatience = 500 * time.Millisecond
+
 // each calls f for some of the stores at once, and returns the answers by store. It fails without a majority.
 func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.Context, i int) (T, error)) (map[int]T, error) {
+	return gather(ctx, q, some, f, func(map[int]T) time.Duration { return patience })
+}
+
+// gather is like each, but wait decides from a majority's answers how long to wait for the next one.
+func gather[T any](
+	ctx context.Context, q *Store, some []int, f func(context.Context, int) (T, error), wait func(map[int]T) time.Duration,
+) (map[int]T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	type answer struct {
-		i   int
-		is  T
-		err error
+		store int
+		value T
+		err   error
 	}
 	answers, began := make(chan answer, len(some)), time.Now()
 	for _, i := range some {
-		go func() { is, err := f(ctx, i); answers <- answer{i, is, err} }()
+		go func() {
+			value, err := f(ctx, i)
+			answers <- answer{store: i, value: value, err: err}
+		}()
 	}
+
 	good, errs, conflicts := map[int]T{}, []error{}, 0
 	var late <-chan time.Time
-	for n := 0; n < len(some); n++ {
+collect:
+	for range some {
+		var a answer
 		select {
-		case a := <-answers:
-			if a.err == nil {
-				good[a.i] = a.is
-			} else if errs = append(errs, a.err); errors.Is(a.err, backends.ErrConflict) {
-				conflicts++
-			}
-			if late == nil && len(good)+conflicts >= q.majority() {
-				late = time.After(max(patience, 2*time.Since(began)))
-			}
+		case a = <-answers:
 		case <-late:
-			n = len(some)
+			break collect
+		}
+
+		switch {
+		case a.err == nil:
+			good[a.store] = a.value
+		case errors.Is(a.err, backends.ErrConflict):
+			conflicts++
+		default:
+			errs = append(errs, a.err)
+		}
+
+		if len(good)+conflicts >= q.majority() {
+			late = time.After(max(wait(good), 2*time.Since(began)))
 		}
 	}
+
 	switch {
 	case len(good) >= q.majority():
 		return good, nil
 	case conflicts > 0:
 		return nil, backends.ErrConflict
 	}
+
+	return nil, q.noMajority(len(good), errs)
+}
+
+func (q *Store) noMajority(answered int, errs []error) error {
 	first := &backends.Error{Err: errs[0]}
 	errors.As(errs[0], &first)
-	return nil, &backends.Error{Err: fmt.Errorf("only %d of %d servers answer; %w", len(good), len(q.of), first.Err), Remedy: first.Remedy,
-		Permanent: !slices.ContainsFunc(errs, func(err error) bool { return !backends.IsPermanent(err) })}
+
+	return &backends.Error{
+		Err:       fmt.Errorf("only %d of %d servers answer; %w", answered, len(q.of), first.Err),
+		Remedy:    first.Remedy,
+		Permanent: !slices.ContainsFunc(errs, func(err error) bool { return !backends.IsPermanent(err) }),
+	}
 }
 
 // List returns what any store has.
-func (q *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	lists, err := each(ctx, q, q.all, func(ctx context.Context, i int) ([]string, error) { return q.of[i].List(ctx, prefix) })
-	for _, list := range lists {
-		names = append(names, list...)
-	}
+func (q *Store) List(ctx context.Context, prefix string) ([]string, error) {
+	return q.union(ctx, func(ctx context.Context, i int) ([]string, error) { return q.of[i].List(ctx, prefix) })
+}
+
+// ListFrom implements backends.Pager.
+func (q *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	names, err := q.union(ctx, func(ctx context.Context, i int) ([]string, error) {
+		return backends.ListFrom(ctx, q.of[i], prefix, after, limit)
+	})
+
+	return names[:min(limit, len(names))], err
+}
+
+// union returns the names that any store lists, in order.
+func (q *Store) union(ctx context.Context, list func(ctx context.Context, i int) ([]string, error)) ([]string, error) {
+	lists, err := each(ctx, q, q.all, list)
+
+	names := slices.Concat(slices.Collect(maps.Values(lists))...)
 	slices.Sort(names)
+
 	return slices.Compact(names), err
 }
 
 // Delete may miss a store that does not answer. Then the document may come back, which does no harm.
 func (q *Store) Delete(ctx context.Context, names ...string) error {
-	_, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.of[i].Delete(ctx, names...) })
-	return err
-}
+	done, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.of[i].Delete(ctx, names...) })
+	if err != nil {
+		return err
+	}
 
-// Blur implements backends.Blurred.
-func (q *Store) Blur() time.Duration {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.blur
-}
+	for i, b := range q.backlogs {
+		for _, name := range names {
+			b.note(name, nil, done[i])
+		}
+	}
 
-// clock combines the times of a majority, whose clocks may differ. The result lies between low and high.
-//
-// More than half of all stores are at or above low, and more than half at or below high. So the low of one answer is never above
-// the high of another, whichever stores gave them, except for the time that has passed. That is what leases need: they run from
-// high, and others judge them by low. One clock of three may be wrong by years.
-func (q *Store) clock(times []time.Time) time.Time {
-	slices.SortFunc(times, time.Time.Compare)
-	low, high := times[len(times)-q.majority()], times[q.majority()-1]
-	half := max(0, high.Sub(low)/2)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.blur = max(q.blur, half)
-	return low.Add(half)
+	return nil
 }

@@ -1,0 +1,65 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Scope implements backends.Scoped.
+func (q *Store) Scope(ctx context.Context) (string, error) {
+	scopes := make([]string, len(q.of))
+	err := backends.Each(len(q.of), func(i int) (err error) {
+		scopes[i] = q.of[i].Name()
+		if s, ok := q.of[i].(backends.Scoped); ok {
+			scopes[i], err = s.Scope(ctx)
+		}
+		return err
+	})
+
+	return "a majority of: " + strings.Join(scopes, "; "), err
+}
+
+// Doctor implements backends.Doctor.
+func (q *Store) Doctor(ctx context.Context) []backends.Check {
+	clocks := make(chan backends.Check)
+	go func() { clocks <- q.checkClocks(ctx) }()
+
+	found := make([][]backends.Check, len(q.of))
+	_ = backends.Each(len(q.of), func(i int) error {
+		if d, ok := q.of[i].(backends.Doctor); ok {
+			found[i] = d.Doctor(ctx)
+		}
+		return nil
+	})
+
+	return append(slices.Concat(found...), <-clocks)
+}
+
+// checkClocks finds a wrong clock while the others still outvote it.
+func (q *Store) checkClocks(ctx context.Context) backends.Check {
+	offsets := make([]time.Duration, len(q.of))
+	err := backends.Each(len(q.of), func(i int) error {
+		_, now, err := q.of[i].Load(ctx, "doctor/absent")
+		offsets[i] = time.Until(now)
+		return err
+	})
+	if err != nil {
+		return backends.Checked(q, "clocks", "not checked, since a server does not answer", nil)
+	}
+
+	ahead, behind := slices.Index(offsets, slices.Max(offsets)), slices.Index(offsets, slices.Min(offsets))
+	skew := offsets[ahead] - offsets[behind]
+
+	check := backends.Checked(q, "clocks", "the servers' clocks agree", nil)
+	if skew > time.Second {
+		check.Cause = fmt.Sprintf("%s is %v ahead of %s", q.of[ahead].Name(), skew.Round(time.Second), q.of[behind].Name())
+		check.Remedy = fmt.Sprintf("run NTP on all servers: beyond %v, jobs may stop when one server fails", maxSkew)
+	}
+
+	return check
+}

@@ -1,7 +1,10 @@
 package redis
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"errors"
 	"sync"
 	"time"
 
@@ -25,9 +28,20 @@ type silent struct{}
 func (silent) Printf(context.Context, string, ...any) {}
 
 // newClient allows each connection and each answer this long: --backend-timeout, by default backends.DefaultTimeout.
-func newClient(timeout time.Duration) *client {
+func newClient(l login, secure *tls.Config, timeout time.Duration) *client {
 	silence()
+
+	onConnect := func(ctx context.Context, conn *goredis.Conn) error {
+		err := l.send(ctx, conn)
+		if refused(err, "") {
+			return &rejection{cause: err}
+		}
+
+		return err
+	}
+
 	return &client{all: map[string]*goredis.Client{}, Options: goredis.Options{
+		OnConnect: onConnect, TLSConfig: secure,
 		Protocol: 2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
 		DialTimeout: timeout, ReadTimeout: timeout, // the library would cut longer deadlines than these
 		ReadBufferSize: 8 << 10, WriteBufferSize: 8 << 10,
@@ -43,6 +57,7 @@ func (c *client) at(addr string) *goredis.Client {
 			o.Network = "unix"
 		}
 		c.all[addr] = goredis.NewClient(&o)
+		c.all[addr].AddHook(skipHello{})
 	}
 	return c.all[addr]
 }
@@ -55,27 +70,65 @@ func (c *client) close() {
 	}
 }
 
-// ask sends commands as a pipeline and returns their answers. The error may be the first refusal among them.
-func (c *client) ask(ctx context.Context, addr string, commands ...[]any) (answers []any, err error) {
-	p, got := c.at(addr).Pipeline(), make([]*goredis.Cmd, len(commands))
+// send sends commands as a pipeline and returns their answers. A refusal is returned in the place of its answer.
+func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
+	pipeline, sent := c.at(addr).Pipeline(), make([]*goredis.Cmd, len(commands))
 	for i, words := range commands {
-		got[i] = p.Do(ctx, words...)
+		sent[i] = pipeline.Do(ctx, words...)
 	}
-	all := within(ctx, func() error { _, err := p.Exec(ctx); return err })
-	if all != nil && !refused(all, "") && all != goredis.Nil {
-		return nil, all
-	}
-	for _, one := range got {
-		a, refusal := one.Result()
-		if refusal != nil && refusal != goredis.Nil && err == nil {
-			err = refusal
+
+	err := within(ctx, func() error {
+		_, err := pipeline.Exec(ctx)
+		if err != nil && !refused(err, "") && err != goredis.Nil && refused(sent[0].Err(), "") {
+			return &rejection{cause: sent[0].Err()} // the server said why it hangs up
 		}
-		answers = append(answers, a)
+
+		return err
+	})
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		return nil, rejected.cause
 	}
-	if err == nil && refused(all, "") { // the login
-		err = all
+	if err != nil && !refused(err, "") && err != goredis.Nil {
+		return nil, err
 	}
-	return answers, err
+
+	answers := make([]any, len(sent))
+	for i, command := range sent {
+		answers[i] = command.Val()
+		if err := command.Err(); err != nil && err != goredis.Nil {
+			answers[i] = err
+		}
+	}
+
+	return answers, nil
+}
+
+// rejection is the refusal of a connection or its login. It has no Unwrap, or go-redis would pass it off as the answer to
+// each command.
+type rejection struct{ cause error }
+
+func (r *rejection) Error() string { return r.cause.Error() }
+
+// ask is like send, but also returns the first refusal as its error.
+func (c *client) ask(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
+	answers, err := c.send(ctx, addr, commands...)
+	return answers, cmp.Or(err, firstRefusal(answers))
+}
+
+// asError returns the answer if it is a refusal, and otherwise nil.
+func asError(answer any) error {
+	err, _ := answer.(error)
+	return err
+}
+
+func firstRefusal(answers []any) error {
+	for _, answer := range answers {
+		if err := asError(answer); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // within returns when ctx ends, even if f does not. The library only notices deadlines.
@@ -101,6 +154,9 @@ func (c *client) changed(ctx context.Context, addr, channel string, look func() 
 		_, err := sub.ReceiveTimeout(ctx, time.Minute)
 		return err
 	})
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		return rejected.cause
+	}
 	if err != nil {
 		return err
 	}

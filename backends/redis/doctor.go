@@ -1,59 +1,259 @@
 package redis
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Doctor implements backends.Doctor. It looks for what makes a server forget leases.
-func (s *Store) Doctor(ctx context.Context) (found []backends.Check) {
-	seen := map[string]bool{}
-	for _, tag := range s.tags {
-		addr, err := s.master(ctx, tag)
-		var got []any
-		if err == nil && !seen[addr] {
-			got, err = s.do(ctx, tag, []any{"INFO"})
-		}
-		if err != nil {
-			c := backends.Checked(s, "server", "", err)
-			c.OK = refused(err, "NOPERM") // jobs do not need INFO
-			return append(found, c)
-		}
-		if !seen[addr] {
-			found = append(found, s.examine(addr, fmt.Sprint(got[0]))...)
-		}
-		seen[addr] = true
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	servers := strings.Join(s.guides, ",")
+
+	switch s.kind {
+	case "cluster":
+		return fmt.Sprintf("cluster of %s, prefix %q", servers, s.prefix), nil
+	case "sentinel":
+		return fmt.Sprintf("master %q of the Sentinels %s, database %d, prefix %q", s.service, servers, s.login.db, s.prefix), nil
 	}
-	return found
+
+	return fmt.Sprintf("server %s, database %d, prefix %q", servers, s.login.db, s.prefix), nil
 }
 
-// examine reads the answer of INFO.
-func (s *Store) examine(addr, text string) (found []backends.Check) {
-	info := map[string]string{}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info[name] = value
+// Doctor implements backends.Doctor. It writes to each master as a run does, and looks for what makes one forget leases.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	addrs := make([]string, len(s.tags))
+	err := backends.Each(len(s.tags), func(i int) (err error) {
+		addrs[i], err = s.master(ctx, s.tags[i])
+		return err
+	})
+	if err != nil {
+		return s.unreachable(err)
 	}
-	add := func(check string, ok, fine bool, cause, remedy string) {
-		if fine {
-			remedy = ""
+
+	found := make([][]backends.Check, len(addrs))
+	_ = backends.Each(len(addrs), func(i int) error {
+		if slices.Index(addrs, addrs[i]) == i {
+			e := &exam{store: s, addr: addrs[i], tag: s.tags[i]}
+			found[i] = e.run(ctx)
 		}
-		found = append(found, backends.Check{Backend: s.name, Check: check, OK: ok, Cause: addr + ": " + cause, Remedy: remedy})
+		return nil
+	})
+
+	return slices.Concat(found...)
+}
+
+// unreachable returns the findings for a server that cannot be examined.
+func (s *Store) unreachable(err error) []backends.Check {
+	return []backends.Check{
+		backends.Checked(s, "reach", "", err),
+		{Backend: s.name, Check: "server", Cause: "not checked", Remedy: "run lockrun doctor again when it answers"},
 	}
-	keeps := info["maxmemory"] == "0" || !strings.HasPrefix(info["maxmemory_policy"], "allkeys-")
-	add("eviction", keeps, keeps, "maxmemory-policy is "+info["maxmemory_policy"], "set maxmemory-policy noeviction: a full server drops leases while jobs run")
-	saved := info["rdb_last_bgsave_status"] != "err" && info["aof_last_write_status"] != "err"
-	add("persistence", saved, saved && info["aof_enabled"] == "1", "appendonly is "+info["aof_enabled"]+", and the status of the last save is "+info["rdb_last_bgsave_status"],
+}
+
+// exam is the examination of one master.
+type exam struct {
+	store     *Store
+	addr, tag string
+	info      map[string]string
+	found     []backends.Check
+}
+
+func (e *exam) run(ctx context.Context) []backends.Check {
+	if err := e.checkRights(ctx); err != nil {
+		return e.store.unreachable(e.store.explain(ctx, e.addr, err))
+	}
+
+	if e.readInfo(ctx) {
+		e.checkVersion()
+		e.checkRole()
+		e.checkMemory()
+		e.checkPersistence()
+		e.checkReplicas()
+	}
+
+	e.checkScheme(ctx)
+	e.checkWrite(ctx)
+
+	return e.found
+}
+
+// add adds a finding. The remedy is left out if all is fine, and is advice if the check is only ok.
+func (e *exam) add(check string, ok, fine bool, cause, remedy string) {
+	if fine {
+		remedy = ""
+	}
+
+	e.found = append(e.found, backends.Check{Backend: e.store.name, Check: check, OK: ok, Cause: e.addr + ": " + cause, Remedy: remedy})
+}
+
+func (e *exam) checkRights(ctx context.Context) error {
+	needed, useful, err := e.store.missingRights(ctx, e.addr, false)
+	if err != nil {
+		return err
+	}
+
+	cause := "the server denies no command that a run needs"
+	switch {
+	case needed != nil:
+		cause = "the user may not run jobs"
+	case slices.Contains(useful, "+asking"):
+		cause = "jobs may be stopped while their slot moves to another node"
+	case useful != nil:
+		cause = "waiting runs are not woken, and start later"
+	}
+
+	missing := slices.Concat(needed, useful)
+	e.add("rights", needed == nil, len(missing) == 0, cause, e.store.grant(missing))
+	return nil
+}
+
+func (e *exam) checkWrite(ctx context.Context) {
+	name := "doctor/" + rand.Text()
+	for e.store.tag(name) != e.tag {
+		name = "doctor/" + rand.Text()
+	}
+
+	err := backends.ProbeWrites(ctx, e.store, name)
+	if err == nil && e.store.replicas > 0 {
+		err = e.awaitReplicas(ctx)
+	}
+
+	e.found = append(e.found, backends.Checked(e.store, "write", e.addr+": documents can be written", err))
+}
+
+func (e *exam) awaitReplicas(ctx context.Context) error {
+	got, err := e.store.do(ctx, e.tag, e.store.waitCommand())
+	if err != nil {
+		return err
+	}
+
+	return e.store.confirmed(got[0])
+}
+
+// checkScheme looks for keys that were made through the other scheme; see Store.twin.
+func (e *exam) checkScheme(ctx context.Context) {
+	tags := clusterTags()
+	if e.store.kind == "cluster" {
+		tags = []string{""}
+	}
+
+	var commands [][]any
+	for _, tag := range tags {
+		commands = append(commands, []any{"ZRANGEBYLEX", e.store.index(tag), "[k/", "(k0", "LIMIT", 0, 1})
+	}
+
+	answers, _ := e.store.servers.send(ctx, e.addr, commands...)
+	for _, answer := range answers {
+		if names, _ := answer.([]any); len(names) > 0 {
+			e.add("scheme", true, false, "it also has locks made through "+e.store.otherScheme()+", which are separate",
+				"use the same scheme on all hosts")
+			return
+		}
+	}
+}
+
+// readInfo reports whether the server answers INFO. Jobs do not need it.
+func (e *exam) readInfo(ctx context.Context) bool {
+	got, err := e.store.servers.ask(ctx, e.addr, []any{"INFO"})
+	if err != nil {
+		e.add("server", true, false, "version, memory, persistence and replicas were not checked, since INFO failed",
+			"give the user +info")
+		return false
+	}
+
+	e.info = map[string]string{}
+	for line := range strings.Lines(fmt.Sprint(got[0])) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		e.info[name] = value
+	}
+
+	return true
+}
+
+// shows reports whether INFO has a field, and says so if not. Managed services hide some.
+func (e *exam) shows(check, field string) bool {
+	if e.info[field] == "" {
+		e.add(check, true, true, "not checked, since the server does not show "+field, "")
+	}
+
+	return e.info[field] != ""
+}
+
+func (e *exam) number(field string) int64 {
+	n, _ := strconv.ParseInt(e.info[field], 10, 64)
+	return n
+}
+
+func (e *exam) checkVersion() {
+	if !e.shows("version", "redis_version") {
+		return
+	}
+
+	var major, minor int
+	version := cmp.Or(e.info["valkey_version"], e.info["redis_version"])
+	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor)
+
+	e.add("version", true, major > 6 || major == 6 && minor >= 2, version, "use Redis 6.2 or later")
+}
+
+func (e *exam) checkRole() {
+	if e.shows("role", "role") {
+		isMaster := e.info["role"] != "slave"
+		e.add("role", isMaster, isMaster, "its role is "+e.info["role"], "name the master in the URL, or use redis+sentinel://")
+	}
+}
+
+func (e *exam) checkMemory() {
+	if e.shows("eviction", "maxmemory_policy") {
+		policy := e.info["maxmemory_policy"]
+		keeps := e.info["maxmemory"] == "0" || !strings.HasPrefix(policy, "allkeys-")
+		e.add("eviction", keeps, keeps, "maxmemory-policy is "+policy,
+			"set maxmemory-policy noeviction: a full server drops leases while jobs run")
+	}
+
+	limit := "maxmemory"
+	if e.info[limit] == "0" {
+		limit = "total_system_memory"
+	}
+
+	if e.shows("memory", limit) {
+		used, most := float64(e.number("used_memory"))/(1<<20), float64(e.number(limit))/(1<<20)
+		e.add("memory", true, used < 0.8*most, fmt.Sprintf("%.1f of %.1f MB are used (%s)", used, most, limit),
+			"give it more memory, or run lockrun prune: a full server refuses leases")
+	}
+}
+
+func (e *exam) checkPersistence() {
+	if !e.shows("persistence", "aof_enabled") {
+		return
+	}
+
+	appendOnly, lastSave := e.info["aof_enabled"], e.info["rdb_last_bgsave_status"]
+	saved := lastSave != "err" && e.info["aof_last_write_status"] != "err"
+
+	e.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
 		"set appendonly yes, and check the disk if a save failed: a server that loses its data forgets leases and which runs succeeded")
-	n, _ := strconv.Atoi(info["connected_slaves"])
-	remedy := "check the replicas, or lower wait_replicas"
-	if s.replicas == 0 {
-		remedy = "add wait_replicas=1 to the URL: a failover forgets what no replica has yet"
+}
+
+func (e *exam) checkReplicas() {
+	if !e.shows("replicas", "connected_slaves") {
+		return
 	}
-	add("replicas", n >= s.replicas, n >= s.replicas && (n == 0 || s.replicas > 0), fmt.Sprintf("%d are connected, and wait_replicas is %d", n, s.replicas), remedy)
-	return found
+
+	connected, wanted := int(e.number("connected_slaves")), e.store.replicas
+	cause := fmt.Sprintf("%d are connected, and wait_replicas is %d", connected, wanted)
+
+	if wanted == 0 {
+		e.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL: a failover forgets what no replica has yet")
+		return
+	}
+
+	e.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
 }

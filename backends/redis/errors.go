@@ -16,19 +16,18 @@ var (
 	errNoMaster       = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
 )
 
-const rights = "give the user the permissions that docs/backends/redis.md lists"
-
 // advice is what to do about an answer.
 var advice = []struct {
 	says, remedy string
 	permanent    bool
 }{
 	{"WRONGPASS", "check user and password", true},
-	{"NOAUTH", "give the password in the URL or with password_file; for Sentinels, use sentinel_password_file", true},
+	{"NOAUTH", "give the password in the URL or with password_file", true},
 	{"protected mode", "set a password, or bind the server to addresses that may reach it", true},
-	{"NOPERM", rights, true},
-	{"The user executing the script can't", rights, true}, // Redis before 7.2
-	{"ACL failure in script", rights, true},               // Valkey
+	{noPasswordNeeded, "check host and port; if this is the right server, leave the password out", true},
+	{"CROSSSLOT", "use redis+cluster:// on all hosts (with TLS, rediss+cluster://), since this is a cluster", true},
+	{"not allowed in cluster mode", "use redis+cluster:// without a database number, since this is a cluster", true},
+	{slotIsMoving, "wait until the slot has moved, or finish that with redis-cli --cluster fix", false},
 	{"DB index", "correct the database number in the URL", true},
 	{"WRONGTYPE", "another program uses this name: choose another key, or another prefix in the URL", true},
 	{"MOVED", "use redis+cluster://, since it is a node of a cluster", true},
@@ -63,7 +62,14 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	}
 	text, _, _ := strings.Cut(no.Error(), " script: ")      // and where in the script
 	text, _, _ = strings.Cut(text, ", with args beginning") // which may be a password
+	text, _, _ = strings.Cut(text, " Are you sure")
+
 	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}
+	if denied(err) {
+		e.Remedy, e.Permanent = s.rightsRemedy(ctx, addr, no), true
+		return e
+	}
+
 	for _, a := range advice {
 		if strings.Contains(text, a.says) {
 			e.Remedy, e.Permanent = a.remedy, a.permanent

@@ -52,9 +52,9 @@ func TestErrors(t *testing.T) {
 	backendtest.Refuses(t, at(plain.Addr()), backendtest.Temporary, "NOREPLICAS.*too few")
 }
 
-// answering starts a server that refuses HELLO, and gives this answer to the next commands.
+// answering starts a server that gives this answer to the first commands.
 func answering(t *testing.T, answer string) string {
-	return backendtest.Answering(t, "-ERR unknown command\r\n"+strings.Repeat(answer+"\r\n", 6))
+	return backendtest.Answering(t, strings.Repeat(answer+"\r\n", 6))
 }
 
 // These states of a server are too brief to catch, or need another host.
@@ -197,7 +197,7 @@ func TestSentinelFailover(t *testing.T) {
 	backendtest.Renew(t, l)
 	s.Sentinels[0].Freeze()
 	backendtest.Acquire(t, driver.Open(t, s.URL()+"?sentinel_password_file="+file), "k2")
-	backendtest.Refuses(t, driver.Open(t, s.URL()), backendtest.Permanent, "NOAUTH.*sentinel_password_file")
+	backendtest.Refuses(t, driver.Open(t, s.URL()), backendtest.Permanent, "WRONGPASS.*sentinel_password_file")
 	backendtest.Refuses(t, driver.Open(t, s.URL()+"x?sentinel_password_file="+file), backendtest.Permanent, "check the master's name")
 }
 
@@ -211,6 +211,9 @@ func TestCluster(t *testing.T) {
 		held = append(held, backendtest.Acquire(t, s, key))
 	}
 	backendtest.Sees(t, s, len(held))
+	backendtest.Findings(t, s, `^(advice (persistence|replicas).*\n?)*$`)
+	testClusterPages(t, s)
+	testMovingSlot(t, c)
 
 	c.Failover("{00}")
 	for _, l := range held {
@@ -283,4 +286,22 @@ func TestRights(t *testing.T) {
 	if all, err := lease.New(reader, readOnly).History(t.Context(), backends.Query{}); err != nil || len(all) != 1 {
 		t.Errorf("History = %+v, %v", all, err)
 	}
+}
+
+// Somebody deletes the index, or a key's document, and nothing else.
+func TestDeletedEntries(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	open := driver.Opener(t, server.URL())
+	held := backendtest.Acquire(t, open(), "k")
+
+	server.Must("DEL", "lockrun:names")
+	if err := backendtest.Try(t.Context(), open(), "k"); !errors.As(err, new(*backends.HeldError)) {
+		t.Errorf("a rival got %v", err)
+	}
+
+	backendtest.Renew(t, held)
+	backendtest.Sees(t, open(), 1)
+
+	backendtest.LosesData(t, open, func() { server.Must("DEL", "lockrun:k/lost") })
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -43,7 +42,7 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 }
 
 // moved lists refusals that another server may not give.
-var moved = []string{"READONLY", "MOVED", "ASK ", "TRYAGAIN", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
+var moved = []string{"READONLY", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
 
 // master returns the address of the server that has the documents of a tag. The Sentinels are asked again for each heartbeat,
 // since a master that was cut off goes on answering, and only they know that it was replaced.
@@ -105,18 +104,42 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 // ask asks one Sentinel or cluster node for the master.
 func (s *Store) ask(ctx context.Context, guide, tag string) (string, error) {
 	if s.kind == "sentinel" {
-		got, err := s.guide.ask(ctx, guide, []any{"SENTINEL", "get-master-addr-by-name", s.service})
-		if err != nil {
-			return "", err
-		}
-		if at, _ := got[0].([]any); len(at) == 2 {
-			return net.JoinHostPort(fmt.Sprint(at[0]), fmt.Sprint(at[1])), nil
-		}
-		return "", errNoMaster
+		return s.askSentinel(ctx, guide)
 	}
-	_, err := s.guide.ask(ctx, guide, []any{"EXISTS", s.index(tag)})
-	if refused(err, "MOVED ") { // MOVED 3999 127.0.0.1:6381
-		return err.Error()[strings.LastIndexByte(err.Error(), ' ')+1:], nil
+
+	_, err := s.servers.ask(ctx, guide, []any{"EXISTS", s.index(tag)})
+	if owner := redirect(err, "MOVED", guide); owner != "" {
+		return owner, nil
 	}
+	if redirect(err, "ASK", guide) != "" { // the slot is this node's until all of it has moved
+		return guide, nil
+	}
+
 	return guide, err
+}
+
+func (s *Store) askSentinel(ctx context.Context, addr string) (string, error) {
+	var got []any
+	var err error
+	for _, c := range s.sentinels {
+		got, err = c.ask(ctx, addr, []any{"SENTINEL", "get-master-addr-by-name", s.service})
+		if !refused(err, "NOAUTH") {
+			break
+		}
+	}
+
+	switch {
+	case refused(err, "NOAUTH"), refused(err, "WRONGPASS"):
+		return "", backends.Permanent(addr+": "+err.Error(), "give the Sentinels' login with sentinel_password_file and sentinel_user")
+	case denied(err):
+		return "", backends.Permanent(addr+": "+err.Error(), "give the Sentinels' user +sentinel|get-master-addr-by-name")
+	case err != nil:
+		return "", err
+	}
+
+	if at, _ := got[0].([]any); len(at) == 2 {
+		return net.JoinHostPort(fmt.Sprint(at[0]), fmt.Sprint(at[1])), nil
+	}
+
+	return "", errNoMaster
 }

@@ -2,84 +2,171 @@ package redis
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
 const example = "redis://host:6379/0, redis+sentinel://s1,s2,s3/mymaster or redis+cluster://h1,h2,h3"
 
+// parameters returns lockrun's parameters for a kind of deployment, with those of redis-py, go-redis, ioredis and Lettuce.
+func parameters(kind string) urlparams.Table {
+	own := []string{"socket"}
+	if kind == "sentinel" {
+		own = []string{"sentinel_user", "sentinel_password_file"}
+	}
+
+	return urlparams.Table{
+		Own:  append([]string{"tls", "ca", "cert", "key", "server_name", "prefix", "wait_replicas", "client_name"}, own...),
+		Kept: "db",
+		Ignored: `protocol family timeout dial_timeout read_timeout write_timeout socket_timeout socket_connect_timeout
+			socket_keepalive max_retries min_retry_backoff max_retry_backoff retry_on_timeout health_check_interval
+			decode_responses max_connections pool_size pool_timeout pool_fifo min_idle_conns max_idle_conns
+			max_active_conns conn_max_idle_time conn_max_lifetime`,
+		Renamed: map[string]string{
+			"ssl_ca_certs": "ca", "ssl_certfile": "cert", "ssl_keyfile": "key", "clientName": "client_name", "database": "db",
+		},
+		TLS: map[string]urlparams.Values{
+			"ssl":                urlparams.Switch(urlparams.On, urlparams.Off),
+			"skip_verify":        urlparams.Switch(urlparams.NoChecks, urlparams.Nothing),
+			"ssl_check_hostname": urlparams.Switch(urlparams.VerifyFull, urlparams.NoName),
+			"verifyPeer":         {"none": urlparams.NoChecks, "ca": urlparams.VerifyCA, "full": urlparams.VerifyFull},
+			"ssl_cert_reqs": {
+				"none": urlparams.SkipVerify, "optional": urlparams.On, "required": urlparams.On,
+				"cert_none": urlparams.SkipVerify, "cert_optional": urlparams.On, "cert_required": urlparams.On,
+			},
+		},
+	}
+}
+
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	scheme, kind, _ := strings.Cut(u.Scheme, "+")
-	port, own, path := "6379", "socket", strings.Split(strings.Trim(u.Path, "/")+"/", "/")
-	if kind == "sentinel" {
-		port, own = "26379", "sentinel_password_file"
+	secure := urlparams.Nothing
+	if scheme == "rediss" {
+		secure = urlparams.On
 	}
-	if err := u.Only("tls", "ca", "cert", "key", "server_name", "prefix", "wait_replicas", own); err != nil {
+
+	u, err := parameters(kind).Translate(u, secure)
+	if err != nil {
 		return nil, err
 	}
-	named := *u
-	if u.Password == "" {
-		named.User = "" // redis-cli reads redis://word@host as a password
+
+	s := &Store{
+		name:     u.String(),
+		prefix:   cmp.Or(u.Param("prefix"), "lockrun:"),
+		kind:     kind,
+		readOnly: o.ReadOnly,
+		tags:     []string{""},
+		masters:  map[string]master{},
+		login:    login{url: u, name: u.Param("client_name")},
 	}
-	s := &Store{name: named.String(), prefix: cmp.Or(u.Param("prefix"), "lockrun:"), kind: kind, readOnly: o.ReadOnly, tags: []string{""}, guides: u.Addrs(port),
-		masters: map[string]master{}, servers: newClient(o.WithDefaults().Timeout)}
-	if socket := u.Param("socket"); socket != "" {
-		s.name, s.guides = "redis://"+socket, append(s.guides, socket)
-	}
-	s.guide = s.servers
-	switch {
-	case len(s.guides) == 0, kind == "" && len(s.guides) > 1:
-		return nil, u.Wrong("it does not name one server", example)
-	case kind == "":
-		s.masters[""] = master{addr: s.guides[0]}
-	case kind == "cluster":
-		s.tags = nil
-		for i := range 64 {
-			s.tags = append(s.tags, fmt.Sprintf("{%02x}", i))
-		}
-	case path[0] == "":
-		return nil, u.Wrong("it does not name the master", example)
-	default:
-		s.service, path = path[0], path[1:]
-		s.guide = newClient(o.WithDefaults().Timeout)
-	}
-	if err := s.configure(u, path[0]); err != nil {
+	if err := cmp.Or(s.readHosts(u), s.readPath(u), s.readSettings(u)); err != nil {
 		return nil, err
 	}
-	var err error
-	if s.servers.TLSConfig, err = u.OptionalTLS(); scheme == "rediss" {
-		s.servers.TLSConfig, err = u.TLS()
+
+	config, err := u.OptionalTLS()
+	if scheme == "rediss" {
+		config, err = u.TLS()
 	}
-	s.guide.TLSConfig = s.servers.TLSConfig
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+
+	logins, err := s.sentinelLogins(u)
+	if err != nil {
+		return nil, err
+	}
+
+	timeout := o.WithDefaults().Timeout
+	s.servers = newClient(s.login, config, timeout)
+	for _, l := range logins {
+		s.sentinels = append(s.sentinels, newClient(l, config, timeout))
+	}
+
+	return s, nil
 }
 
-// configure reads logins and numbers.
-func (s *Store) configure(u *backends.URL, db string) (err error) {
-	if n := u.Param("wait_replicas"); n != "" {
-		if s.replicas, err = strconv.Atoi(n); err != nil || s.replicas < 0 {
-			return u.Wrong("wait_replicas is not a number", "wait_replicas=1")
-		}
+func (s *Store) readHosts(u *backends.URL) error {
+	s.guides = u.Addrs("6379")
+	if s.kind == "sentinel" {
+		s.guides = u.Addrs("26379")
 	}
-	s.servers.Username, s.servers.Password = u.User, u.Password
-	if db != "" {
-		n, err := strconv.ParseUint(db, 10, 16)
-		if err != nil || n > 0 && s.kind == "cluster" {
-			return u.Wrong("its path is not the number of a database", example)
-		}
-		s.servers.DB = int(n)
+	if socket := u.Param("socket"); socket != "" {
+		s.name = "redis://" + socket
+		s.guides = append(s.guides, socket)
 	}
-	if file := u.Param("sentinel_password_file"); file != "" {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return u.Wrong("sentinel_password_file cannot be read: "+err.Error(), "sentinel_password_file=/etc/lockrun/sentinel.pass")
-		}
-		s.guide.Password = strings.TrimRight(string(text), "\r\n")
+	if s.kind == "" && len(s.guides) == 0 && u.Query["socket"] == nil {
+		s.guides = []string{"localhost:6379"}
 	}
+
+	switch {
+	case len(s.guides) == 0, s.kind == "" && len(s.guides) > 1:
+		return u.Wrong("it does not name one server", example)
+	case s.kind == "":
+		s.masters[""] = master{addr: s.guides[0]}
+	case s.kind == "cluster":
+		s.tags = clusterTags()
+	}
+
 	return nil
+}
+
+// readPath reads the master's name and the database.
+func (s *Store) readPath(u *backends.URL) error {
+	path := strings.Split(strings.Trim(u.Path, "/")+"/", "/")
+	if s.kind == "sentinel" {
+		s.service, path = path[0], path[1:]
+		if s.service == "" {
+			return u.Wrong("it does not name the master", example)
+		}
+	}
+
+	db, err := strconv.Atoi(cmp.Or(u.Param("db"), path[0], "0"))
+	if err != nil || db < 0 || db > 0 && s.kind == "cluster" {
+		return u.Wrong("its path or db is not the number of a database", example)
+	}
+
+	s.login.db = db
+	return nil
+}
+
+func (s *Store) readSettings(u *backends.URL) error {
+	if strings.ContainsFunc(s.login.name, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return u.Wrong("Redis takes no spaces or special characters in client_name", "client_name=lockrun-web-1")
+	}
+
+	replicas, err := strconv.Atoi(cmp.Or(u.Param("wait_replicas"), "0"))
+	if err != nil || replicas < 0 {
+		return u.Wrong("wait_replicas is not a number", "wait_replicas=1")
+	}
+
+	s.replicas = replicas
+	return nil
+}
+
+// sentinelLogins returns the logins to try at a Sentinel: its own, or else none and then the master's.
+func (s *Store) sentinelLogins(u *backends.URL) ([]login, error) {
+	const example = "sentinel_password_file=/etc/lockrun/sentinel.pass"
+	own := &backends.URL{User: u.Param("sentinel_user"), PasswordFile: u.Param("sentinel_password_file")}
+
+	switch {
+	case s.kind != "sentinel":
+		return nil, nil
+	case own.PasswordFile == "" && own.User != "":
+		return nil, u.Wrong("sentinel_user has no password", example)
+	case own.PasswordFile == "":
+		return []login{{url: own, name: s.login.name}, {url: u, name: s.login.name}}, nil
+	}
+
+	text, err := os.ReadFile(own.PasswordFile)
+	if err != nil {
+		return nil, u.Wrong("sentinel_password_file cannot be read: "+err.Error(), example)
+	}
+
+	own.Password = backends.TrimPassword(string(text))
+	return []login{{url: own, name: s.login.name, optional: true}}, nil
 }

@@ -1,0 +1,168 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// swap returns the time, and also the document if its version differs. The server may refuse any command, so SET comes last.
+// Each write adds the name to the index, which mends an index that was deleted. Waking the watchers is optional.
+//
+// The script is sent in full: EVALSHA would save the server only 2 %, and need a fallback after a restart.
+const swap = `local version, name, value, twin = ARGV[1], ARGV[2], ARGV[3], ARGV[4]
+local time, is = redis.call('TIME'), redis.call('GET', KEYS[1])
+if (is and string.match(is, '^[^\n]*') or '') ~= version or is == '' then
+  redis.call('PERSIST', KEYS[1])
+  return {time, is}
+end
+if not is and twin ~= '' and type(redis.pcall('GET', twin)) == 'string' then
+  return redis.error_reply('TWIN exists')
+end
+if KEYS[2] then redis.call('ZADD', KEYS[2], 0, name) end
+redis.pcall('PUBLISH', KEYS[1], '')
+redis.call('SET', KEYS[1], value)
+return {time}`
+
+// remove deletes a document and its name in one step, so that a new document of that name stays in the index.
+// If a version is given and differs, it returns 0 instead.
+const remove = `local name, version = ARGV[1], ARGV[2]
+local is = version and redis.call('GET', KEYS[1])
+if is and string.match(is, '^[^\n]*') ~= version then return 0 end
+redis.call('DEL', KEYS[1])
+redis.call('ZREM', KEYS[2], name)
+redis.pcall('PUBLISH', KEYS[1], '')
+return 1`
+
+// slotIsMoving is the answer to a script whose two keys are not on the same node yet.
+const slotIsMoving = "TRYAGAIN"
+
+func isKeyDocument(name string) bool { return strings.HasPrefix(name, "k/") }
+
+// twin returns where a key's document would be with the other of redis:// and redis+cluster://. One server can take both
+// schemes, and the key would then have two locks. A real cluster refuses to look there, which the script ignores.
+func (s *Store) twin(name string) string {
+	switch {
+	case !isKeyDocument(name):
+		return ""
+	case s.kind == "cluster":
+		return s.prefix + name
+	}
+
+	return s.prefix + clusterTag(name) + name
+}
+
+func (s *Store) otherScheme() string {
+	if s.kind == "cluster" {
+		return "redis://"
+	}
+
+	return "redis+cluster://"
+}
+
+func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	mine, stamped := backends.Stamp(data)
+
+	got, err := s.sendSwap(ctx, name, version, stamped)
+	if refused(err, "TWIN exists") {
+		err = backends.Permanent("this key already has a separate lock on this server, made through "+s.otherScheme(),
+			"use that scheme on all hosts, or delete "+s.twin(name)+" if no host does any more")
+	}
+	if err != nil {
+		return backends.Item{}, time.Time{}, err
+	}
+
+	answer, _ := got[0].([]any)
+	if len(answer) == 0 {
+		return backends.Item{}, time.Time{}, errNotRedis
+	}
+
+	now, err := clock(answer[0])
+	if len(answer) > 1 && err == nil {
+		if found := item(name, answer[1]); found.Version != mine { // else an earlier answer was lost
+			return found, now, backends.ErrConflict
+		}
+	}
+
+	if len(got) > 1 && err == nil {
+		err = s.confirmed(got[1])
+	}
+
+	return backends.Item{Name: name, Version: mine, Data: data}, now, err
+}
+
+// waitCommand waits for the replicas, for half a second at most.
+func (s *Store) waitCommand() []any { return []any{"WAIT", s.replicas, 500} }
+
+// confirmed checks the answer to waitCommand.
+func (s *Store) confirmed(answer any) error {
+	n, _ := answer.(int64)
+	if int(n) >= s.replicas {
+		return nil
+	}
+
+	return &backends.Error{
+		Err:    fmt.Errorf("only %d of %d replicas confirmed the write", n, s.replicas),
+		Remedy: "check the replicas, or lower wait_replicas",
+	}
+}
+
+// sendSwap returns the script's answer, and that of WAIT if replicas have to confirm.
+func (s *Store) sendSwap(ctx context.Context, name, version string, stamped []byte) ([]any, error) {
+	tag := s.tag(name)
+	eval := func(keys ...any) ([]any, error) {
+		script := append([]any{"EVAL", swap, len(keys)}, keys...)
+		commands := [][]any{append(script, version, name, stamped, s.twin(name))}
+		if s.replicas > 0 && isKeyDocument(name) {
+			commands = append(commands, s.waitCommand())
+		}
+
+		return s.do(ctx, tag, commands...)
+	}
+
+	got, err := eval(s.at(name), s.index(tag))
+	if !refused(err, slotIsMoving) {
+		return got, err
+	}
+
+	if version == "" { // the name goes first, since one without a document does no harm
+		_, err = s.do(ctx, tag, []any{"ZADD", s.index(tag), 0, name})
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	return eval(s.at(name))
+}
+
+func (s *Store) Delete(ctx context.Context, names ...string) error {
+	return s.byTag(names, func(tag string, names []string) error {
+		var scripts, steps [][]any
+		for _, name := range names {
+			scripts = append(scripts, []any{"EVAL", remove, 2, s.at(name), s.index(tag), name})
+			steps = append(steps, []any{"DEL", s.at(name)}, []any{"ZREM", s.index(tag), name})
+		}
+
+		_, err := s.do(ctx, tag, scripts...)
+		if refused(err, slotIsMoving) {
+			_, err = s.do(ctx, tag, steps...)
+		}
+
+		return err
+	})
+}
+
+// Remove implements backends.Remover. It may fail while the document's slot is moving.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	tag := s.tag(name)
+
+	got, err := s.do(ctx, tag, []any{"EVAL", remove, 2, s.at(name), s.index(tag), name, version})
+	if err == nil && got[0] != int64(1) {
+		return backends.ErrConflict
+	}
+
+	return err
+}

@@ -128,6 +128,16 @@ type Request struct {
 	Standby   bool   // refuse for good if the run id has failed, timed out or was stopped
 	Replace   bool   // ask the holder to stop, and overtake earlier requests that did the same
 	Stoppable bool   // the holder will obey a request to stop; see [Stoppable]
+
+	// Detached makes the lease outlive this process.
+	//
+	// Deprecated: use Loose.
+	Detached bool
+
+	// Token is the token to grant, if it is higher than the key's last.
+	//
+	// Deprecated: leave it to the store.
+	Token int64
 }
 
 // End says how a run ended.

@@ -204,7 +204,8 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return invalid.Error(), "check this host's clock, or renew the server's certificate", true
 	case errors.As(err, &certificate):
-		return certificate.Err.Error(), "use a host name that is in the certificate", true
+		return certificate.Err.Error(),
+			"use a host name that is in the certificate, or check only its authority with tls=verify-ca&ca=FILE", true
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "it does not speak TLS", "leave TLS out, or correct the port", true
 	case strings.Contains(err.Error(), "remote error: tls:"):

@@ -67,8 +67,8 @@ type Watcher interface {
 	Watch(ctx context.Context, name, version string) error
 }
 
-// Follower is implemented by Watchers whose reports carry the document. It saves a waiting run one round trip.
-type Follower interface {
+// Notifier is implemented by Watchers whose reports carry the document. It saves a waiting run one round trip.
+type Notifier interface {
 	// Next is Watch, and returns the document after the change. That may be out of date already.
 	Next(ctx context.Context, name, version string) (Item, error)
 }
@@ -139,6 +139,9 @@ type Options struct {
 
 	// Timeout bounds whatever the store does without a context of its own, like dialling again. It is --backend-timeout.
 	Timeout time.Duration
+
+	// Deprecated: only mysql.Open reads it; set URL.Password.
+	Password string
 }
 
 // DefaultTimeout is the default limit for one exchange with the store.

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -8,59 +9,84 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// tidy moves old records and run ids out of the key's document. First it writes them where they go, and then it removes them
-// here. So a reader who looks here first, and there afterwards, misses nothing. It may fail, or run twice, without harm.
-func (b *backend) tidy(ctx context.Context, key string) {
-	b.mu.Lock()
-	v, ok := b.written[KeyName(key)]
-	b.mu.Unlock()
-	if !ok {
-		return
-	}
-	d, err := decode(key, v.items[0].Data)
+// compact moves old records and run ids out of the key's document, and drops those that have expired. First it writes
+// them where they go, and then it removes them here. So a reader who looks here first, and there afterwards, misses
+// nothing. It may fail, or run twice, without harm. With swept it notes that all folders are being cleaned.
+func (s *sweeper) compact(ctx context.Context, swept bool) error {
+	old := s.d
+	first, err := s.expirePages(ctx)
 	if err != nil {
-		return
+		return err
 	}
-	at := b.moment(v)
-	if d.Log.fullPage() != nil {
-		b.page(ctx, key, &d.Log, at)
+
+	expired := old.expire(s.keep, s.at)
+	page, ids := old.Log.fullPage(), old.spill()
+	if !swept && !expired && first == old.Log.First && page == nil && len(ids) < keptMarks {
+		return nil
 	}
-	if ids := d.spill(); ids != nil {
-		b.archive(ctx, key, d, ids, at)
+
+	s.changed++
+	if s.dry {
+		s.changed += first - old.Log.First
+		return nil
 	}
+
+	if page != nil {
+		page, err = s.b.create(ctx, pageName(old.Key, old.Log.Next), page)
+	}
+	if err != nil {
+		return err
+	}
+
+	unarchived := s.b.archive(ctx, old, ids, s.at)
+	err = s.change(ctx, func(d *document) {
+		if page != nil {
+			d.Log.paged(old.Log.Next, page)
+		}
+		if unarchived == nil {
+			d.spilled(old, ids)
+		}
+		if swept {
+			d.Swept = s.at.now.Unix()
+		}
+
+		d.expire(s.keep, s.at)
+		d.Log.First = max(d.Log.firstNeeded(s.keep.Runs), min(first, d.Log.Next))
+	})
+	if err != nil {
+		return err
+	}
+
+	dropped := pageRange(old.Key, old.Log.First, min(s.d.Log.First, old.Log.Next+1))
+	return cmp.Or(s.delete(ctx, dropped), unarchived)
 }
 
-// page writes the oldest records into the next page, or finds that somebody else has. A page never changes.
-func (b *backend) page(ctx context.Context, key string, g *runLog, at moment) {
-	n, text := g.Next, g.fullPage()
-	is, err := b.write(ctx, pageName(key, n), "", text)
-	if errors.Is(err, backends.ErrConflict) {
-		text = is.items[0].Data
-	} else if err != nil {
-		return
-	}
-	keep := g.First
-	if g.First < g.Next { // one page in, so one out if it is too old
-		if old, err := b.load(ctx, pageName(key, g.First)); err == nil && !slices.ContainsFunc(records(old.items),
-			func(r backends.Record) bool { return !tooOld(r, b.keep, at) }) {
-			keep++
+// expirePages returns the first page that is still needed, and removes the records from it that are too old.
+func (s *sweeper) expirePages(ctx context.Context) (first int, err error) {
+	g := &s.d.Log
+	first = g.firstNeeded(s.keep.Runs)
+	end := first + min(g.Next-first, s.limit)
+
+	for n := 1; first < end; n = min(4*n, sweepStep) {
+		pages, err := s.b.fetch(ctx, pageRange(s.d.Key, first, min(first+n, end))...)
+		if err != nil {
+			return 0, err
+		}
+
+		for _, page := range pages.items {
+			if young := s.young(page.Data); len(young) > 0 {
+				return first, s.shorten(ctx, page, young)
+			}
+			first++
 		}
 	}
-	var drop []int
-	err = b.change(ctx, key, "", true, func(d *document, _ moment) error { drop = d.Log.paged(n, text, keep); return nil })
-	if err != nil || len(drop) == 0 {
-		return
-	}
-	names := make([]string, len(drop))
-	for i, n := range drop {
-		names[i] = pageName(key, n)
-	}
-	_ = b.store.Delete(ctx, names...) // nobody looks at them any more
+	return first, nil
 }
 
 // period is part of the name of an archived run id. So those that are too old to count can be found without reading them.
@@ -76,27 +102,45 @@ func runNames(key, id string, since, now time.Time) (names []string) {
 	return names
 }
 
-// archive moves run ids into documents of their own.
-func (b *backend) archive(ctx context.Context, key string, d *document, ids []string, at moment) {
-	err := backends.Each(len(ids), func(i int) error {
-		return b.archiveRun(ctx, runNames(key, ids[i], at.now, at.now)[0], d.Runs[ids[i]])
+// markNames are all documents in which a run id may be archived, if that was at most age before now.
+func markNames(key, id string, age time.Duration, at moment) []string {
+	names := runNames(key, id, at.early.Add(-age), at.late.Add(time.Hour)) // the clocks of a store's servers differ
+	if tick, ok := tickOf(id); ok {
+		names = append(names, ticksName(key, tick))
+	}
+	return names
+}
+
+// archive copies the ticks of a schedule into ranges, and other run ids into documents of their own.
+func (b *backend) archive(ctx context.Context, d *document, ids []string, at moment) error {
+	ticks, scheduled := map[string]run{}, d.scheduled()
+	var others []string
+	for _, id := range ids {
+		if _, isTick := tickOf(id); isTick && scheduled && d.Runs[id].unknown == "" {
+			ticks[id] = d.Runs[id]
+		} else {
+			others = append(others, id)
+		}
+	}
+
+	err := b.archiveTicks(ctx, d, ticks)
+	if errors.Is(err, errTicksFull) {
+		others = ids
+	} else if err != nil {
+		return err
+	}
+
+	return backends.Each(len(others), func(i int) error {
+		return b.archiveRun(ctx, runNames(d.Key, others[i], at.now, at.now)[0], d.Runs[others[i]])
 	})
-	if err != nil {
-		return
-	}
-	_ = b.change(ctx, key, "", true, func(now *document, _ moment) error { now.spilled(d, ids); return nil })
-	over := at.now.Add(-b.keep.DoneAge).Unix()/int64(period/time.Second) - 1
-	if names, err := b.store.List(ctx, runPrefix(key, over)); err == nil {
-		b.deleteSome(ctx, names)
-	}
 }
 
 // archiveRun writes what is known about a run id, unless something newer is there.
 func (b *backend) archiveRun(ctx context.Context, name string, r run) error {
-	data, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+
+	data := marshalKeeping(&r)
 	v, err := b.write(ctx, name, "", data)
 	for errors.Is(err, backends.ErrConflict) {
 		var is run
@@ -111,39 +155,51 @@ func (b *backend) archiveRun(ctx context.Context, name string, r run) error {
 // document reads a key's document, and adds what was archived about the run id.
 func (b *backend) document(key, runID string, v view, at moment) (*document, error) {
 	d, err := decode(key, v.items[0].Data)
-	if err != nil || !d.Moved {
+	if err != nil || runID == "" {
 		return d, err
 	}
-	if _, ok := d.Runs[runID]; !ok {
-		for _, archived := range v.items[1:] {
-			d.restore(runID, archived.Data, at.now.Add(-b.keep.DoneAge))
+
+	k := d.adopt(b.settings, at)
+	if _, known := d.Runs[runID]; known || !d.Moved {
+		return d, nil
+	}
+
+	for _, it := range v.items[1:] {
+		if mark, found := archivedMark(it, runID); found && d.counts(mark, k, at) {
+			d.restore(runID, mark)
 		}
 	}
 	return d, nil
 }
 
-// sweepRefusals deletes refusals that nobody will be shown any more. Their names tell which.
-func (b *backend) sweepRefusals(ctx context.Context, key string, now time.Time) {
-	names, err := b.store.List(ctx, skipName(key, ""))
-	if err != nil {
-		return
+// archivedMark returns what one of the documents of markNames says about the run id.
+func archivedMark(it backends.Item, id string) (mark run, found bool) {
+	if it.Version == "" {
+		return mark, false
 	}
-	slices.Sort(names)
-	old, _ := slices.BinarySearch(names, skipName(key, timeName(now.Add(-b.keep.Age))))
-	b.deleteSome(ctx, names[:max(old, len(names)-b.keep.Runs)])
+
+	if tick, ok := tickOf(id); ok && strings.HasPrefix(it.Name, "t/") {
+		day := parseDay(parseTicks(it.Data)[tick.Format(time.DateOnly)])
+		return day.mark(tick)
+	}
+
+	err := unmarshalKeeping(string(it.Data), &mark)
+	return mark, err == nil
 }
 
 // deleteSome limits how much cleaning a single run does. It picks at random, because other runs may be cleaning too.
 func (b *backend) deleteSome(ctx context.Context, names []string) {
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-	if names = names[:min(len(names), 64)]; len(names) > 0 {
+	if names = names[:min(len(names), sweepStep)]; len(names) > 0 {
 		_ = b.store.Delete(ctx, names...) // the next one tries again
 	}
 }
 
-func pageNames(d *document) (names []string) {
-	for n := d.Log.First; n < d.Log.Next; n++ {
-		names = append(names, pageName(d.Key, n))
+func pageNames(d *document) []string { return pageRange(d.Key, d.Log.First, d.Log.Next) }
+
+func pageRange(key string, first, end int) (names []string) {
+	for n := first; n < end; n++ {
+		names = append(names, pageName(key, n))
 	}
 	return names
 }

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -10,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// format is the version of the document. A document with another one was written by another version of lockrun.
+// format is the version of the document. Older releases fail on another one, and drop the fields that they do not know.
+// So the format stays, and the loss of any field in the second group of a struct here must be safe.
 const format = 1
 
 // document is all that is known about one key, except for what was archived.
@@ -27,6 +29,14 @@ type document struct {
 	Runs   map[string]run `json:"runs,omitempty"`   // by run id, the newest
 	Moved  bool           `json:"moved,omitempty"`  // older run ids were archived
 	Log    runLog         `json:"log"`
+
+	Queue   queueNote     `json:"queue,omitzero"`
+	Age     time.Duration `json:"age,omitempty"`      // how long records are kept; 0: the default
+	DoneAge time.Duration `json:"done_age,omitempty"` // the same for done-marks
+	Swept   int64         `json:"swept,omitempty"`    // when all of the key's folders were last cleaned, in Unix time
+	Cursor  string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
+	Forgot  forgetting    `json:"forgot,omitzero"`
+	unknown unknown
 }
 
 // pause keeps the key from being granted.
@@ -35,6 +45,9 @@ type pause struct {
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 	Until  time.Time `json:"until,omitzero"`
+
+	Bulk    bool `json:"bulk,omitempty"` // without it, the pause has to be resumed by name
+	unknown unknown
 }
 
 // run is what is known about a run id.
@@ -43,6 +56,11 @@ type run struct {
 	Attempts int       `json:"n"`
 	At       time.Time `json:"at"` // last change
 	Done     time.Time `json:"done,omitzero"`
+
+	Schedule string `json:"schedule,omitempty"` // of the success, or else of the last attempt
+	Zone     string `json:"zone,omitempty"`
+	Failed   int    `json:"failed,omitempty"` // the last attempt that no standby may repeat
+	unknown  unknown
 }
 
 // slot is one lease.
@@ -69,12 +87,25 @@ type slot struct {
 	Takeover bool          `json:"takeover,omitempty"`
 	Released bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
 	Recorded bool          `json:"recorded,omitempty"` // the run's record is in the log
+
+	terms
+	unknown unknown
+}
+
+// terms are what older releases drop from a slot. Its holder puts them back with each write.
+type terms struct {
+	// Limit is the holder's number of slots. 0 sets no limit: taking it for 1 would skip the runs of a fleet with several
+	// slots while some of its hosts are older.
+	Limit     int    `json:"limit,omitempty"`
+	Zone      string `json:"zone,omitempty"`
+	Stoppable bool   `json:"stoppable,omitempty"`
 }
 
 // moment is the store's clock, which is only known to be between early and late.
 //
 // Other leases are judged by early, so that a live one is never taken for dead. A new lease is counted from late, so that it
-// lasts at least as long as its holder believes. Everything else is dated by now.
+// lasts at least as long as its holder believes. Pauses end and old data is deleted by early too. Everything else is
+// dated by now.
 type moment struct {
 	early, now, late time.Time
 	ended            func(proof string) bool // reports that a holder has died; nil if the store cannot know
@@ -83,36 +114,63 @@ type moment struct {
 var errForeign = &backends.Error{Err: errors.New("what is stored under this key was not written by this version of lockrun"),
 	Remedy: "use another key, table or prefix", Permanent: true}
 
+var errNewer = &backends.Error{
+	Err:       backends.InWords("this key was written by a newer version of lockrun", backends.ErrVersion),
+	Remedy:    "upgrade lockrun on this host",
+	Permanent: true,
+}
+
 // decode reads a document. Without data it returns that of a key never seen. Without key any key will do.
 func decode(key string, data []byte) (*document, error) {
 	if data == nil {
 		return &document{Format: format, Key: key}, nil
 	}
+
 	d := &document{}
 	head, records, some := strings.Cut(string(data), "\n")
+	err := unmarshalKeeping(head, d)
+	switch {
+	case err != nil && formatOf(data) > format, d.Format > format:
+		return nil, errNewer
+	case err != nil, d.Format != format, key != "" && d.Key != key, !d.sound():
+		return nil, errForeign
+	}
+
 	if some {
 		d.Log.recent = strings.Split(records, "\n")
 	}
-	if err := json.Unmarshal([]byte(head), d); err != nil || d.Format != format || key != "" && d.Key != key || !d.sound() {
-		return nil, errForeign
-	}
+	d.Log.Good = d.Log.GoodLine.record()
+	d.Log.Unanswered = d.Log.UnansweredLine.record()
 	return d, nil
+}
+
+// formatOf returns the format of a document whose other fields may have changed their types.
+func formatOf(data []byte) int {
+	var head struct {
+		Format int `json:"lockrun"`
+	}
+	_ = json.NewDecoder(bytes.NewReader(data)).Decode(&head) // a foreign value has format 0
+	return head.Format
 }
 
 // sound reports whether the counters are plausible, so that a forged one cannot cause an endless loop. Tokens fit into a float, see backends.Grant.
 func (d *document) sound() bool {
 	g := &d.Log
-	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0
+	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0 &&
+		d.Age >= 0 && d.DoneAge >= 0
 }
 
 // encode returns the document as text. Its first line is JSON. Each further line is a record, which most operations never
 // need to parse.
 func (d *document) encode(at moment) []byte {
 	d.Rev = d.nextRev(at)
-	text, err := json.Marshal(d)
-	if err != nil {
-		panic(err) // all of these types can be encoded
+	d.Log.GoodLine.set(d.Log.Good)
+	d.Log.UnansweredLine.set(d.Log.Unanswered)
+	if !d.queued(at) {
+		d.Queue.Until, d.Queue.Served = time.Time{}, ""
 	}
+
+	text := marshalKeeping(d)
 	for _, l := range d.Log.recent {
 		text = append(append(text, '\n'), l...)
 	}
@@ -172,7 +230,7 @@ func (d *document) free(n int) {
 }
 
 func (d *document) paused(at moment) bool {
-	return d.Pause != nil && (d.Pause.Until.IsZero() || at.now.Before(d.Pause.Until))
+	return d.Pause != nil && (d.Pause.Until.IsZero() || at.early.Before(d.Pause.Until))
 }
 
 // micros is t as precise as every store keeps it.

@@ -29,6 +29,8 @@ type actor struct {
 	woken chan error
 }
 
+func as[T any](v any) T { return v.(T) }
+
 // step does what one line says, and tells what came of it.
 func (p *play) step(words []string) string {
 	options := map[string]string{}
@@ -37,15 +39,34 @@ func (p *play) step(words []string) string {
 		options[name] = value
 	}
 	key, ctx := cmp.Or(options["key"], "k"), p.Context()
+	_, bulk := options["bulk"]
+
 	switch words[0] {
 	case "wait":
 		time.Sleep(duration(words[1]))
 		return ""
 	case "forget":
+		if id := options["run"]; id != "" {
+			return said(as[backends.Cleaner](p.b).ForgetRun(ctx, key, id))
+		}
+		return said(as[backends.Cleaner](p.b).Forget(ctx, key))
+	case "prune":
+		sum, err := as[backends.Cleaner](p.b).Prune(ctx, backends.PruneOptions{Idle: duration(options["idle"])})
+		return fmt.Sprint(sum.Idle, " idle", said(err))
+	case "stop":
+		asked, err := as[backends.Stopper](p.b).RequestStop(ctx, key, 0, "by ops")
+		return tell(asked, err, func(s backends.State) string { return s.Holder })
+	case "stored":
+		names, err := p.store.ListFrom(ctx, "", "", 100)
+		return tell(names, err, func(name string) string { return name[:1] })
+	case "lose":
 		return said(p.store.Delete(ctx, KeyName(key)))
 	case "pause":
-		return said(p.b.Pause(ctx, key, backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"])}))
+		return said(p.b.Pause(ctx, key, backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"]), Bulk: bulk}))
 	case "resume":
+		if bulk {
+			return said(as[backends.BulkResumer](p.b).ResumeBulk(ctx, key))
+		}
 		return said(p.b.Resume(ctx, key))
 	case "keep":
 		k := backends.Keep{Age: duration(options["age"]), DoneAge: duration(options["done"])}
@@ -88,7 +109,14 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 	case "renews":
 		return said(a.lease.Renew(ctx, a.TTL))
 	case "ends":
-		return said(a.lease.Release(ctx, backends.End{Outcome: backends.Outcome(words[2])}))
+		return said(a.lease.Release(ctx, backends.End{Outcome: backends.Outcome(words[2]), Signal: options["signal"], Output: options["output"]}))
+	case "probes":
+		return said(as[backends.Prober](p.b).Probe(ctx, wish(words[0], options)))
+	case "copies":
+		return said(p.b.Record(ctx, backends.Record{Key: "k", RunID: options["run"], Outcome: backends.Outcome(words[2])}))
+	case "hears":
+		reason, _ := backends.Within(ctx, 2*time.Second, as[backends.Stoppable](a.lease).AwaitStop)
+		return cmp.Or(reason, "nothing")
 	case "gives":
 		a.Key = "k"
 		return said(p.b.Abandon(ctx, a.Request))
@@ -98,6 +126,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 	case "waits":
 		a.Request, a.woken = wish(words[0], options), make(chan error, 1)
 		go func() { a.woken <- p.b.Wait(ctx, a.Request) }()
+		synctest.Wait()
 		return ""
 	case "is":
 		synctest.Wait()
@@ -116,6 +145,11 @@ func wish(who string, options map[string]string) backends.Request {
 	r := request(options["run"])
 	r.Key, r.Holder, r.HoldAtLeast = cmp.Or(options["key"], "k"), who, duration(options["hold"])
 	_, _ = fmt.Sscan(options["slots"], &r.Slots)
+	_, _ = fmt.Sscan(options["first"], &r.FirstSlot)
+	_, r.Rerun = options["rerun"]
+	_, r.Standby = options["standby"]
+	_, r.Replace = options["replace"]
+	r.Schedule, r.Zone = options["schedule"], options["zone"]
 	_, r.Last = options["last"]
 	_, r.Loose = options["loose"]
 	if ttl := options["ttl"]; ttl != "" {
@@ -143,6 +177,9 @@ func (p *play) granted(a *actor, l backends.Lease, err error) string {
 	text += fmt.Sprint("attempt ", g.Attempt)
 	if a.Slots > 1 {
 		text += fmt.Sprint(", slot ", g.Slot)
+	}
+	if g.LastZone != "" {
+		text += ", last in " + g.LastZone
 	}
 	if g.Takeover {
 		text += ", takeover"
@@ -211,13 +248,17 @@ func said(err error) string {
 	case err == nil:
 		return ""
 	case errors.As(err, &done):
-		return "done"
+		return strings.TrimSpace("done " + done.Schedule + " " + done.Zone)
 	case errors.Is(err, backends.ErrLost):
 		return "lost"
 	case errors.Is(err, backends.ErrNotHeld):
 		return "not held"
 	case !errors.As(err, &held):
 		return err.Error()
+	case held.Final:
+		return "never: " + held.Reason
+	case held.Reason == backends.Waiting:
+		return fmt.Sprintf("after %s, place %d", held.Holder, held.Place)
 	}
 	s := backends.State{State: "held", Holder: held.Holder, Reason: held.Reason}
 	if held.Paused {

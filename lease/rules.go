@@ -1,50 +1,69 @@
 package lease
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// acquire takes a slot for r, or says why not.
+// acquire takes a slot for r, or says why not. k has the settings that were given, see adopt.
 func (d *document) acquire(r backends.Request, k backends.Keep, at moment) (*slot, error) {
 	if l := d.of(r.Owner, at); l != nil { // the answer to an earlier request was lost
 		l.Renewed, l.Expires, l.For, l.TTL = at.now, at.late.Add(r.TTL), r.TTL, r.TTL
+		l.terms = termsOf(r)
 		return l, nil
 	}
+
+	k = d.adopt(k, at)
 	if err := d.refusal(r, at); err != nil {
 		return nil, err
 	}
-	l := slot{N: d.lowest(at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID,
+
+	l := slot{N: d.lowest(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID,
 		Waited: r.Waited, TTL: r.TTL, At: at.now, Renewed: at.now, Expires: at.late.Add(r.TTL), For: r.TTL, Loose: r.Loose, Minded: r.Minded}
+	l.terms = termsOf(r)
 	if r.HoldAtLeast > 0 {
 		l.Hold = at.now.Add(r.HoldAtLeast)
 	}
+
 	l.Takeover = d.evict(l.N, k, at)
-	d.Log.Runs = k.Runs                          // also how many refusals are shown
-	d.Token = max(d.Token+1, at.now.UnixMicro()) // so that tokens rise even if the store has lost its last writes
-	l.Token = d.Token
+	//lint:ignore SA1019 older programs set it
+	l.Token = d.nextToken(r.Token, at)
 	if r.RunID == "" {
 		d.Starts++
 		l.Attempt = d.Starts
 	} else {
 		l.Attempt = d.count(r.RunID, 1, time.Time{}, at)
+		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
 	}
+
 	d.Did = "acquired by " + r.Holder
 	i, _ := slices.BinarySearchFunc(d.Slots, l.N, func(l slot, n int) int { return l.N - n })
 	d.Slots = slices.Insert(d.Slots, i, l)
 	return &d.Slots[i], nil
 }
 
-// lowest is the lowest number of a slot that nobody has.
-func (d *document) lowest(at moment) (n int) {
+func termsOf(r backends.Request) terms {
+	return terms{Limit: r.Slots, Zone: r.Zone, Stoppable: r.Stoppable}
+}
+
+// nextToken follows the clock, so that tokens rise even if the store has lost its last writes, or the key was removed.
+func (d *document) nextToken(wanted int64, at moment) int64 {
+	if wanted <= 0 || wanted >= 1<<52 {
+		wanted = at.now.UnixMicro()
+	}
+
+	d.Token = max(d.Token+1, wanted)
+	return d.Token
+}
+
+// lowest is the lowest number of a slot that nobody has, from n on.
+func (d *document) lowest(n int, at moment) int {
 	for i := range d.Slots {
-		if d.Slots[i].N != n || !d.Slots[i].taken(at) {
-			break
+		if d.Slots[i].N == n && d.Slots[i].taken(at) {
+			n++
 		}
-		n++
 	}
 	return n
 }
@@ -62,40 +81,54 @@ func (d *document) evict(n int, k backends.Keep, at moment) (crashed bool) {
 	return crashed
 }
 
-// refusal is why r would get no lease now. A run that is done is told so even while the key is held: it need not wait.
+// refusal is why r would get no lease now, apart from the queue. A run that is done is told so even while the key is
+// held: it need not wait.
 func (d *document) refusal(r backends.Request, at moment) error {
-	if run, ok := d.Runs[r.RunID]; ok && !run.Done.IsZero() {
-		return &backends.DoneError{Key: r.Key, RunID: r.RunID, At: run.Done}
+	if err := d.runRefusal(r, at); err != nil {
+		return err
 	}
-	var first *slot // to be free again
-	n := 0
-	for i := range d.Slots {
-		l := &d.Slots[i]
-		if r.RunID != "" && l.RunID == r.RunID && l.live(at) {
-			return l.held(d.Key, backends.SameRun, l.Expires, at)
-		}
-		if l.taken(at) {
-			if n++; first == nil || l.until(at).Before(first.until(at)) {
-				first = l
-			}
-		}
-	}
+
+	taken, limit, first := d.occupancy(r.Slots, at)
+	full := taken > 0 && (taken >= limit || d.lowest(r.FirstSlot, at) >= r.Slots)
 	switch {
-	case n >= r.Slots && !first.live(at):
+	case full && !first.live(at):
 		return first.held(d.Key, backends.MinimumHold, first.until(at), at)
-	case n >= r.Slots:
-		return first.held(d.Key, "", first.until(at), at)
+	case full:
+		no := first.held(d.Key, "", first.until(at), at)
+		no.Unstoppable = r.Replace && !first.Stoppable
+		return no
 	case d.paused(at):
 		return d.pausedError(at)
 	}
 	return nil
 }
 
+// occupancy returns how many slots are taken, how many may be, and the one that will be free first. The smallest limit
+// wins, so a holder that asked for one slot is alone.
+func (d *document) occupancy(slots int, at moment) (taken, limit int, first *slot) {
+	limit = slots
+	for i := range d.Slots {
+		l := &d.Slots[i]
+		if !l.taken(at) {
+			continue
+		}
+
+		taken++
+		if l.Limit > 0 {
+			limit = min(limit, l.Limit)
+		}
+		if first == nil || l.until(at).Before(first.until(at)) {
+			first = l
+		}
+	}
+	return taken, limit, first
+}
+
 func (d *document) pausedError(at moment) *backends.HeldError {
 	p := d.Pause
 	h := &backends.HeldError{Key: d.Key, Holder: p.By, Since: p.At, Until: p.Until, Paused: true, Reason: p.Reason}
 	if !p.Until.IsZero() {
-		h.Left = p.Until.Sub(at.now)
+		h.Left = max(0, p.Until.Sub(at.now))
 	}
 	return h
 }
@@ -103,26 +136,6 @@ func (d *document) pausedError(at moment) *backends.HeldError {
 func (l *slot) held(key, reason string, until time.Time, at moment) *backends.HeldError {
 	return &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
 		Left: l.left(until, at), Reason: reason}
-}
-
-// count adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A mark that is there stays, whatever is
-// heard later of a run that had lost its lease.
-func (d *document) count(id string, n int, done time.Time, at moment) int {
-	if d.Runs == nil {
-		d.Runs = map[string]run{}
-	}
-	old := d.Runs[id]
-	if !old.Done.IsZero() {
-		done = old.Done
-	}
-	r := run{Rev: d.nextRev(at), Attempts: max(0, old.Attempts+n), At: at.now, Done: done}
-	d.Runs[id] = r
-	return r.Attempts
-}
-
-// running reports whether a slot still needs what is known about a run id.
-func (d *document) running(id string) bool {
-	return d.find(func(l *slot) bool { return l.RunID == id && !l.Released }) != nil
 }
 
 // ended counts how a run ended.
@@ -191,17 +204,21 @@ func (d *document) release(owner string, token int64, end backends.End, k backen
 	}
 	rec := l.record(d.Key)
 	rec.Outcome, rec.ExitCode, rec.Duration, rec.Reason, rec.EndedAt, rec.Tries = end.Outcome, end.ExitCode, &end.Duration, end.Reason, at.now, end.Tries
+	rec.Signal = end.Signal
 	if end.Output != "" {
 		rec.Output = outputName(rec)
 	}
-	d.Log.add(rec, k, at)
+	d.Log.add(rec, d.keep(k), at)
+
+	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
 	d.ended(l, end.Outcome, at)
+	d.noteFailure(rec)
+
 	d.Did = "released by " + l.Holder
 	l.Released, l.Recorded = true, true
 	if end.Outcome == backends.NotStarted || !at.now.Before(l.Hold) {
 		d.free(l.N)
 	}
-	maps.DeleteFunc(d.Runs, func(id string, r run) bool { return r.At.Before(at.now.Add(-k.DoneAge)) && !d.running(id) })
 	return nil
 }
 
@@ -216,7 +233,7 @@ func (d *document) unlock(token int64, by string, k backends.Keep, at moment) (b
 		if !l.Recorded {
 			rec := l.record(d.Key)
 			rec.Outcome, rec.Reason, rec.EndedAt = backends.Unlocked, by, at.now
-			d.Log.add(rec, k, at)
+			d.Log.add(rec, d.keep(k), at)
 		}
 		d.free(l.N)
 	}
@@ -230,7 +247,7 @@ func (d *document) unlock(token int64, by string, k backends.Keep, at moment) (b
 // setPause pauses the key, and replaces an earlier pause.
 func (d *document) setPause(p backends.Pause, at moment) {
 	d.endPause(at)
-	d.Pause = &pause{By: p.By, Reason: p.Reason, At: at.now}
+	d.Pause = &pause{By: p.By, Reason: p.Reason, At: at.now, Bulk: p.Bulk}
 	if p.For > 0 {
 		d.Pause.Until = at.now.Add(p.For)
 	}
@@ -290,7 +307,7 @@ func (d *document) idleState(at moment) backends.State {
 	if p := d.Pause; d.paused(at) {
 		s.State, s.Holder, s.Reason, s.AcquiredAt = backends.Paused, p.By, p.Reason, &p.At
 		if !p.Until.IsZero() {
-			in := p.Until.Sub(at.now)
+			in := max(0, p.Until.Sub(at.now))
 			s.ExpiresAt, s.ExpiresIn = &p.Until, &in
 		}
 	}
@@ -301,7 +318,8 @@ func (l slot) state(d *document, at moment) backends.State {
 	until := l.until(at)
 	in := l.left(until, at)
 	s := backends.State{Key: d.Key, State: backends.Held, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: &l.N,
-		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in}
+		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in,
+		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable}
 	if !l.live(at) {
 		s.Ended, s.Reason = true, backends.MinimumHold
 	}

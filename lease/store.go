@@ -1,10 +1,12 @@
 package lease
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -15,16 +17,18 @@ import (
 
 // KeyName is the name of a key's document. None is longer than 850 bytes, since object stores allow 1024. The others are:
 //
+//	c/KEY/TOKEN         a request to stop
 //	h/KEY/N             a page of its log
 //	o/KEY/TIME-TOKEN    what a run printed
+//	q/KEY/TICKET-OWNER  a place in the queue
 //	r/KEY/PERIOD/HASH   an archived run id
-//	s/KEY/TIME-OWNER    a refusal
-//	w/KEY/TIME-OWNER    a place in the line of waiting runs
+//	s/KEY/TIME-OWNER    a refusal, or a pack of them
+//	t/KEY/N             archived ticks
+//	w/KEY/TIME-OWNER    a waiting run of an older release
 func KeyName(key string) string { return "k/" + escape(key) }
 
 func pageName(key string, n int) string { return fmt.Sprintf("h/%s/%d", escape(key), n) }
 func skipName(key, rest string) string  { return "s/" + escape(key) + "/" + rest }
-func linePrefix(key string) string      { return "w/" + escape(key) + "/" }
 
 // timeName begins the names of refusals, so that their order is that of time.
 func timeName(t time.Time) string { return fmt.Sprintf("%012x", t.UnixMilli()) }
@@ -42,9 +46,22 @@ func escape(s string) string {
 	return b.String()
 }
 
+// keyIn returns the key that a document belongs to, or "" for a name that lockrun has not made.
+func keyIn(name string) string {
+	_, rest, _ := strings.Cut(name, "/")
+	escaped, _, _ := strings.Cut(rest, "/")
+
+	key, _ := url.PathUnescape(strings.ReplaceAll(escaped, "~", "%"))
+	if escape(key) != escaped {
+		return ""
+	}
+	return key
+}
+
 // view is what the store said, and when.
 type view struct {
 	items     []backends.Item // the key's document first, and then what was archived about the run id asked for
+	also      []backends.Item // what else read was asked for
 	now       time.Time       // the store's clock at some time between
 	sent, got time.Duration   // these, by the host's clock that goes on while it is suspended
 	old       bool            // it was said in answer to an earlier question, so others may have changed the document since
@@ -101,37 +118,79 @@ func (b *backend) load(ctx context.Context, names ...string) (v view, err error)
 	return v, nil
 }
 
-// read loads a key's document, and with a run id also what may have been archived about it.
-func (b *backend) read(ctx context.Context, key, runID string) (view, error) {
-	if runID == "" {
-		return b.load(ctx, KeyName(key))
+// read loads a key's document, with a run id what may have been archived about it, and any other documents.
+func (b *backend) read(ctx context.Context, key, runID string, also ...string) (view, error) {
+	var archives []string
+	if runID != "" { // a guess saves an exchange, but the store's clock and the key's retention decide
+		archives = markNames(key, runID, b.keep.DoneAge, moment{early: time.Now(), late: time.Now()})
 	}
-	namesAt := func(now time.Time) []string { // the hour allows for servers of one store whose clocks differ
-		return append([]string{KeyName(key)}, runNames(key, runID, now.Add(-b.keep.DoneAge), now.Add(time.Hour))...)
+
+	for {
+		v, err := b.load(ctx, slices.Concat([]string{KeyName(key)}, archives, also)...)
+		if err != nil {
+			return v, err
+		}
+
+		v.items, v.also = v.items[:1+len(archives)], v.items[1+len(archives):]
+		if runID == "" {
+			return v, nil
+		}
+
+		needed := markNames(key, runID, max(b.keep.DoneAge, doneAgeOf(v.items[0].Data)), b.moment(v))
+		missing := slices.DeleteFunc(needed, func(name string) bool { return slices.Contains(archives, name) })
+		if len(missing) == 0 {
+			return v, nil
+		}
+		archives = append(archives, missing...)
 	}
-	guess := namesAt(time.Now()) // the host's clock saves an exchange, but the store's decides
-	v, err := b.load(ctx, guess...)
-	if err != nil || slices.Equal(guess, namesAt(v.now)) {
-		return v, err
-	}
-	return b.load(ctx, namesAt(v.now)...)
 }
 
-// write swaps a document. It remembers a key's document for the next change.
+// doneAgeOf returns the DoneAge of a document. Few have one, and the others need not be parsed for it.
+func doneAgeOf(data []byte) time.Duration {
+	if !bytes.Contains(data, []byte(`"done_age"`)) {
+		return 0
+	}
+
+	d, err := decode("", data)
+	if err != nil {
+		return 0
+	}
+	return d.DoneAge
+}
+
+var errNoWrites = &backends.Error{
+	Err:    errors.New("it refuses to write a document that nobody else has changed"),
+	Remedy: "check that no policy, lock or quota of the store forbids it",
+}
+
+// write swaps a document. A conflict that leaves the version as it was is no lost race, if it happens again and again.
 func (b *backend) write(ctx context.Context, name, version string, data []byte) (view, error) {
-	v := view{sent: boottime.Now()}
-	item, now, err := b.store.Swap(ctx, name, version, data)
-	v.items, v.now, v.got = []backends.Item{item}, now, boottime.Now()
-	if strings.HasPrefix(name, "k/") {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if delete(b.written, name); err == nil {
-			old := v
-			old.old = true
-			b.written[name] = old
+	back := backends.Backoff{First: 20 * time.Millisecond, Most: time.Second}
+
+	for try := 1; ; try++ {
+		v := view{sent: boottime.Now()}
+		item, now, err := b.store.Swap(ctx, name, version, data)
+		v.items, v.now, v.got = []backends.Item{item}, now, boottime.Now()
+		if !errors.Is(err, backends.ErrConflict) || item.Version != version {
+			return v, err
+		}
+
+		if try == 5 || !backends.Sleep(ctx, back.Next()) {
+			return v, errNoWrites
 		}
 	}
-	return v, err
+}
+
+// remember keeps a document that was written for the next change, as long as this process has a lease in it.
+func (b *backend) remember(d *document, v view, written bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	delete(b.written, KeyName(d.Key))
+	if written && d.find(func(l *slot) bool { return !l.Released && b.claims[l.Owner] != nil }) != nil {
+		v.old = true
+		b.written[KeyName(d.Key)] = v
+	}
 }
 
 // errSame is returned by a decision that needs no write.
@@ -147,6 +206,14 @@ type decision func(d *document, at moment) error
 // the version, and so proves the write. Nothing proves a refusal, so the store is read before one.
 func (b *backend) change(ctx context.Context, key, runID string, remember bool, decide decision) error {
 	v, err := b.start(ctx, key, runID, remember)
+	if err != nil {
+		return err
+	}
+	return b.changeFrom(ctx, key, runID, v, decide)
+}
+
+// changeFrom is change for a caller that has a view already.
+func (b *backend) changeFrom(ctx context.Context, key, runID string, v view, decide decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := b.attempt(ctx, key, runID, v, decide)
 		conflict := errors.Is(answer, backends.ErrConflict)
@@ -194,6 +261,11 @@ func (b *backend) attempt(ctx context.Context, key, runID string, v view, decide
 	ctx, cancel := lingering(ctx)
 	defer cancel()
 	is, err = b.write(ctx, KeyName(key), v.items[0].Version, d.encode(at))
+	b.remember(d, is, err == nil)
+
+	if err == nil && v.items[0].Version == "" && len(d.Slots) > 0 && outdated(at.now, is.now) {
+		return is, backends.ErrConflict // the lease needs a newer token
+	}
 	if err == nil && is.now.After(at.late.Add(is.got-began+100*time.Millisecond)) {
 		return is, backends.ErrConflict // somebody set the server's clock, and the lease ends too early by the new time
 	}

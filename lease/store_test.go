@@ -147,26 +147,6 @@ func TestWaitingRunsStandInLine(t *testing.T) {
 	})
 }
 
-// A waiting run that was killed leaves its place behind. That holds nobody up for long, and is not counted for long.
-func TestADeadPlaceInLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := memory.New(nil)
-		l := acquired(t, host(s), request(""))
-		dead := host(s)
-		if _, err := dead.stand(t.Context(), request(""), moment{now: time.Now(), late: time.Now()}); err != nil {
-			t.Fatal(err)
-		}
-		got := make(chan error)
-		go func() { got <- host(s).Wait(t.Context(), request("")) }()
-		time.Sleep(time.Second)
-		must(t, l.Release(t.Context(), success))
-		released := time.Now()
-		if err := <-got; err != nil || time.Since(released) > placeLook {
-			t.Errorf("woken after %v, %v", time.Since(released), err)
-		}
-	})
-}
-
 func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
 	b := host(remote{memory.New(nil)})
 	r := request("")

@@ -41,7 +41,7 @@ var stories = map[string]string{
 		history = crashed A`,
 	"a record that somebody removed is a lost lease, and is not made again": `
 		A takes = attempt 1
-		forget
+		lose
 		A renews = lost
 		A ends succeeded = lost
 		status = free
@@ -227,7 +227,7 @@ var stories = map[string]string{
 		A takes run=r = done
 		B takes = attempt 3
 		B ends failed
-		history = failed B
+		history = failed B, done A, succeeded A
 		wait 90m
 		B takes run=q = attempt 1
 		B ends succeeded
@@ -235,20 +235,24 @@ var stories = map[string]string{
 	"a waiting run wakes when the key may be free": `
 		B waits
 		B is woken = yes
+		B gives up
 		A takes = attempt 1
 		B waits
 		B is woken = no
 		A ends failed
 		B is woken = yes
+		B gives up
 		A takes = attempt 2
 		B waits
 		wait 61s
 		B is woken = yes
+		B gives up
 		pause for=1h
 		B waits
 		B is woken = no
 		wait 1h
 		B is woken = yes
+		B gives up
 		A takes run=r = attempt 1, takeover
 		B waits run=r slots=2
 		B is woken = no
@@ -256,7 +260,9 @@ var stories = map[string]string{
 		B is woken = yes`,
 }
 
-func TestStories(t *testing.T) {
+func TestStories(t *testing.T) { tellStories(t, stories) }
+
+func tellStories(t *testing.T, stories map[string]string) {
 	for name, text := range stories {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -264,7 +270,10 @@ func TestStories(t *testing.T) {
 				p := &play{t, s, host(s), map[string]*actor{}, map[string]int64{}}
 				for line := range strings.Lines(strings.TrimSpace(text)) {
 					time.Sleep(time.Millisecond) // so that no two records have the same time
-					clear(p.b.written)           // a remembered document is dated by the boot clock, which is not virtual
+					p.b.mu.Lock()
+					clear(p.b.written) // a remembered document is dated by the boot clock, which is not virtual
+					p.b.mu.Unlock()
+
 					did, want, _ := strings.Cut(strings.TrimSpace(line), " =")
 					if got := p.step(strings.Fields(did)); got != strings.TrimSpace(want) {
 						t.Errorf("%s = %s, want%s", did, got, want)

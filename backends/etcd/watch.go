@@ -14,7 +14,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	return err
 }
 
-// Next implements backends.Follower. If a watch breaks, a read finds another member or logs in again, for a second one.
+// Next implements backends.Notifier. If a watch breaks, a read finds another member or logs in again, for a second one.
 func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, error) {
 	if s.reached.Load() {
 		item, err := s.follow(ctx, name, version)

@@ -1,0 +1,140 @@
+package backendtest
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// testQueue has twenty waiters, and newcomers that try to get in between.
+func testQueue(t *testing.T, open Opener) {
+	waiters := int32(20)
+	if testing.Short() {
+		waiters = 3
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer cancel()
+
+	s := opened(t, open)
+	b := lease.New(s, backends.Options{})
+	first := granted(t, b, Request("queue"))
+
+	var served atomic.Int32
+	for i := range waiters {
+		host := lease.New(opened(t, open), backends.Options{Timeout: patience})
+		all.Go(func() {
+			l, err := awaitLease(ctx, host, Request("queue"))
+			if turn := served.Add(1) - 1; err != nil || turn != i {
+				t.Errorf("waiter %d got turn %d: %v", i, turn, err)
+			}
+			if err == nil {
+				Release(t, l)
+			}
+		})
+
+		Await(t, "a waiter to take its place", func() bool {
+			names, _ := s.List(ctx, "q/queue/")
+			return len(names) > int(i)
+		})
+	}
+
+	Release(t, first)
+	newcomer := Request("queue")
+	for backends.Sleep(ctx, 20*time.Millisecond) {
+		l, err := b.Acquire(ctx, newcomer)
+		if err != nil {
+			continue
+		}
+
+		if n := served.Load(); n < waiters {
+			t.Errorf("a newcomer passed %d waiters", waiters-n)
+		}
+		Release(t, l)
+		all.Wait()
+		return
+	}
+	t.Error("the newcomer never got its turn")
+}
+
+func awaitLease(ctx context.Context, b backends.Backend, r backends.Request) (backends.Lease, error) {
+	for {
+		if err := backends.UntilAnswered(ctx, func() error { return b.Wait(ctx, r) }); err != nil {
+			return nil, err
+		}
+
+		l, err := b.Acquire(ctx, r)
+		if err == nil || backends.IsPermanent(err) {
+			return l, err
+		}
+	}
+}
+
+// testStop asks when the holder has begun to look, and has renewed its lease meanwhile.
+func testStop(t *testing.T, open Opener) {
+	if testing.Short() {
+		return
+	}
+
+	operator := lease.New(opened(t, open), backends.Options{}).(backends.Stopper)
+	l := Acquire(t, opened(t, open), "stopped")
+
+	var holder sync.WaitGroup
+	holder.Go(func() {
+		reason, err := l.(backends.Stoppable).AwaitStop(Within(t, patience))
+		if reason != "by ops" {
+			t.Errorf("AwaitStop = %q, %v", reason, err)
+		}
+	})
+
+	if _, ok := opened(t, open).(backends.Watcher); ok {
+		time.Sleep(1100 * time.Millisecond)
+	}
+	Renew(t, l)
+	if _, err := operator.RequestStop(t.Context(), "stopped", 0, "by ops"); err != nil {
+		t.Error(err)
+	}
+
+	holder.Wait()
+	Release(t, l)
+}
+
+// testForget checks that nothing of a key is left but, at most, its own document.
+func testForget(t *testing.T, open Opener) {
+	s := opened(t, open)
+	past := lease.New(&future{Store: s, after: -time.Minute}, backends.Options{})
+	r := Request("k")
+	r.RunID = "night"
+	before := granted(t, past, r)
+	Release(t, before)
+	for _, name := range []string{"h/k/0", "o/k/0-1", "r/k/0001/ab", "s/k/0-1", "t/k/00001", "s/k2/0-1"} {
+		put(t, s, name, "", "{}")
+	}
+
+	b := lease.New(s, backends.Options{Timeout: patience})
+	if err := b.(backends.Cleaner).Forget(t.Context(), "k"); err != nil {
+		t.Fatal(err)
+	}
+
+	var left []string
+	for _, folder := range []string{"h/", "o/", "r/", "s/", "t/"} {
+		names, err := s.List(t.Context(), folder)
+		if err != nil {
+			t.Fatal(err)
+		}
+		left = append(left, names...)
+	}
+	if !slices.Equal(left, []string{"s/k2/0-1"}) {
+		t.Errorf("left: %v", left)
+	}
+
+	granted(t, b, r)
+}

@@ -1,0 +1,196 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+)
+
+// billed is a store that reports no changes, and charges for each request.
+type billed struct{ backends.Store }
+
+func (billed) Billed() bool { return true }
+
+// await takes a lease as a run with --wait does. It returns nil if ctx ends first.
+func await(ctx context.Context, b *backend, r backends.Request) backends.Lease {
+	for ctx.Err() == nil {
+		l, err := b.Acquire(ctx, r)
+		if err == nil {
+			return l
+		}
+
+		if err := b.Wait(ctx, r); err != nil {
+			backends.Sleep(ctx, time.Second)
+		}
+	}
+	return nil
+}
+
+// queueUp starts n waiters with a short job each. served waits for them, and checks their order.
+func queueUp(t *testing.T, s backends.Store, n int, apart time.Duration) (served func()) {
+	var all sync.WaitGroup
+	var next atomic.Int32
+
+	for i := range n {
+		all.Go(func() {
+			l := await(t.Context(), host(s), request(""))
+			if turn := int(next.Add(1)) - 1; turn != i {
+				t.Errorf("waiter %d got turn %d", i, turn)
+			}
+
+			time.Sleep(10 * time.Millisecond)
+			if err := l.Release(t.Context(), success); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(apart)
+	}
+	return all.Wait
+}
+
+func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
+	perHandover := func(n int) (requests float64) {
+		synctest.Test(t, func(t *testing.T) {
+			s := &counted{Store: memory.New(nil)}
+			l := acquired(t, host(s), request(""))
+			served := queueUp(t, s, n, time.Millisecond)
+
+			s.n.Store(0)
+			must(t, l.Release(t.Context(), success))
+			served()
+			requests = float64(s.n.Load()) / float64(n)
+		})
+		return requests
+	}
+
+	few, many := perHandover(20), perHandover(200)
+	t.Logf("requests per handover: %.1f with 20 waiters, %.1f with 200", few, many)
+	if many > few+1 {
+		t.Error("they grow")
+	}
+}
+
+// notifying is a store whose reports carry the document.
+type notifying struct{ *counted }
+
+func (s notifying) Next(ctx context.Context, name, version string) (backends.Item, error) {
+	if err := s.Watch(ctx, name, version); err != nil {
+		return backends.Item{}, err
+	}
+
+	items, _, err := s.Store.Load(ctx, name)
+	return items[0], err
+}
+
+func TestRequestsFromReleaseToGrant(t *testing.T) {
+	for _, want := range []int32{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &counted{Store: memory.New(nil)}
+			s := map[int32]backends.Store{1: notifying{c}, 2: c}[want]
+			l := acquired(t, host(c.Store), request(""))
+			go await(t.Context(), host(s), request(""))
+			synctest.Wait()
+
+			c.n.Store(0)
+			must(t, l.Release(t.Context(), success))
+			synctest.Wait()
+
+			wantHeld(t, c.Store)
+			if n := c.n.Load(); n != want {
+				t.Errorf("%T: %d requests, want %d", s, n, want)
+			}
+		})
+	}
+}
+
+func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
+	for _, c := range []struct {
+		wrap func(backends.Store) backends.Store
+		most time.Duration
+	}{
+		{wrap: full, most: 15 * time.Second},
+		{wrap: basic, most: 15 * time.Second},
+		{wrap: func(s backends.Store) backends.Store { return billed{s} }, most: 45 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := c.wrap(memory.New(nil))
+			l := acquired(t, host(s), request(""))
+			alive, kill := context.WithCancel(t.Context())
+			for range 5 {
+				go await(alive, host(s), request(""))
+				synctest.Wait()
+			}
+			served := queueUp(t, s, 3, time.Millisecond)
+
+			kill()
+			killed := time.Now()
+			synctest.Wait()
+			must(t, l.Release(t.Context(), success))
+			served()
+
+			if took := time.Since(killed); took > c.most {
+				t.Errorf("%T: the queue took %v", s, took)
+			}
+
+			time.Sleep(2 * time.Minute)
+			pruned(t, host(s), backends.PruneOptions{})
+			if left := listed(t, s, "q/"); len(left) > 0 {
+				t.Errorf("left: %v", left)
+			}
+		})
+	}
+}
+
+// outage is a store that can be down.
+type outage struct {
+	backends.Store
+	down *atomic.Bool
+}
+
+func (s outage) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	if s.down.Load() {
+		return nil, time.Time{}, errors.New("it is down")
+	}
+	return s.Store.Load(ctx, names...)
+}
+
+func TestTheOrderSurvivesAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := outage{Store: memory.New(nil), down: &atomic.Bool{}}
+		acquired(t, host(s), request(""))
+		served := queueUp(t, s, 10, 370*time.Millisecond)
+
+		s.down.Store(true)
+		time.Sleep(5 * time.Minute)
+		s.down.Store(false)
+
+		served()
+	})
+}
+
+func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
+	b := host(memory.New(nil))
+
+	ran(t, b, request("r"), success)
+
+	abandoned := request("")
+	acquired(t, b, abandoned)
+	must(t, b.Abandon(t.Context(), abandoned))
+
+	lost := acquired(t, b, request(""))
+	_, err := b.Break(t.Context(), "k", 0, "ops")
+	must(t, err)
+	_ = lost.Renew(t.Context(), time.Minute)
+	must(t, b.Pause(t.Context(), "other", backends.Pause{}))
+
+	if len(b.written)+len(b.claims) > 0 {
+		t.Errorf("%d documents and %d claims are kept", len(b.written), len(b.claims))
+	}
+}

@@ -1,0 +1,92 @@
+package lease
+
+import (
+	"testing"
+)
+
+func TestStoriesOfTheQueue(t *testing.T) {
+	tellStories(t, map[string]string{
+		"no newcomer passes a waiter": `
+			A takes = attempt 1
+			B waits
+			C waits
+			A ends failed
+			D takes = after C, place 3
+			C is woken = no
+			B is woken = yes
+			B takes again = attempt 2
+			B ends failed
+			C is woken = yes
+			C gives up
+			D takes = attempt 3`,
+		"a waiter that wants to be alone is not starved": `
+			A takes slots=2 = attempt 1, slot 0
+			B waits
+			C takes slots=2 = after B, place 2`,
+		"a slot that no waiter needs is free for anybody": `
+			A takes = attempt 1
+			B waits slots=2
+			A ends failed
+			C takes slots=2 = attempt 2, slot 0
+			D takes slots=2 = after B, place 2`,
+		"a waiter that cannot run holds nobody up": `
+			A takes run=r slots=2 = attempt 1, slot 0
+			B waits run=r slots=2
+			C takes slots=2 = attempt 1, slot 1`,
+	})
+}
+
+func TestStoriesOfOperators(t *testing.T) {
+	tellStories(t, map[string]string{
+		"a holder that is asked to stop keeps its lease until it has": `
+			stop = not held
+			A takes run=r = attempt 1
+			A hears = nothing
+			stop = A
+			A hears = by ops
+			B takes = held by A for 57s
+			A ends stopped
+			A ends stopped
+			stored = k
+			B takes run=r = attempt 2
+			B hears = nothing`,
+		"the newest replacer runs": `
+			A takes = attempt 1
+			B waits replace
+			A hears = replaced by B
+			C waits replace
+			B is woken = yes
+			B takes again = never: a newer run replaces this one
+			C is woken = no
+			A ends stopped
+			C is woken = yes
+			C takes again = attempt 2
+			C hears = nothing`,
+		"a replacer stops only the oldest of several holders": `
+			A takes slots=2 = attempt 1, slot 0
+			B takes slots=2 = attempt 2, slot 1
+			C waits replace slots=2
+			A hears = replaced by C
+			B hears = nothing`,
+		"a done tick, the same tick and a paused key stop nobody": `
+			A takes run=r = attempt 1
+			A ends succeeded
+			A takes run=q schedule=@daily = attempt 1
+			B waits replace run=r
+			C takes replace run=q schedule=@daily = never: this tick or run id is already running
+			pause
+			D waits replace
+			A hears = nothing
+			resume
+			A hears = replaced by D`,
+		"a pause of many keys leaves a pause by name alone": `
+			pause why=retired
+			pause bulk for=1h
+			resume bulk = not held
+			status = paused by ops: retired
+			resume
+			pause bulk
+			resume bulk
+			status = free`,
+	})
+}

@@ -22,7 +22,7 @@ func TestDoctor(t *testing.T) {
 	open := func(*config.Config) (backends.Backend, error) { return e, nil }
 	got := invoke(t, open, nil, "doctor")
 	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open it answers", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock its clock is ",
-		"ok host clock ", " host ntp ", " host supervision ")
+		"ok memory: round trip ", "ok host clock ", " host ntp ", " host supervision ")
 	if got.shows(" job ") {
 		t.Errorf("%+v", got)
 	}

@@ -100,6 +100,7 @@ func (e *Exam) checkStore(role string, store config.Store) error {
 		}
 	}
 	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // which uses the host's clock
+		e.pass(b.Name(), role+"round trip", "the fastest of five took "+ui.Duration(2*margin), "")
 		e.checkClock(b.Name(), role, offset, margin)
 	}
 	if err == nil && cfg.Key != "" && store == e.Cfg.Backends[0] { // the first store keeps the history

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/holder"
 )
 
 // Limits of --ttl auto.
@@ -18,12 +19,11 @@ const (
 func (c *Config) WithTTL(ttl time.Duration) *Config {
 	n := *c
 	n.TTL = ttl
-	if n.Heartbeat == 0 {
-		n.Heartbeat = ttl / 3
-	}
-	if n.Grace == 0 {
-		n.Grace = min(DefaultGrace, ttl/6)
-	}
+
+	o := holder.Options{Heartbeat: c.Heartbeat, Grace: c.Grace}.ForTTL(ttl)
+	n.Heartbeat = o.Heartbeat
+	n.Grace = o.Grace
+
 	return &n
 }
 
@@ -36,7 +36,7 @@ func TTLFor(runs []backends.Record) time.Duration {
 		}
 	}
 	if len(took) == 0 {
-		return defaultTTL
+		return holder.DefaultTTL
 	}
 	slices.Sort(took)
 	p99 := took[(len(took)*99+99)/100-1]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/holder"
 )
 
 // Config is the validated settings of one invocation. Options explains each field. A zero value means "not set", unless noted.
@@ -86,7 +87,7 @@ type Config struct {
 }
 
 // WaitForever is Config.Wait for --wait forever.
-const WaitForever = time.Duration(1<<63 - 1)
+const WaitForever = holder.Forever
 
 // ExitCode is one of lockrun's own exit codes.
 type ExitCode struct {
@@ -112,7 +113,7 @@ const (
 func Read(argv, env []string, codes []ExitCode) (*Config, []Problem) {
 	w, err := parseArgs(argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: &Config{
-		TTL: defaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
+		TTL: holder.DefaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
 		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
 		Interval: time.Second, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}}

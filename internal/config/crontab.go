@@ -4,8 +4,8 @@ import "path/filepath"
 
 // Call is what a command line says by itself, without variables and files.
 type Call struct {
-	Locks         bool // the verb takes a lease
-	Key, Schedule string
+	Verb, Key, Schedule string
+	Command             []string
 }
 
 // Inspect parses a command line that stands in a crontab, without the program name.
@@ -13,7 +13,7 @@ func Inspect(argv []string) (Call, error) {
 	w, err := parseArgs(argv)
 	s := &resolver{commandLine: w}
 
-	return Call{Locks: w.verb.is(vLease), Key: s.written("key"), Schedule: s.written("schedule")}, err
+	return Call{Verb: w.verb.Name, Key: s.written("key"), Schedule: s.written("schedule"), Command: w.args}, err
 }
 
 // jobFlags returns the flags of the command line that crontab passes on to each job.

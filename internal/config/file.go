@@ -93,6 +93,9 @@ func parseConfig(path, text string) *configFile {
 		if syntax := (toml.ParseError{}); errors.As(err, &syntax) {
 			line, why = syntax.Position.Line, withoutValue(strings.TrimSuffix(syntax.Message, "."))
 		}
+		if pasted(text, line) {
+			why = "the line has a no-break space or curly quotes; type plain ones"
+		}
 		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
 	}
@@ -100,6 +103,12 @@ func parseConfig(path, text string) *configFile {
 	f.tables(top, "backends", f.readBackend)
 	f.top = f.read("", top)
 	return f
+}
+
+// pasted reports whether a line has the characters that web pages and word processors put in.
+func pasted(text string, line int) bool {
+	lines := strings.Split(text, "\n")
+	return line > 0 && line <= len(lines) && strings.ContainsAny(lines[line-1], "\u00a0“”‘’")
 }
 
 func isUTF16(text string) bool {
@@ -200,7 +209,7 @@ func (o *Option) texts(v any) (all []string, want string) {
 	case *bool:
 		return one[bool](v), "true or false"
 	case *int, *int64, *days:
-		return one[int64](v), "a whole number"
+		return one[int64](v), "a whole number, without quotes"
 	case *Size:
 		return append(one[int64](v), one[string](v)...), `a size like 500 or "16KB"`
 	case *time.Duration:

@@ -76,6 +76,7 @@ func TestConfigFileSyntax(t *testing.T) {
 		"ttl = 45m":                     "f.toml:1: the line goes on after its value",
 		"\xff\xfet\x00":                 "f.toml:1: the file is in UTF-16",
 		"\ufeff[jobs.k]\nttk = 1":       "f.toml:2: unknown option ttk",
+		"ttl =\u00a0'1s'":               "f.toml:1: the line has a no-break space",
 		"jobs = 3":                      "f.toml:1: jobs is not a table",
 		"ttl = '1s'\nexit_code.a = 'b'": "f.toml:2: exit_code must be a table like { skipped = 0 }",
 	} {

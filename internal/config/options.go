@@ -140,7 +140,7 @@ var Options = []Option{
 		verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "send this host's metrics of the job to a Prometheus Pushgateway"},
 	{Name: "hook", at: func(c *Config) any { return &c.Hooks }, verbs: vRun, Many: true, Arg: "EVENT=COMMAND", Def: "none", outer: true,
-		Help: "run a shell command on an event: started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout. Repeatable"},
+		Help: "run a shell command on an event: started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout, stopped. Repeatable"},
 	{Name: "ping", at: func(c *Config) any { return &c.Ping }, verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "report start and end to Healthchecks or a similar service"},
 	{Name: "hook-timeout", at: func(c *Config) any { return &c.HookTimeout }, verbs: vRun, Arg: "D", Def: "10s",
@@ -257,13 +257,8 @@ func optionByKey(key string) *Option {
 
 // Defaults and bounds.
 const (
-	defaultTTL      = time.Minute
 	defaultStopWait = 2 * time.Minute
-	DefaultGrace    = 10 * time.Second
 	defaultListen   = "127.0.0.1:9170"
-
-	// MinTTL is the shortest usable lease, since a renewal takes tens of milliseconds on a busy host.
-	MinTTL = 100 * time.Millisecond
 
 	// maxDuration keeps sums of durations far from overflow.
 	maxDuration = 3650 * 24 * time.Hour

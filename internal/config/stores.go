@@ -95,7 +95,7 @@ func (s *resolver) secondStore(option, raw string) *Store {
 func (s *resolver) store(option, raw string) Store {
 	set := s.chosen[option]
 	if isURL(raw) {
-		if u, err := backends.ParseURL(raw); err == nil && u.Password != "" && set.level == fromFlag {
+		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag {
 			s.cfg.Warnings = append(s.cfg.Warnings, "everybody on this host can read the password in --"+option+" (with ps); use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
@@ -144,6 +144,9 @@ func (s *resolver) readPassword(b namedBackend) string {
 		s.reject(exitConfig, "%s: the password_file %s is empty; put the password in it", b.from, b.passwordFile)
 	case isUTF16(text):
 		s.reject(exitConfig, "%s: the password_file %s is in UTF-16; save it as UTF-8", b.from, b.passwordFile)
+	case strings.TrimSpace(text) != text || strings.Contains(text, "\n"):
+		s.cfg.Warnings = append(s.cfg.Warnings, "the password in "+b.passwordFile+
+			" has several lines, or a space at one end; remove what does not belong to it")
 	}
 	return text
 }

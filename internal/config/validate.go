@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -156,12 +157,12 @@ func (s *resolver) validateTimes() {
 	ttl, lease := c.TTL, s.describe("ttl", c.TTL)
 	if c.AutoTTL = ttl == 0; c.AutoTTL {
 		ttl, lease = minAutoTTL, "the "+ui.Duration(minAutoTTL)+" that --ttl auto may give"
-		c.TTL = defaultTTL // until the history is known
+		c.TTL = holder.DefaultTTL // until the history is known
 	}
 	w := c.WithTTL(ttl)
 	switch {
-	case ttl < MinTTL:
-		s.conflict("%s is too short; use at least %s", []string{"ttl"}, lease, ui.Duration(MinTTL))
+	case ttl < holder.MinTTL:
+		s.conflict("%s is too short; use at least %s", []string{"ttl"}, lease, ui.Duration(holder.MinTTL))
 	case w.Heartbeat > ttl/2:
 		s.conflict("%s is more than half of %s, so one failed renewal would lose the lease; use at most %s", []string{"heartbeat", "ttl"},
 			s.describe("heartbeat", w.Heartbeat), lease, ui.Duration(roundDown(ttl/2)))

@@ -143,10 +143,14 @@ const (
 	EventFallback    = "fallback"    // the fallback's lease was taken instead
 	EventLost        = "lost"        // the lease was lost
 	EventTimeout     = "timeout"     // --timeout ended COMMAND
+	EventStopped     = "stopped"     // lockrun stop, or --replace, ended COMMAND
 )
 
 // Events lists all events.
-var Events = []string{EventStarted, EventSucceeded, EventFailed, EventSkipped, EventDone, EventUnavailable, EventFallback, EventLost, EventTimeout}
+var Events = []string{
+	EventStarted, EventSucceeded, EventFailed, EventSkipped, EventDone,
+	EventUnavailable, EventFallback, EventLost, EventTimeout, EventStopped,
+}
 
 // putHook adds a hook. In a file, an empty command turns the event's hooks off. Errors omit the command, which may hold a secret.
 func (s *resolver) putHook(pair string, from level) error {

@@ -62,22 +62,17 @@ func ChildEnv(env, grant []string) []string {
 	return append(out, grant...)
 }
 
-// withoutPasswords removes the password from each URL in value. If a URL cannot be parsed, it returns "" to be safe.
+// withoutPasswords removes the secrets from each URL in value. If a URL cannot be parsed, it returns "" to be safe.
 func withoutPasswords(value string) string {
 	lines := strings.Split(value, "\n")
 	for i, line := range lines {
 		if !isURL(line) {
 			continue
 		}
-		u, err := backends.ParseURL(line)
-		if err != nil {
+
+		lines[i] = backends.WithoutSecrets(line)
+		if lines[i] == "" {
 			return ""
-		}
-		if u.HasPassword {
-			scheme, rest, _ := strings.Cut(line, "://")
-			login, hosts, _ := strings.Cut(rest, "@")
-			user, _, _ := strings.Cut(login, ":")
-			lines[i] = scheme + "://" + user + "@" + hosts
 		}
 	}
 	return strings.Join(lines, "\n")

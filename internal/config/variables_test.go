@@ -10,7 +10,8 @@ func TestChildEnvHidesThePassword(t *testing.T) {
 	for url, want := range map[string]string{
 		"redis://u:pw@h:1/0?tls=true": "LOCKRUN_BACKEND=redis://u@h:1/0?tls=true",
 		"redis://:pw@h":               "LOCKRUN_BACKEND=redis://@h",
-		"redis://u@h/0":               "LOCKRUN_BACKEND=redis://u@h/0",
+		"mysql://u@h/0":               "LOCKRUN_BACKEND=mysql://u@h/0",
+		"nats://token@h/b":            "LOCKRUN_BACKEND=nats://@h/b",
 		"sqlite:///var/x.db":          "LOCKRUN_BACKEND=sqlite:///var/x.db",
 		"prod":                        "LOCKRUN_BACKEND=prod",
 		"redis://u:pw@h\nlocal\nmysql://v:pw@i/d": "LOCKRUN_BACKEND=redis://u@h\nlocal\nmysql://v@i/d",

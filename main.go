@@ -67,6 +67,7 @@ type call struct {
 // verbs are what lockrun can be asked to do.
 var verbs = map[string]func(*call) int{
 	"run":     doRun,
+	"crontab": doCrontab,
 	"status":  func(c *call) int { return c.show(show.Status) },
 	"history": func(c *call) int { return c.show(show.History) },
 	"check":   func(c *call) int { return c.show(show.Check) },

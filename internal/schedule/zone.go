@@ -12,11 +12,15 @@ import (
 )
 
 // Zone returns the name of the zone in which the schedule is read. Other hosts can give it to ParseIn and SameZone.
-func (s *Schedule) Zone() string {
-	if s.loc == time.Local {
-		return localName()
+func (s *Schedule) Zone() string { return nameOf(s.loc) }
+
+// HostZone returns the name of the zone in which Parse reads an expression that names none.
+func HostZone() (string, error) {
+	loc, err := hostZone()
+	if err != nil {
+		return "", err
 	}
-	return s.loc.String()
+	return nameOf(loc), nil
 }
 
 // SameZone reports whether the clocks of two zones agree throughout the coming year.
@@ -109,9 +113,9 @@ func hostZone() (*time.Location, error) {
 
 const systemZoneFile = "/etc/localtime"
 
-// localName returns a name for time.Local that means the same on every host.
-func localName() string {
-	name := time.Local.String()
+// nameOf returns a name that means the same on every host.
+func nameOf(loc *time.Location) string {
+	name := loc.String()
 	switch {
 	case name == "Local":
 		return SystemZone()

@@ -1,0 +1,84 @@
+package crontab
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Check returns what keeps the jobs of a crontab from running once across hosts.
+func Check(text string, o Options) []Finding {
+	f := &filter{Options: o}
+	_, jobs := f.parse(text)
+
+	if len(jobs) > 0 && forUnix(text) != text {
+		f.note(1, "cron cannot read carriage returns or a byte order mark; lockrun crontab removes them")
+	}
+
+	for _, j := range jobs {
+		if j.shell.wrapped() {
+			f.checkWrapped(j)
+		} else {
+			f.note(j.line, `the job has no lock; wrap it with lockrun crontab, or write "# lockrun: skip" above it`)
+		}
+	}
+	return f.sorted()
+}
+
+// checkWrapped checks a line that calls lockrun already.
+func (f *filter) checkWrapped(j *job) {
+	const remedy = "put the whole line into lockrun's -c '...'"
+
+	switch sh := j.shell; {
+	case len(j.command+j.input) > maxCommand:
+		f.fail(j.line, "the command is too long for cron (at most %d bytes); move it into a script", maxCommand)
+	case sh.err != nil && j.input != "":
+		f.note(j.line, `%v; cron ends the command at the first %%, so write \%%`, sh.err)
+	case sh.err != nil:
+		f.note(j.line, "%v", sh.err)
+	case sh.acquires: // the script decides what is under the lock
+	case len(sh.outside) > 0:
+		f.note(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
+	case sh.truncates != "":
+		f.note(j.line, "a host that skips the job still empties %s; %s", ui.Quoted(sh.truncates), remedy)
+	}
+
+	for _, call := range j.shell.calls {
+		if len(call.Command) > 0 && needsShell(call.Command[0]) {
+			f.note(j.line, "the command starts with a word that only a shell understands; %s", remedy)
+		}
+
+		expr := cmp.Or(call.Schedule, j.vars["LOCKRUN_SCHEDULE"])
+		if expr != "" && !strings.Contains(expr, unknown) {
+			f.checkSchedule(j, expr)
+		}
+	}
+}
+
+func needsShell(word string) bool {
+	return word == "cd" || word == "." || word == "source" || strings.Contains(word, "=")
+}
+
+// checkSchedule compares --schedule with the times at which cron starts the line.
+func (f *filter) checkSchedule(j *job, expr string) {
+	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars["TZ"], ":"), f.Zone))
+	if err != nil {
+		f.note(j.line, "--schedule %s %v", ui.Quoted(expr), err)
+		return
+	}
+
+	zone := cmp.Or(j.vars["CRON_TZ"], f.Zone)
+	right := "CRON_TZ=" + zone + " " + j.times
+
+	switch {
+	case !schedule.Same(expr, j.times):
+		f.note(j.line, "--schedule %s differs from the line's times, so runs may be dropped; write --schedule '%s'",
+			ui.Quoted(expr), right)
+	case schedule.HasZone(expr) && schedule.SameZone(s.Zone(), f.Zone): // right for a cron that ignores CRON_TZ
+	case !schedule.SameZone(s.Zone(), zone):
+		f.note(j.line, "--schedule is read in %s, but cron starts the line in %s; write --schedule '%s'",
+			s.Zone(), zone, right)
+	}
+}

@@ -1,0 +1,179 @@
+package crontab
+
+import (
+	"fmt"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var options = Options{Zone: "Europe/Berlin", Program: "/opt/lockrun", Flags: []string{"-b", "prod"}}
+
+func keysIn(t *testing.T, text string) (keys []string) {
+	t.Helper()
+	out, findings := Wrap(text, options)
+	if len(findings) > 0 {
+		t.Fatalf("%s: %v", text, findings)
+	}
+
+	for _, m := range regexp.MustCompile(`--key (\S+)`).FindAllStringSubmatch(out, -1) {
+		keys = append(keys, m[1])
+	}
+	return keys
+}
+
+func TestWrap(t *testing.T) {
+	const kept = "# comment\n\nTZ = 'Asia/Tokyo'\n@reboot start\n0 0 31 2 * never\n# lockrun: skip\n# why\n0~5 * * * * local\n" +
+		"L=/usr/bin/lockrun -b prod\n@daily $L -k a -- x\n@daily runitor -- lockrun -k b -- x\n" +
+		"@daily bash -lc 'cd /srv && lockrun -k c -- x'\n"
+	const job = " 0  2 * * *\tbackup.sh 'a b' \\%F >out%in%put"
+	const want = " 0  2 * * *\t/opt/lockrun -b prod --key backup-4f526202 --schedule 'CRON_TZ=Europe/Berlin 0 2 * * *' " +
+		`-c 'backup.sh '\''a b'\'' \%F >out'%in%put` + "\n"
+
+	for _, text := range []string{kept + job, kept + want, "\ufeff" + strings.ReplaceAll(kept+job+"\n", "\n", "\r\n")} {
+		if got, findings := Wrap(text, options); got != kept+want || len(findings) > 0 {
+			t.Errorf("got %v and\n%s", findings, got)
+		}
+	}
+}
+
+func TestKeysNameTheProgram(t *testing.T) {
+	for command, want := range map[string]string{
+		"cd /srv && MODE=full nice -n 10 ./Report.py":   "report",
+		"flock -n /run/x.lock timeout 5m rsync a b":     "rsync",
+		"sudo -u app php /srv/artisan schedule:run":     "artisan",
+		"mysqldump -psecret db | gzip >$(date).gz":      "mysqldump",
+		"env 'PASS=a secret' job":                       "env",
+		"bash -c 'test -e x && sync-all'":               "sync-all",
+		"find /var/lib/lockrun -mtime +7":               "find",
+		"lockrun check a --succeeded-within 1h && load": "load",
+		">file": "job",
+	} {
+		keys := keysIn(t, "@daily "+command)
+		if len(keys) != 1 || !regexp.MustCompile("^"+want+"-[0-9a-f]{8}$").MatchString(keys[0]) {
+			t.Errorf("%s: got %q, want %s", command, keys, want)
+		}
+	}
+}
+
+func TestKeysDifferForDifferentJobs(t *testing.T) {
+	wrapped, _ := Wrap("@daily b", options)
+	keys := keysIn(t, wrapped+"@daily b\n@daily a\n@hourly a\n@hourly a")
+	for _, text := range []string{"@daily a 1", "@daily a 2", "@daily a 2%x", "D=1\n@daily a $D", "D=2\n@daily a $D"} {
+		keys = append(keys, keysIn(t, text)...)
+	}
+
+	slices.Sort(keys)
+	if len(slices.Compact(keys)) != 10 {
+		t.Errorf("got %q", keys)
+	}
+}
+
+func TestKeysAgreeAcrossHosts(t *testing.T) {
+	one := keysIn(t, "@daily a\n@daily b\n@hourly b")
+	other := keysIn(t, "MAILTO=web-2\n@hourly b\n@daily b\n5 0 * * *  a ")
+
+	slices.Reverse(other)
+	if !slices.Equal(one, other) {
+		t.Errorf("%q and %q", one, other)
+	}
+}
+
+func TestBadLinesGiveNoCrontab(t *testing.T) {
+	for line, want := range map[string]string{
+		"61 * * * * x":                       "minute",
+		"* * * * x y":                        "day of the week",
+		"* * * * *":                          "no command",
+		"0 0 1 * * ? x":                      "more than five",
+		"0 0 * * 5#2 x":                      "each week",
+		"@daily root x":                      "--system",
+		"@daily " + strings.Repeat("x", 950): "too long for cron",
+	} {
+		out, findings := Wrap("@daily fine\n"+line, options)
+		if out != "" || len(findings) != 1 || findings[0].Line != 2 || !strings.Contains(findings[0].Text, want) {
+			t.Errorf("%.40s: got %q, %v", line, out, findings)
+		}
+	}
+}
+
+func TestCronTZCountsWithAWarning(t *testing.T) {
+	out, findings := Wrap("CRON_TZ=Asia/Tokyo\n@daily a\n@daily b", options)
+	if strings.Count(out, "'CRON_TZ=Asia/Tokyo @daily'") != 2 || len(findings) != 1 {
+		t.Errorf("got %v and\n%s", findings, out)
+	}
+}
+
+func TestCheck(t *testing.T) {
+	const run = "0 0 * * * lockrun -k k "
+	for text, want := range map[string]string{
+		run + "--schedule @daily -- a $(date) >>log 2>&1": "",
+		run + "-c 'a | b >file' >/dev/null || true":       "",
+		"@daily cd /srv && . ./env && lockrun -k k -- a":  "",
+		"@daily t=$(lockrun acquire -k k) && a":           "",
+
+		"@daily a":                                  "no lock",
+		run + "-- a | gzip >file":                   `"gzip" runs outside`,
+		run + "-- a; b":                             `"b" runs outside`,
+		run + "-- a && b":                           `"b" runs outside`,
+		run + "-- a || b":                           `"b" runs outside`,
+		run + "-- a >file":                          `empties "file"`,
+		run + "-- MODE=x a":                         "only a shell understands",
+		run + "-- (a; b)":                           "cannot read the command",
+		run + "-c 'date +%F'":                       `write \%`,
+		run + "--lockfile=x -- a":                   "another program",
+		run + "--schedule @hourly -- a":             "differs from the line's times",
+		"TZ=UTC\n" + run + "--schedule @daily -- a": "is read in UTC",
+	} {
+		got := Check(text, options)
+		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("%s: got %v, want %q", text, got, want)
+		}
+	}
+}
+
+// FuzzQuoting has a real shell read the wrapped line, with printf in the place of lockrun.
+func FuzzQuoting(f *testing.F) {
+	for _, s := range []string{`a`, `'a' "$b" #c`, `\%`, `\\%in`, `\\\%`, `\'`, `\\'\\`, `a\`, "`a` \xe9", `%'%\%`} {
+		f.Add(s)
+	}
+
+	f.Fuzz(func(t *testing.T, s string) {
+		o := Options{Zone: "UTC", Program: "printf", Flags: []string{`%s\n`, s}}
+		out, _ := Wrap("@daily x "+s, o)
+		if strings.ContainsAny(s, "\r\n") || !strings.HasPrefix(out, "@daily printf") {
+			return
+		}
+
+		before, inputBefore := cutInput("x " + s)
+		after, inputAfter := cutInput(out[len("@daily ") : len(out)-1])
+		onlyPercent := strings.NewReplacer(`\\`, `\\`, `\%`, `%`).Replace
+
+		for _, cron := range []func(string) string{unescape, onlyPercent} {
+			printed, err := exec.Command("sh", "-c", cron(after)).Output()
+			words := strings.Split(string(printed), "\n")
+			if err != nil || len(words) != 8 || words[0] != s || words[6] != cron(before) || inputAfter != inputBefore {
+				t.Errorf("%s gives %q, %v", out, words, err)
+			}
+		}
+	})
+}
+
+func FuzzCrontab(f *testing.F) {
+	f.Add("SHELL=/bin/bash\n*/5 1-3 * * mon a | b >c%in\n# lockrun: skip\n@daily d\r\n", false)
+	f.Add("A=sh -c $A\nCRON_TZ=UTC\n@daily root $A ${B:-x}\n@daily app lockrun -k k --schedule @daily -- 'x", true)
+
+	f.Fuzz(func(t *testing.T, text string, system bool) {
+		o := options
+		o.System = system
+
+		once, _ := Wrap(text, o)
+		if twice, findings := Wrap(once, o); twice != once {
+			t.Errorf("%q becomes %q, %v", once, twice, findings)
+		}
+		if before, after := Check(text, o), Check(once, o); len(after) > len(before) {
+			t.Errorf("%q has the findings %v", once, after)
+		}
+	})
+}

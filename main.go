@@ -30,7 +30,6 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/observe"
-	"github.com/lockrun/lockrun/internal/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -68,9 +67,9 @@ type call struct {
 var verbs = map[string]func(*call) int{
 	"run":     doRun,
 	"crontab": doCrontab,
-	"status":  func(c *call) int { return c.show(show.Status) },
-	"history": func(c *call) int { return c.show(show.History) },
-	"check":   func(c *call) int { return c.show(show.Check) },
+	"status":  doStatus,
+	"history": doHistory,
+	"check":   doCheck,
 	"logs":    doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
 	"acquire": doAcquire, "renew": doRenew, "release": doRelease,
 	"unlock": doUnlock, "pause": doPause, "resume": doResume, "init": doInit,

@@ -16,7 +16,7 @@ const (
 
 	// groupPatience is how long a killed group is waited for without /proc. Zombies that nobody reaps count as its
 	// members, so it may never end.
-	groupPatience = 2 * time.Second
+	groupPatience = 250 * time.Millisecond
 )
 
 // SeesProcesses reports whether processes can be found outside the command's group.

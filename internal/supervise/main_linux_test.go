@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/proctable"
 )
 
 func TestMain(m *testing.M) {
@@ -27,7 +29,23 @@ func TestMain(m *testing.M) {
 	}
 	os.Setenv("EXE", must(os.Executable()))
 	os.Setenv("GORACE", "atexit_sleep_ms=0") // the race detector would otherwise sleep for a second at each exit
+	if portable && flag.Arg(0) != "delegated" {
+		unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+		go reapOrphans()
+	}
 	m.Run()
+}
+
+// reapOrphans does the work of init, which a container may lack. Until then a zombie counts as a member of its group.
+// The processes that the tests wait for themselves lead a group, or are in ours.
+func reapOrphans() {
+	for range time.Tick(20 * time.Millisecond) {
+		for _, pid := range proctable.Children(os.Getpid()) {
+			if p, _ := proctable.Read(pid); p.Dead && p.Group != pid && p.Group != unix.Getpgrp() {
+				wait4(pid, nil, unix.WNOHANG)
+			}
+		}
+	}
 }
 
 // patience is long for a busy machine, and short against the "sleep 600" of a process that has to be stopped.

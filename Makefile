@@ -13,15 +13,14 @@ OUT ?= lockrun
 # Tests build variants of lockrun with a list of files to replace, see go help build.
 OVERLAY ?=
 
-# urfave_cli_no_docs leaves out a documentation generator that costs 2 ms at every start;
+# urfave_cli_no_docs leaves out a documentation generator that slows every start;
 # netgo and osusergo keep name look-ups out of libc, so that the binary can be linked statically.
 TAGS := urfave_cli_no_docs,sqlite_omit_load_extension,netgo,osusergo
 # With -trimpath, what was compiled in one clone need not be compiled again in another.
 export GOFLAGS := -trimpath -tags=$(TAGS)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
-# musl's start asks the processor nothing. glibc's asks it dozens of times about its caches, and on a virtual machine each
-# question is a trip to the hypervisor: measured, 0.6 ms of each start.
+# musl is made for static linking, and starts faster than glibc.
 ifeq ($(origin CC),default)
 BUILD_CC := $(firstword $(shell command -v musl-gcc || command -v cc || command -v gcc))
 else
@@ -33,7 +32,9 @@ endif
 CAN_STATIC := $(shell d=$$(mktemp -d) && echo 'int main(void){return 0;}' >$$d/a.c && \
 	$(or $(BUILD_CC),false) -static -o $$d/a $$d/a.c 2>/dev/null && echo yes; rm -rf "$$d")
 ifeq ($(CAN_STATIC),yes)
+ifneq ($(CGO_ENABLED),0)
 STATIC := -linkmode external -extldflags "-static -Wl,-z,stack-size=1048576"
+endif
 endif
 
 # Extra flags for go test: make test TESTFLAGS=-v
@@ -52,11 +53,14 @@ TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
 
-static-pure: ## the same without a C compiler (SQLite in Go: larger, slower to start)
+static-pure: ## the same without a C compiler (SQLite in Go; the job inherits fewer ignored signals)
 	CGO_ENABLED=0 $(GO) build -ldflags '$(LDFLAGS)' -o '$(OUT)' .
 
-install: build ## into $(PREFIX)/bin
-	install -D -m 0755 lockrun $(DESTDIR)$(PREFIX)/bin/lockrun
+# It builds only if the program is missing or out of date, because sudo often has no Go in its PATH.
+install: ## the program, its manual page, completions and examples, into PREFIX (/usr/local)
+	@if [[ ! -e '$(OUT)' || -n $$(find *.go go.mod backends internal lease -type f -newer '$(OUT)') ]]; then \
+		$(MAKE) build; fi
+	scripts/install '$(OUT)' '$(DESTDIR)$(PREFIX)'
 
 # internal/supervise waits for real deadlines.
 check: fmt vet staticcheck ## the inner loop: the quick tests that need nothing but Go
@@ -72,7 +76,9 @@ lint: fmt vet staticcheck tidy vulncheck ## what needs no test run
 needs: # what the tests use beside Go: installed where that is allowed, else named
 	@scripts/install-test-needs
 	@$(GO) mod download
+	@$(GO) mod download -modfile=tools/go.mod
 	@$(GO) run ./internal/testserver/download
+	@$(GO) run ./compat/releases/download
 
 fmt:
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not gofmt'ed:"; echo "$$out"; exit 1; }
@@ -97,12 +103,18 @@ vulncheck: # govulncheck ends with 3 for a finding, and with something else with
 race: # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
 	$(TEST) -race -count=1 -vet=off $(TESTFLAGS) ./...
 
-purego: # what is different without a C compiler: the SQLite driver, and how children are started
-	CGO_ENABLED=0 $(TEST) -count=1 -short -vet=off $(TESTFLAGS) ./backends/sqlite ./internal/supervise
+# The scripts in which lockrun is killed or frozen.
+GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_
 
-cross: # other systems compile; Windows, where nothing would be protected, is refused by name
+purego: # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
+	CGO_ENABLED=0 $(TEST) -count=1 -short -vet=off $(TESTFLAGS) ./backends/sqlite ./internal/supervise
+	CGO_ENABLED=0 $(TEST) -count=1 -vet=off $(TESTFLAGS) -run 'TestScripts$$/($(GUARD_SCRIPTS))' ./testscripts
+	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/supervise
+
+cross: # other systems compile; on Windows the library does, and the command is refused by name
 	for to in darwin/arm64 freebsd/amd64 linux/arm64; do \
 		CGO_ENABLED=0 GOOS=$${to%/*} GOARCH=$${to#*/} $(GO) build -o /dev/null . ; done
+	GOOS=windows $(GO) build ./lease ./lock
 	{ ! GOOS=windows $(GO) build ./internal/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 
 # It measures an installed copy, because Linux may cache the linker's output in huge pages, which changes time and memory.

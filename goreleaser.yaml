@@ -1,6 +1,6 @@
 # Releases: goreleaser release --clean. The Linux builds need a C compiler for each architecture (Debian: musl-tools for
-# amd64, gcc-aarch64-linux-gnu for arm64), because the driver in C starts faster; the others do without. The Nix expression
-# needs nix-hash (Debian: nix-bin), and is left out without it.
+# amd64, gcc-aarch64-linux-gnu for arm64): for SQLite's C driver, and so that jobs inherit all ignored signals.
+# The Nix expression needs nix-hash (Debian: nix-bin), and is left out without it.
 version: 2
 project_name: lockrun
 
@@ -55,6 +55,7 @@ archives:
     builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:
       - {src: LICENSE, info: &info {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}}
+      - {src: dist-docs/THIRD-PARTY-LICENSES, strip_parent: true, info: *info}
       - {src: README.md, info: *info}
       - {src: CHANGELOG.md, info: *info}
       - {src: docs, info: *info}
@@ -85,6 +86,7 @@ nfpms:
       - {src: dist-docs/_lockrun, dst: /usr/share/zsh/vendor-completions/_lockrun}
       - {src: dist-docs/lockrun.fish, dst: /usr/share/fish/vendor_completions.d/lockrun.fish}
       - {src: LICENSE, dst: /usr/share/doc/lockrun/copyright}
+      - {src: dist-docs/THIRD-PARTY-LICENSES, dst: /usr/share/doc/lockrun/THIRD-PARTY-LICENSES}
       - {src: README.md, dst: /usr/share/doc/lockrun/README.md}
       - {src: CHANGELOG.md, dst: /usr/share/doc/lockrun/CHANGELOG.md}
       - {src: docs/, dst: /usr/share/doc/lockrun/docs/, type: tree}

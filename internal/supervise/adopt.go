@@ -41,6 +41,3 @@ func KillAdopted(child int) {
 		p.Signal(syscall.SIGKILL)
 	}
 }
-
-// Spread does nothing.
-func Spread() {}

@@ -1,0 +1,36 @@
+package testscripts
+
+import (
+	"os"
+	"strconv"
+	"testing"
+)
+
+// A job that survives KILL keeps the embedded store's lock after lockrun has exited. A frozen cgroup (v1) stands in for
+// a dead file server.
+func TestSurvivorKeepsTheLock(t *testing.T) {
+	t.Parallel()
+	cgroup, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
+	if err != nil {
+		t.Skipf("no freezer: %v", err)
+	}
+	t.Cleanup(func() { os.Remove(cgroup) })
+
+	h := newHost(t, "sqlite://"+t.TempDir()+"/store.db", "")
+	run := h.start("--key", "k", "--ttl", "1h", "--grace", "100ms", "--descendants", "kill", "--",
+		"sh", "-c", "sleep 1000 & echo $! >k.pid; until test -e k.go; do sleep 0.02; done")
+	job := &holding{run: run, key: "k"}
+	job.awaitJob()
+
+	state := cgroup + "/freezer.state"
+	write(t, cgroup+"/cgroup.procs", []byte(strconv.Itoa(job.pid)), 0o644)
+	write(t, state, []byte("FROZEN"), 0o644)
+	defer write(t, state, []byte("THAWED"), 0o644)
+	h.await("the process is frozen", func() bool { return h.read(state) == "FROZEN\n" })
+
+	job.release().wants(79)
+	h.lockrun(75, "--key", "k", "--", "true")
+
+	write(t, state, []byte("THAWED"), 0o644)
+	h.lockrun(0, "--key", "k", "--wait", "50s", "--", "true")
+}

@@ -51,7 +51,10 @@ type reading struct {
 func mayHaveForgotten(answers map[int]reading) bool {
 	have := 0
 	for _, a := range answers {
-		if first := a.items[0]; first.Version != "" && strings.HasPrefix(first.Name, "k/") {
+		if !strings.HasPrefix(a.items[0].Name, "k/") {
+			return false
+		}
+		if c, _ := parseCell(a.items[0]); c.Accepted != "" {
 			have++
 		}
 	}
@@ -173,7 +176,7 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 		ballot := q.ballot(read[0], now)
 		cells, err := q.write(ctx, read[0], func(c *cell) { c.Promise = ballot })
 		if err == nil {
-			is, _ = q.newest(cells)
+			is, _ = q.newest(read[0]) // a store that was too slow to promise may know what the others have lost
 			f(&is)
 
 			err = q.accept(ctx, cells, cell{Promise: ballot, Accepted: ballot, Is: is})

@@ -41,24 +41,26 @@ func (b *backend) keepOutput(ctx context.Context, r backends.Record, output stri
 	b.deleteSome(ctx, names[:max(0, len(names)-keptOutputs)])
 }
 
-// readOutputs puts what the runs printed in the place of the names. One that was deleted is empty.
-func (b *backend) readOutputs(ctx context.Context, all []backends.Record) error {
+// readOutputs puts what the runs printed in the place of the names. One that was deleted, or is not wanted, is empty.
+func (r *reporter) readOutputs(ctx context.Context, all []backends.Record) error {
 	var names []string
 	var of []*backends.Record
 	for i := range all {
-		if r := &all[i]; r.Output != "" {
-			names, of = append(names, r.Output), append(of, r)
+		if r.Outputs && all[i].Output != "" {
+			names = append(names, all[i].Output)
+			of = append(of, &all[i])
 		}
+		all[i].Output = ""
 	}
-	if names == nil {
-		return nil
-	}
-	v, err := b.load(ctx, names...)
+
+	v, err := r.load(ctx, names)
 	if err != nil {
 		return err
 	}
-	for i, r := range of {
-		r.Output, _ = strconv.Unquote(string(v.items[i].Data))
+
+	for i, rec := range of {
+		rec.Output, _ = strconv.Unquote(string(v.items[i].Data))
 	}
+
 	return nil
 }

@@ -237,18 +237,3 @@ func (b *backend) queues(ctx context.Context, prefix string) (map[string][]backe
 	}
 	return all, nil
 }
-
-// countWaiting adds the queues to the states of these keys.
-func (b *backend) countWaiting(ctx context.Context, all []backends.State, keys []string) error {
-	prefix := ""
-	if len(keys) == 1 {
-		prefix = escape(keys[0]) + "/"
-	}
-
-	queues, err := b.queues(ctx, prefix)
-	for i := range all {
-		all[i].Queue = queues[all[i].Key]
-		all[i].Waiters = new(len(all[i].Queue))
-	}
-	return err
-}

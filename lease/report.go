@@ -1,182 +1,190 @@
 package lease
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"iter"
 	"slices"
-	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Status counts the waiting runs last, since they come and go.
+var _ backends.Surveyor = (*backend)(nil)
+
 func (b *backend) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
-	docs, at, err := b.documents(ctx, keys...)
-	if err != nil {
-		return nil, b.fail("read the status", err)
-	}
-	if len(keys) == 0 {
-		slices.SortFunc(docs, func(a, b *document) int { return strings.Compare(a.Key, b.Key) })
-	}
-	for _, d := range docs {
-		all = append(all, d.states(at)...)
-	}
-	return all, b.fail("read the status", b.countWaiting(ctx, all, keys))
+	r := &reporter{b: b, Selection: backends.Selection{Keys: keys, Queues: true}}
+	err = r.survey(ctx, func(e *backends.Entry) error {
+		all = append(all, e.States...)
+		return nil
+	})
+
+	return all, b.fail("read the status", err)
 }
 
-// documents loads the documents of the keys, or of all keys.
-func (b *backend) documents(ctx context.Context, keys ...string) (docs []*document, at moment, err error) {
-	names := make([]string, len(keys))
-	for i, key := range keys {
-		names[i] = KeyName(key)
-	}
-	if len(keys) == 0 {
-		if names, err = b.list(ctx, "k/"); err != nil || len(names) == 0 {
-			return nil, at, err
+func (b *backend) History(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
+	r := &reporter{b: b, Selection: backends.Selection{Outputs: true}}
+	err = r.history(ctx, q, func(rec backends.Record) error {
+		all = append(all, rec)
+		return nil
+	})
+
+	return all, b.fail("read the history", err)
+}
+
+func (b *backend) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
+	return sequence(func(emit func(*backends.Entry) error) error {
+		r := &reporter{b: b, Selection: s, timeout: b.timeout}
+		return b.fail("read the status", r.survey(ctx, emit))
+	})
+}
+
+func (b *backend) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
+	return sequence(func(emit func(backends.Record) error) error {
+		r := &reporter{b: b, Selection: s, timeout: b.timeout}
+		return b.fail("read the history", r.history(ctx, q, emit))
+	})
+}
+
+// sequence yields what produce emits, and then its error.
+func sequence[T any](produce func(emit func(T) error) error) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		enough := errors.New("the reader has enough")
+		err := produce(func(v T) error {
+			if yield(v, nil) {
+				return nil
+			}
+			return enough
+		})
+
+		if err != nil && !errors.Is(err, enough) {
+			var none T
+			yield(none, err)
 		}
 	}
-	v, err := b.load(ctx, names...)
+}
+
+// survey emits an entry for each selected key.
+func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error) error {
+	keys, err := r.keys(ctx)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+
+	queues, err := r.queues(ctx)
 	if err != nil {
-		return nil, at, err
+		return err
 	}
-	for i, it := range v.items {
-		if len(keys) == 0 && it.Version == "" {
-			continue
-		}
-		key := ""
-		if len(keys) > 0 {
-			key = keys[i]
-		}
-		d, err := decode(key, it.Data)
+
+	for batch := range slices.Chunk(keys, keysAtOnce) {
+		snapshots, err := r.snapshots(ctx, batch)
 		if err != nil {
-			return nil, at, err
+			return err
 		}
-		docs = append(docs, d)
-	}
-	return docs, b.moment(v), nil
-}
 
-func (b *backend) list(ctx context.Context, prefix string) ([]string, error) {
-	if err := b.open(ctx); err != nil {
-		return nil, err
-	}
-	return b.store.List(ctx, prefix)
-}
-
-// History reads the documents before the pages, see tidy.
-func (b *backend) History(ctx context.Context, q backends.Query) ([]backends.Record, error) {
-	all, err := b.history(ctx, q)
-	if err != nil {
-		return nil, b.fail("read the history", err)
-	}
-	slices.SortStableFunc(all, newest)
-	all = q.Select(all)
-	return all, b.fail("read the history", b.readOutputs(ctx, all))
-}
-
-func newest(a, b backends.Record) int { return b.EndedAt.Compare(a.EndedAt) }
-
-func (b *backend) history(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
-	var keys []string
-	if q.Key != "" {
-		keys = []string{q.Key}
-	}
-	docs, at, err := b.documents(ctx, keys...)
-	if err != nil {
-		return nil, err
-	}
-	refusals, err := b.refusals(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	for _, d := range docs {
-		log, err := b.logged(ctx, d, q)
-		if err != nil {
-			return nil, err
+		entries := make([]*backends.Entry, len(snapshots))
+		trails := make([][]*trail, len(snapshots))
+		for i, s := range snapshots {
+			entries[i] = r.entry(s, queues[s.Key])
+			if r.History != nil {
+				trails[i] = r.trailsTo(s, r.History(entries[i], len(keys)))
+			}
 		}
-		all = append(all, d.history(log, b.keep, at)...)
-		some := slices.DeleteFunc(refusals[d.Key], func(r backends.Record) bool { return tooOld(r, b.keep, at) })
-		slices.SortFunc(some, newest)
-		all = append(all, some[:min(len(some), cmp.Or(d.Log.Runs, b.keep.Runs))]...)
+
+		if err := r.emitWithRecords(ctx, entries, trails, emit); err != nil {
+			return err
+		}
 	}
-	for i := range all {
-		all[i].Backend = cmp.Or(all[i].Backend, b.Name())
-	}
-	return all, nil
+
+	return nil
 }
 
-// logged returns the records of finished runs that q may ask for, oldest first. It reads the newest pages first, and stops when there
-// are enough, or at a page without anything new.
-func (b *backend) logged(ctx context.Context, d *document, q backends.Query) (all []backends.Record, err error) {
-	if !asks(q, false) {
+// queues returns the waiting runs of the selected keys.
+func (r *reporter) queues(ctx context.Context) (map[string][]backends.Queued, error) {
+	if !r.Queues {
 		return nil, nil
 	}
-	for _, l := range d.Log.recent {
-		all = append(all, parse(l))
+
+	if len(r.Keys) == 1 {
+		return r.b.queues(ctx, escape(r.Keys[0])+"/")
 	}
-	names, oldest, n := pageNames(d), all[:min(len(all), pageSize)], 4
-	if q.Since.IsZero() && q.Limit == 0 {
-		n = len(names)
-	}
-	for ; len(names) > 0 && slices.ContainsFunc(oldest, func(r backends.Record) bool { return !r.EndedAt.Before(q.Since) }) && !enough(q, all); n *= 4 {
-		cut := max(0, len(names)-n)
-		v, err := b.load(ctx, names[cut:]...)
-		if err != nil {
-			return nil, err
-		}
-		all, oldest, names = append(records(v.items), all...), records(v.items[:1]), names[:cut]
-	}
-	return all, nil
+	return r.b.queues(ctx, escape(r.Prefix))
 }
 
-// asks reports whether q asks for refusals, or for runs.
-func asks(q backends.Query, refusals bool) bool {
-	return q.Outcomes == nil || slices.ContainsFunc(q.Outcomes, func(o backends.Outcome) bool { return o.Refusal() == refusals })
-}
-
-// enough reports whether q gets as many records as it asks for. A few more may be there twice, see history.
-func enough(q backends.Query, all []backends.Record) bool {
-	n := 0
-	for _, r := range all {
-		if q.Matches(r) {
-			n++
+// entry describes a key by its document alone.
+func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
+	e := &backends.Entry{Key: s.Key, Known: s.known, At: s.at.now, States: s.states(s.at)}
+	if r.Queues {
+		for i := range e.States {
+			e.States[i].Queue = queue
+			e.States[i].Waiters = new(len(queue))
 		}
 	}
-	return q.Limit > 0 && n >= q.Limit+pageSize
+
+	e.Recent = slices.Concat(s.crashes, s.runs)
+	if good := s.olderSuccess(); good != nil {
+		e.Recent = append(e.Recent, *good)
+	}
+	if s.Log.Unanswered != nil {
+		e.Recent = append(e.Recent, *s.Log.Unanswered)
+	}
+	for i := range e.Recent {
+		e.Recent[i].Output = ""
+	}
+	slices.SortStableFunc(e.Recent, backends.NewestFirst)
+
+	revision := fnv.New64a()
+	fmt.Fprint(revision, s.Token, len(s.crashes), s.Log.recent)
+	e.Revision = revision.Sum64()
+
+	return e
 }
 
-// refusals returns the refusals that q may ask for, by key.
-func (b *backend) refusals(ctx context.Context, q backends.Query) (map[string][]backends.Record, error) {
-	if !asks(q, true) {
-		return nil, nil
+// trailsTo returns the trails that lead to this depth.
+func (r *reporter) trailsTo(s *snapshot, depth backends.Depth) (all []*trail) {
+	query := func(since *time.Time) backends.Query { return backends.Query{Since: *since, Limit: depth.Limit} }
+
+	if depth.Runs != nil {
+		all = append(all, r.runsOf(s, query(depth.Runs)))
 	}
-	prefix := "s/"
-	if q.Key != "" {
-		prefix = skipName(q.Key, "")
+	if depth.Refusals != nil {
+		all = append(all, r.refusalsOf(s, query(depth.Refusals)))
 	}
-	names, err := b.list(ctx, prefix)
-	if err != nil {
-		return nil, err
+
+	return all
+}
+
+// emitWithRecords reads the trails of each entry, and emits it. All trails take their first step together, which is
+// the only one for most keys of a large store.
+func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entry, trails [][]*trail,
+	emit func(*backends.Entry) error) error {
+	if err := r.listRefusals(ctx, slices.Concat(trails...)); err != nil {
+		return err
 	}
-	if !q.Since.IsZero() {
-		first := timeName(q.Since)
-		names = slices.DeleteFunc(names, func(name string) bool { return name[strings.LastIndexByte(name, '/')+1:] < first })
+	if err := r.advance(ctx, slices.Concat(trails...)...); err != nil {
+		return err
 	}
-	most := b.keep.Runs
-	if q.Limit > 0 && (q.Outcomes == nil || len(q.Outcomes) == len(backends.Refusals) && !asks(q, false)) {
-		most = min(most, q.Limit)
-	}
-	if q.Key != "" && len(names) > most {
-		slices.Sort(names)
-		names = names[len(names)-most:]
-	}
-	v, err := b.load(ctx, names...)
-	all := map[string][]backends.Record{}
-	for _, it := range v.items {
-		if it.Version != "" {
-			r := parse(string(it.Data))
-			all[r.Key] = append(all[r.Key], r)
+
+	for i, e := range entries {
+		for _, t := range trails[i] {
+			found, err := r.drain(ctx, t)
+			if err != nil {
+				return err
+			}
+			e.Records = append(e.Records, found...)
 		}
+		slices.SortStableFunc(e.Records, backends.NewestFirst)
+
+		if err := r.readOutputs(ctx, e.Records); err != nil {
+			return err
+		}
+		if err := emit(e); err != nil {
+			return err
+		}
+		entries[i], trails[i] = nil, nil // long histories need not be in memory together
 	}
-	return all, err
+
+	return nil
 }

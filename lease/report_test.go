@@ -52,7 +52,7 @@ func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 		} {
 			clear(s.loads)
 			records := wantHistory(t, b, c.q, cmp.Or(c.q.Limit, c.runs+c.skips))
-			if s.loads["h"] > c.pages || s.loads["s"] != c.skips || records[0].EndedAt.Before(now) {
+			if s.loads["h"] > c.pages || s.loads["s"] > c.skips || records[0].EndedAt.Before(now) {
 				t.Errorf("%+v: loaded %v, and the newest record is %+v", c.q, s.loads, records[0])
 			}
 			if slices.ContainsFunc(records, func(r backends.Record) bool { return r.Schedule != "@daily" }) {

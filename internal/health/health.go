@@ -1,0 +1,118 @@
+// Package health judges whether a job needs a look. The page, status, check and the metrics all show this judgement.
+//
+// It needs only a key's leases and its last few runs, which one read of the store yields.
+package health
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Health is the judgement in one word. The words are part of the contract with users.
+type Health string
+
+// A job keeps its health until it runs, is paused or is forgotten. Time alone never heals it.
+const (
+	OK     Health = "ok"
+	Failed Health = "failed" // its last run went wrong
+	Late   Health = "late"   // it should have started
+	Slow   Health = "slow"   // it has been running for much longer than usual
+	Paused Health = "paused" // an operator already knows
+)
+
+// Good reports whether the job needs no look.
+func (h Health) Good() bool { return h == OK || h == Paused }
+
+// Verdict is the judgement of one job, with the facts behind it.
+type Verdict struct {
+	Health Health
+	Since  time.Time        // when the trouble began
+	Last   *backends.Record // the newest run that has ended, or nil
+	Next   time.Time        // the next tick of its schedule that no pause covers; zero if there is none
+	Every  time.Duration    // usual time between starts; 0 if unknown
+	Usual  time.Duration    // usual duration of a run; 0 if unknown
+}
+
+// Judge returns the verdict on a key at the time it was read.
+func Judge(e *backends.Entry) Verdict {
+	h := habitsOf(e)
+	running, pause := e.Running(), PauseOf(e)
+
+	v := Verdict{Health: OK, Next: h.next(e.At, pause), Every: h.every, Usual: h.usual}
+	if len(e.Recent) > 0 {
+		v.Last = new(e.Recent[0])
+	}
+
+	switch {
+	case pause != nil:
+		v.Health = Paused
+	case v.Last != nil && Bad(v.Last) && !handedOver(e):
+		v.Health, v.Since = Failed, failingSince(e.Recent)
+	case len(running) > 0:
+		first := slices.MinFunc(running, func(a, b backends.State) int { return a.AcquiredAt.Compare(*b.AcquiredAt) })
+		if h.longest > 0 && e.At.Sub(*first.AcquiredAt) > max(2*h.longest, time.Minute) {
+			v.Health, v.Since = Slow, *first.AcquiredAt
+		}
+	case !h.due.IsZero() && e.At.Sub(h.due) > h.slack():
+		v.Health, v.Since = Late, h.due
+	}
+
+	return v
+}
+
+// PauseOf returns the key's pause, or nil.
+func PauseOf(e *backends.Entry) *backends.State {
+	if e.States[0].State == backends.Paused {
+		return &e.States[0]
+	}
+	return e.States[0].Pause
+}
+
+// Bad reports whether a run went wrong. Skips are normal, and a stop is what somebody asked for.
+func Bad(r *backends.Record) bool {
+	switch r.Outcome {
+	case backends.Succeeded, backends.Skipped, backends.Done, backends.Stopped:
+		return false
+	}
+	return true
+}
+
+// Started reports whether a run started its command.
+func Started(r *backends.Record) bool {
+	return !r.Outcome.Refusal() && r.Outcome != backends.NotStarted
+}
+
+func failingSince(runs []backends.Record) (since time.Time) {
+	for _, r := range runs {
+		if !Bad(&r) {
+			break
+		}
+		since = r.StartedAt
+	}
+
+	return since
+}
+
+const (
+	handoverTime = time.Minute // a successor that starts later is just the next run
+	provenAfter  = time.Hour   // a service that failed has recovered once its successor has run this long
+)
+
+// handedOver reports whether another run carries on for the last one. A service never succeeds, so that has to do.
+func handedOver(e *backends.Entry) bool {
+	last := &e.Recent[0]
+	askedToEnd := last.Signal != "" && last.Outcome == backends.Failed
+	if askedToEnd && len(e.States[0].Queue) > 0 {
+		return true
+	}
+
+	cutOff := slices.Contains([]backends.Outcome{backends.Crashed, backends.Lost, backends.Unlocked}, last.Outcome)
+
+	return slices.ContainsFunc(e.Running(), func(s backends.State) bool {
+		prompt := s.AcquiredAt.Sub(last.EndedAt) < handoverTime
+		proven := last.Schedule == "" && e.At.Sub(last.EndedAt) > provenAfter
+		return s.Token > last.Token && (askedToEnd || prompt && (cutOff || proven))
+	})
+}

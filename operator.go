@@ -3,14 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
-	"log"
-	"net"
-	"net/http"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -18,8 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/doctor"
 	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/show"
-	"github.com/lockrun/lockrun/internal/ui"
-	"github.com/lockrun/lockrun/internal/web"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -38,6 +31,33 @@ func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int
 	return exitAs(c.cfg, code)
 }
 
+// openOne opens one of the stores that the configuration names.
+func (c *call) openOne(st config.Store) (backends.Backend, error) {
+	cfg := *c.cfg
+	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{st}, nil, nil
+
+	return c.open(&cfg)
+}
+
+// request calls do within the backend timeout.
+func (c *call) request(do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
+	defer cancel()
+
+	return do(ctx)
+}
+
+// requestOn opens a store for one request.
+func (c *call) requestOn(st config.Store, do func(context.Context, backends.Backend) error) error {
+	b, err := c.openOne(st)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+
+	return c.request(func(ctx context.Context) error { return do(ctx, b) })
+}
+
 // failed prints an error and returns its exit code.
 func (c *call) failed(err error) int {
 	if c.cfg.Key != "" {
@@ -46,34 +66,6 @@ func (c *call) failed(err error) int {
 		c.ui.Err("%v", err)
 	}
 	return exitAs(c.cfg, codeOf(err))
-}
-
-func (c *call) page() *show.Page { return show.NewPage(c.io.Out, c.io.Env, c.cfg.JSON) }
-
-// show prints the answer of ask, and exits 1 if the answer is no.
-func (c *call) show(ask func(context.Context, backends.Backend, *config.Config, *show.Page) (bool, error)) int {
-	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		p, code := c.page(), codeOK
-		yes, err := ask(ctx, b, c.cfg, p)
-		if err != nil {
-			return 0, err
-		}
-		if !yes {
-			code = codeNo
-		}
-		return c.printed(p.Flush(), code), nil
-	})
-}
-
-// doLogs prints the last output of a run that did not succeed.
-func doLogs(c *call) int {
-	return c.show(func(ctx context.Context, b backends.Backend, cfg *config.Config, p *show.Page) (bool, error) {
-		found, err := show.Logs(ctx, b, cfg, p)
-		if err == nil && !found {
-			c.ui.Err("no output was kept for %q; to keep what failed runs print, use --keep-output 16KB", cfg.Keys[0])
-		}
-		return found, err
-	})
 }
 
 // doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
@@ -99,64 +91,19 @@ func timingOf(cfg *config.Config) doctor.Timing {
 	return doctor.Timing{Every: t.Heartbeat, Grace: t.Grace, Term: t.Deadlines(0).Stop}
 }
 
-// doServe serves the web page until TERM or INT.
-func doServe(c *call) int {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	b, err := c.open(c.cfg)
-	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // other errors may be temporary, and the page shows them
-		return c.failed(err)
-	}
-	if err == nil {
-		_ = b.Close() // the page opens its own
-	}
-	if err := c.serve(ctx); !errors.Is(err, http.ErrServerClosed) {
-		c.ui.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
-		return codeNo
-	}
-	return codeOK
-}
-
-func (c *call) serve(ctx context.Context) error {
-	l, err := net.Listen("tcp", c.cfg.Listen)
-	if err != nil {
-		return err
-	}
-	if a, ok := l.Addr().(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
-		c.ui.Warn("everybody who can reach %s can read the page: it has no login", l.Addr())
-	}
-	c.ui.Notice("the page is at http://%s/", l.Addr())
-	s := &http.Server{
-		Handler: web.New(ctx, c.pageOptions()), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
-		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
-	}
-	context.AfterFunc(ctx, func() { _ = s.Close() })
-	return s.Serve(l)
-}
-
-// doMetrics prints what the page has at /metrics.
-func doMetrics(c *call) int {
-	var text strings.Builder
-	if err := web.WriteMetrics(context.Background(), c.pageOptions(), &text); err != nil {
-		return c.failed(err)
-	}
-	p := c.page()
-	p.Untrusted(text.String())
-	return c.printed(p.Flush(), codeOK)
-}
-
-func (c *call) pageOptions() web.Options {
-	return web.Options{
-		Open:    func() (web.Source, error) { return c.open(c.cfg) },
-		Timeout: c.cfg.BackendTimeout, Zone: time.Local,
-	}
-}
-
 // doUnlock breaks a lease.
 func doUnlock(c *call) int {
 	key := c.cfg.Keys[0]
 	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		broken, err := b.Break(ctx, key, c.cfg.Token, "broken by "+c.operator())
+		reason := "broken by " + c.operator()
+		broken, err := b.Break(ctx, key, c.cfg.Token, reason)
+		if c.cfg.Fallback != nil {
+			more := c.unlockFallback(broken, reason)
+			if len(more) > 0 && errors.Is(err, backends.ErrNotHeld) {
+				broken, err = more, nil
+			}
+		}
+
 		switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 		case notHeld && c.cfg.Token == 0:
 			c.ui.Err("nothing to unlock: %q is not held", key)
@@ -167,42 +114,57 @@ func doUnlock(c *call) int {
 		case err != nil:
 			return 0, err
 		}
+
 		for _, s := range broken {
 			c.ui.Notice("unlocked %q; the job on %s is stopped at its next heartbeat", key, s.Holder)
+			if c.cfg.Record != nil && !s.Ended {
+				c.recordUnlock(s, b.Name(), reason)
+			}
 		}
 		return codeOK, nil
 	})
 }
 
-// doPause keeps a key from being acquired.
-func doPause(c *call) int {
-	p := backends.Pause{By: c.operator(), Reason: c.cfg.Reason, For: c.cfg.For}
-	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		if err := b.Pause(ctx, c.cfg.Keys[0], p); err != nil {
-			return 0, err
+// unlockFallback breaks the fallback's leases that were asked for, and those that the broken runs hold there.
+func (c *call) unlockFallback(broken []backends.State, reason string) (more []backends.State) {
+	err := c.requestOn(*c.cfg.Fallback, func(ctx context.Context, b backends.Backend) error {
+		states, err := b.Status(ctx, c.cfg.Keys[0])
+		for _, s := range states {
+			beside := slices.ContainsFunc(broken, func(o backends.State) bool { return survey.SameHolder(o, s) })
+			meant := beside || c.cfg.Token == 0 || c.cfg.Token == s.Token
+			if s.State != backends.Held || !meant {
+				continue
+			}
+
+			some, err := b.Break(ctx, s.Key, s.Token, reason)
+			if err != nil && !errors.Is(err, backends.ErrNotHeld) {
+				return err
+			}
+			more = append(more, some...)
 		}
-		until := "until it is resumed"
-		if p.For > 0 {
-			until = "for " + ui.Duration(p.For)
-		}
-		c.ui.Notice("paused: runs of %q are skipped %s", c.cfg.Keys[0], until)
-		return codeOK, nil
+		return err
 	})
+
+	if err != nil {
+		c.ui.Warn("the fallback's lease may still be held: %v", err)
+	}
+
+	return more
 }
 
-// doResume ends a pause.
-func doResume(c *call) int {
-	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		err := b.Resume(ctx, c.cfg.Keys[0])
-		if errors.Is(err, backends.ErrNotHeld) {
-			c.ui.Err("nothing to resume: %q is not paused", c.cfg.Keys[0])
-			return codeNo, nil
-		}
-		if err == nil {
-			c.ui.Notice("resumed: %q can run again", c.cfg.Keys[0])
-		}
-		return codeOK, err
+// recordUnlock tells the --record store of a broken lease, since its holder may be gone.
+func (c *call) recordUnlock(s backends.State, store, reason string) {
+	err := c.requestOn(*c.cfg.Record, func(ctx context.Context, b backends.Backend) error {
+		return b.Record(ctx, backends.Record{
+			Key: s.Key, RunID: s.RunID, Schedule: s.Schedule, Zone: s.Zone, Attempt: s.Attempt,
+			Holder: s.Holder, Host: s.Host, PID: s.PID, Token: s.Token, Slot: s.Slot,
+			Outcome: backends.Unlocked, Reason: reason, StartedAt: *s.AcquiredAt, Backend: store,
+		})
 	})
+
+	if err != nil {
+		c.ui.Warn("the lease is broken, but the --record store does not say so: %v", err)
+	}
 }
 
 // operator returns the name to record for a pause or an unlock.
@@ -218,38 +180,72 @@ func (c *call) operator() string {
 	return c.cfg.Holder
 }
 
-// doInit creates what each backend needs, or shows it.
+// doInit creates what each backend and the --record store need, or shows it.
 func doInit(c *call) int {
-	for _, st := range c.cfg.Backends {
-		one, cfg := *c, *c.cfg
-		one.cfg, cfg.Backends = &cfg, []config.Store{st}
-		if code := one.withBackend(one.initStore); code != codeOK {
+	stores := slices.Clone(c.cfg.Backends)
+	if r := c.cfg.Record; r != nil && !slices.ContainsFunc(stores, func(st config.Store) bool { return st.URL == r.URL }) {
+		stores = append(stores, *r)
+	}
+
+	for _, st := range stores {
+		code := c.initStore(st)
+		if code != codeOK {
 			return code
 		}
 	}
+
 	return codeOK
 }
 
-func (c *call) initStore(ctx context.Context, b backends.Backend) (int, error) {
+func (c *call) initStore(st config.Store) int {
+	b, err := c.openOne(st)
+	if err != nil {
+		return c.failed(err)
+	}
+	defer b.Close()
+
 	in, ok := b.(backends.Initer)
 	switch {
 	case !ok && c.cfg.Print:
-		return c.print(b.Name() + " needs nothing to be created\n"), nil
+		return c.print(b.Name() + " needs nothing to be created\n")
 	case !ok:
 		c.ui.Notice("%s needs nothing to be created", b.Name())
-		return codeOK, nil
+		return codeOK
 	case c.cfg.Print:
-		return c.print(strings.TrimSuffix(in.InitPlan(), "\n") + "\n"), nil
+		return c.print(strings.TrimSuffix(in.InitPlan(), "\n") + "\n")
 	}
-	err := in.Init(ctx)
-	if err == nil {
-		c.ui.Notice("%s is ready", b.Name())
+
+	if err := c.create(b, in); err != nil {
+		return c.failed(err)
 	}
-	return codeOK, err
+	c.ui.Notice("%s is ready", b.Name())
+
+	return codeOK
 }
 
-func doStatus(c *call) int { return c.show(show.Status) }
+// createTime is how long a store may take to create a table.
+const createTime = 2 * time.Minute
 
-func doHistory(c *call) int { return c.show(show.History) }
+// create gives a store that answers the time it needs. One that does not gets only the backend timeout.
+func (c *call) create(b backends.Backend, in backends.Initer) error {
+	first, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
+	defer cancel()
 
-func doCheck(c *call) int { return c.show(show.Check) }
+	_, err := b.Now(first)
+	if err != nil && !backends.IsPermanent(err) { // "no such table" is an answer
+		if backends.Ended(first) != nil {
+			return err
+		}
+		return in.Init(first)
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.cfg.BackendTimeout))
+	defer cancel()
+
+	slow := time.AfterFunc(backends.DefaultTimeout, func() {
+		c.ui.Notice("%s is still being created; this may take two minutes", b.Name())
+	})
+	defer slow.Stop()
+
+	return in.Init(ctx)
+}

@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/lease"
 )
 
 func TestStatusOfSlotsAndOddKeys(t *testing.T) {
@@ -61,7 +63,7 @@ func TestHistory(t *testing.T) {
 
 func TestPauseTakesItsOptionsFromVariables(t *testing.T) {
 	_, open := inMemory()
-	invoke(t, open, []string{"LOCKRUN_FOR=1h", "LOCKRUN_REASON=disk swap"}, "pause", "k", "-v").want(t, 0, "skipped for 1h")
+	invoke(t, open, []string{"LOCKRUN_FOR=1h", "LOCKRUN_REASON=disk swap"}, "pause", "k", "-v").want(t, 0, "never seen", "skipped for 1h")
 	if got := invoke(t, open, nil, "status", "k"); !strings.Contains(got.out, "disk swap") {
 		t.Errorf("%+v", got)
 	}
@@ -102,7 +104,7 @@ func TestInit(t *testing.T) {
 func TestAgesFollowTheStoresClock(t *testing.T) {
 	now := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	_, open := withClock(func() time.Time { return now })
-	for _, line := range []string{"acquire --key a --ttl 1h", "pause b --for 1h", "pause c"} {
+	for _, line := range []string{"acquire --key a --ttl 1h", "pause b -q --for 1h", "pause c -q"} {
 		invoke(t, open, nil, strings.Fields(line)...).want(t, 0)
 	}
 	now = now.Add(7 * time.Minute)
@@ -133,4 +135,61 @@ func TestCheckWantsARecentSuccess(t *testing.T) {
 		"extract", "other", "--succeeded-within", "12h")
 	taken(t, s, backends.Request{Key: "never", Holder: "web-2"})
 	check(1, "never has not succeeded within 1d: no success is known, no run has ended since, held by web-2 now\n", "never", "--succeeded-within", "1d")
+}
+
+func TestReportsWarnOfANewerKey(t *testing.T) {
+	s, open := inMemory()
+	ran(t, s, "readable", backends.End{Outcome: backends.Succeeded})
+	_, _, _ = s.Swap(t.Context(), lease.KeyName("new"), "", []byte(`{"lockrun":2}`))
+
+	for _, verb := range []string{"status", "history", "metrics"} {
+		got := invoke(t, open, nil, verb)
+		got.want(t, 0, `left out "new".*upgrade lockrun`)
+		if !strings.Contains(got.out, "readable") {
+			t.Errorf("%s printed %q", verb, got.out)
+		}
+	}
+}
+
+func TestStatusNamesALocalStore(t *testing.T) {
+	_, open := inMemory()
+
+	invoke(t, open, nil, "status", "-v").want(t, 0, "this host and user only")
+	invoke(t, open, nil, "status", "-v", "-b", "redis://127.0.0.1:1").want(t, 0)
+	invoke(t, open, nil, "status").want(t, 0)
+}
+
+// slowTable takes a minute to be created, and answers a read after some time.
+type slowTable struct {
+	examined
+	answer time.Duration
+}
+
+func (s *slowTable) Now(ctx context.Context) (time.Time, error) {
+	if !backends.Sleep(ctx, s.answer) {
+		return time.Time{}, ctx.Err()
+	}
+	return time.Time{}, backends.Permanent("no such table", "run lockrun init")
+}
+
+func (s *slowTable) Init(ctx context.Context) error {
+	backends.Sleep(ctx, time.Minute)
+	return ctx.Err()
+}
+
+func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := inMemory()
+		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
+		c := &call{cfg: cfg, ui: newUI(cfg, nil)}
+
+		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
+			table, began := &slowTable{examined: examined{Backend: s.Open()}, answer: answer}, time.Now()
+
+			err := c.create(table, table)
+			if time.Since(began) != want || (err == nil) != (answer == 0) {
+				t.Errorf("with an answer after %v, init ends after %v with %v", answer, time.Since(began), err)
+			}
+		}
+	})
 }

@@ -2,187 +2,162 @@
 package metrics
 
 import (
-	"fmt"
-	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/survey"
 )
 
-// families defines all metrics, in the order in which they are written.
-var families = []struct{ name, kind, help string }{
-	{"lockrun_runs_total", "counter", "Runs by outcome, including refused ones."},
-	{"lockrun_wait_duration_seconds", "histogram", "Time that runs waited for a held lease."},
-	{"lockrun_hold_duration_seconds", "histogram", "Time that leases were held, from the grant to the end of the run."},
-	{"lockrun_takeovers_total", "counter", "Leases taken after the previous holder crashed."},
-	{"lockrun_last_success_timestamp_seconds", "gauge", "When the last successful run ended, by the store's clock."},
-	{"lockrun_last_exit_code", "gauge", "Exit code of the last command that ended."},
-	{"lockrun_held", "gauge", "Slots of the key that are held now."},
-	{"lockrun_expires_timestamp_seconds", "gauge", "When the first held lease expires unless it is renewed, by the store's clock."},
-	{"lockrun_waiters", "gauge", "Runs that are waiting for the lease."},
-}
-
-// Names returns the names of all metrics.
-func Names() (names []string) {
-	for _, f := range families {
-		names = append(names, f.name)
-	}
-	return names
-}
-
-// Upper bounds of the histogram buckets, in seconds.
-var (
-	waitBounds = []float64{0, .1, 1, 5, 15, 60, 300, 900, 3600, 14400}
-	holdBounds = []float64{.1, 1, 5, 15, 60, 300, 900, 1800, 3600, 7200, 14400, 43200, 86400}
-)
-
-// Set holds the metrics of all keys. The zero value is ready, and safe for concurrent use.
+// Set holds the metrics of all jobs. A job is a key, or a group of keys. The zero value is ready.
 type Set struct {
-	mu   sync.Mutex
-	keys map[string]*series
+	jobs    map[string]*series
+	crashed map[string][]int64 // by key, the tokens of expired leases that nobody has taken over yet
 }
 
-// series holds the metrics of one key.
+// series holds the metrics of one job. There may be 100,000, so it is small.
 type series struct {
-	runs       map[backends.Outcome]int
-	wait, hold histogram
-	values     map[string]float64 // the other metrics, by name; absent if unknown
-	exitedAt   time.Time          // when the run with the last exit code ended
-	crashed    []int64            // tokens of expired leases that nobody has taken over yet
+	runs               [16]uint32 // in the order of backends.Outcomes
+	wait, hold         histogram
+	takeovers, blocked uint32
+	succeededAt        float64 // 0 if unknown, like all times here
+	exitedAt           float64
+	exitCode           int
+	gauges
 }
 
-func (s *Set) of(key string) *series {
-	if s.keys == nil {
-		s.keys = map[string]*series{}
-	}
-	if s.keys[key] == nil {
-		s.keys[key] = &series{runs: map[backends.Outcome]int{}, wait: newHistogram(waitBounds), hold: newHistogram(holdBounds),
-			values: map[string]float64{"lockrun_takeovers_total": 0}}
-	}
-	return s.keys[key]
+// gauges describe the present. Each reading of the store sets them anew.
+type gauges struct {
+	held, waiters   uint32
+	expiresAt       float64
+	read, unhealthy bool
 }
 
-// Add counts a run. If r corrects a record that was already counted (crashed, then lost), only its new outcome is added.
-func (s *Set) Add(r *backends.Record, correction bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	k := s.of(r.Key)
-	k.runs[r.Outcome]++
-	if correction {
+// Begin starts a new reading of the store.
+func (s *Set) Begin() {
+	for _, job := range s.jobs {
+		job.gauges = gauges{}
+	}
+}
+
+// Add counts a key and its news towards a job.
+func (s *Set) Add(name string, e *backends.Entry, news []survey.News, healthy bool) {
+	if s.jobs == nil {
+		s.jobs, s.crashed = map[string]*series{}, map[string][]int64{}
+	}
+	if s.jobs[name] == nil {
+		s.jobs[name] = &series{}
+	}
+	job := s.jobs[name]
+
+	for _, n := range news {
+		job.count(n)
+		if n.Outcome == backends.Crashed {
+			s.crashed[e.Key] = append(s.crashed[e.Key], n.Token)
+		}
+		if blocked(n.Record, e) {
+			job.blocked++
+		}
+	}
+
+	for i := range e.Recent {
+		job.remember(&e.Recent[i])
+	}
+	job.takeovers += s.takeovers(e)
+	job.gauges.add(e, healthy)
+}
+
+// End drops the jobs that a complete reading did not find. It returns a copy to print while the next one goes on.
+func (s *Set) End() *Set {
+	maps.DeleteFunc(s.jobs, func(_ string, job *series) bool { return !job.read })
+
+	frozen := &Set{jobs: make(map[string]*series, len(s.jobs))}
+	for name, job := range s.jobs {
+		frozen.jobs[name] = new(*job)
+	}
+
+	return frozen
+}
+
+// count adds a run. Of a correction (crashed, then lost) it adds only the new outcome.
+func (job *series) count(n survey.News) {
+	if i := slices.Index(backends.Outcomes, n.Outcome); i >= 0 {
+		job.runs[i]++
+	}
+	if n.Correction {
 		return
 	}
-	k.wait.observe(r.Waited)
-	if r.Token != 0 {
-		k.hold.observe(r.EndedAt.Sub(r.StartedAt))
-	}
-	if r.ExitCode != nil && !r.EndedAt.Before(k.exitedAt) {
-		k.values["lockrun_last_exit_code"], k.exitedAt = float64(*r.ExitCode), r.EndedAt
-	}
-	switch r.Outcome {
-	case backends.Succeeded:
-		const name = "lockrun_last_success_timestamp_seconds"
-		k.values[name] = max(k.values[name], seconds(r.EndedAt))
-	case backends.Crashed:
-		k.crashed = append(k.crashed, r.Token)
+
+	job.remember(n.Record)
+	job.wait.observe(waitBounds, n.Waited)
+	if n.Token != 0 {
+		job.hold.observe(holdBounds, n.EndedAt.Sub(n.StartedAt))
 	}
 }
 
-// SetStates updates the lease metrics. The slots of a key must be adjacent, as Backend.Status returns them.
-func (s *Set) SetStates(states []backends.State) {
-	const expires = "lockrun_expires_timestamp_seconds"
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i, state := range states {
-		k := s.of(state.Key)
-		if i == 0 || states[i-1].Key != state.Key {
-			k.values["lockrun_held"] = 0
-			delete(k.values, expires)
-			delete(k.values, "lockrun_waiters")
-		}
-		if state.Waiters != nil {
-			k.values["lockrun_waiters"] = float64(*state.Waiters)
-		}
-		if state.State == backends.Held {
-			k.values["lockrun_held"]++
-			if first, known := k.values[expires]; state.ExpiresAt != nil && (!known || seconds(*state.ExpiresAt) < first) {
-				k.values[expires] = seconds(*state.ExpiresAt)
-			}
-		}
-		// A higher token means that the key was taken after the crash.
-		before := len(k.crashed)
-		k.crashed = slices.DeleteFunc(k.crashed, func(token int64) bool { return token < state.Token })
-		k.values["lockrun_takeovers_total"] += float64(before - len(k.crashed))
+// remember keeps the last success and the last exit code.
+func (job *series) remember(r *backends.Record) {
+	ended := seconds(r.EndedAt)
+	if r.ExitCode != nil && ended > job.exitedAt {
+		job.exitCode, job.exitedAt = *r.ExitCode, ended
+	}
+	if r.Outcome == backends.Succeeded {
+		job.succeededAt = max(job.succeededAt, ended)
 	}
 }
 
-// Print writes the set, sorted by key. It ignores write errors and blocks updates, so w should be a buffer.
-func (s *Set) Print(w io.Writer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	keys := slices.Sorted(maps.Keys(s.keys))
-	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-	for _, f := range families {
-		header := fmt.Sprintf("# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.name, f.help, f.kind) // only if a sample follows
-		for _, key := range keys {
-			s.keys[key].samples(f.name, func(suffix, label string, v float64) {
-				fmt.Fprintf(w, "%s%s%s{key=\"%s\"%s} %s\n", header, f.name, suffix, escape.Replace(key), label, number(v))
-				header = ""
-			})
+// takeovers returns how many crashes of a key a higher token has followed since the last call.
+func (s *Set) takeovers(e *backends.Entry) uint32 {
+	before := len(s.crashed[e.Key])
+	left := slices.DeleteFunc(s.crashed[e.Key], func(token int64) bool {
+		return slices.ContainsFunc(e.States, func(state backends.State) bool { return state.Token > token })
+	})
+
+	delete(s.crashed, e.Key)
+	if len(left) > 0 {
+		s.crashed[e.Key] = left
+	}
+
+	return uint32(before - len(left))
+}
+
+func (g *gauges) add(e *backends.Entry, healthy bool) {
+	g.read = true
+	g.unhealthy = g.unhealthy || !healthy
+	g.waiters += uint32(len(e.States[0].Queue))
+
+	for _, s := range e.States {
+		if s.State != backends.Held {
+			continue
+		}
+
+		g.held++
+		if g.expiresAt == 0 || seconds(*s.ExpiresAt) < g.expiresAt {
+			g.expiresAt = seconds(*s.ExpiresAt)
 		}
 	}
 }
 
-func (k *series) samples(name string, emit func(suffix, label string, v float64)) {
-	switch name {
-	case "lockrun_runs_total":
-		for _, o := range backends.Outcomes { // even at 0: a counter that first appears at 1 shows no increase, so no alert would fire
-			emit("", `,outcome="`+string(o)+`"`, float64(k.runs[o]))
-		}
-	case "lockrun_wait_duration_seconds":
-		k.wait.samples(emit)
-	case "lockrun_hold_duration_seconds":
-		k.hold.samples(emit)
-	default:
-		if v, known := k.values[name]; known {
-			emit("", "", v)
-		}
+// together is how far apart hosts start the same cron line.
+const together = 30 * time.Second
+
+// blocked reports whether a run was skipped because an earlier one still had the lease. If several hosts start the same
+// run, all but one are skipped as well, but nothing is lost.
+func blocked(r *backends.Record, e *backends.Entry) bool {
+	held := r.Outcome == backends.Skipped && strings.HasPrefix(r.Reason, "held by ")
+	if !held || strings.HasSuffix(r.Reason, backends.SameRun) || strings.HasSuffix(r.Reason, backends.MinimumHold) {
+		return false
 	}
-}
 
-type histogram struct {
-	bounds, buckets []float64 // buckets are cumulative
-	sum, count      float64
-}
-
-func newHistogram(bounds []float64) histogram {
-	return histogram{bounds: bounds, buckets: make([]float64, len(bounds))}
-}
-
-func (h *histogram) observe(d time.Duration) {
-	v := max(d, 0).Seconds() // the clock may have been set back
-	h.sum += v
-	h.count++
-	for i, bound := range h.bounds {
-		if v <= bound {
-			h.buckets[i]++
-		}
+	same := func(runID string, started time.Time) bool {
+		return runID == r.RunID && (runID != "" || r.StartedAt.Add(-r.Waited).Sub(started).Abs() < together)
 	}
-}
+	ran := func(o backends.Record) bool { return o.Token != 0 && same(o.RunID, o.StartedAt) }
+	runs := func(s backends.State) bool { return same(s.RunID, *s.AcquiredAt) }
 
-func (h *histogram) samples(emit func(suffix, label string, v float64)) {
-	for i, bound := range h.bounds {
-		emit("_bucket", `,le="`+number(bound)+`"`, h.buckets[i])
-	}
-	emit("_bucket", `,le="+Inf"`, h.count)
-	emit("_sum", "", h.sum)
-	emit("_count", "", h.count)
+	return !slices.ContainsFunc(e.Running(), runs) && !slices.ContainsFunc(e.Recent, ran) && !slices.ContainsFunc(e.Records, ran)
 }
-
-func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 func seconds(t time.Time) float64 { return float64(t.UnixMicro()) / 1e6 }

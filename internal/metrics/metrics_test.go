@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -16,10 +17,17 @@ var oddKeys = []string{"plain", `quo"te`, "new\nline", `back\slash`, `\n`, "tab\
 func filled() *Set {
 	s := &Set{}
 	for _, key := range oddKeys {
-		s.Add(&backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: time.Now(), ExitCode: new(0)}, false)
-		s.SetStates([]backends.State{{Key: key, State: backends.Held, ExpiresAt: new(time.Now()), Waiters: new(1)}})
+		add(s, backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: time.Now(), ExitCode: new(0)})
 	}
 	return s
+}
+
+// add counts a run of a key that is held.
+func add(s *Set, r backends.Record) {
+	held := backends.State{State: backends.Held, ExpiresAt: new(time.Now())}
+	e := &backends.Entry{Key: r.Key, States: []backends.State{held}, Records: []backends.Record{r}}
+
+	s.Add(e.Key, e, survey.AllNew(e), true)
 }
 
 func written(s *Set) string {
@@ -40,7 +48,7 @@ func TestEveryMetricIsWritten(t *testing.T) {
 func TestBuckets(t *testing.T) {
 	s := &Set{}
 	for _, d := range []time.Duration{-time.Second, 0, 50 * time.Millisecond, 200 * time.Millisecond, 5 * time.Second, 5 * time.Hour} {
-		s.Add(&backends.Record{Key: "k", Waited: d}, false)
+		add(s, backends.Record{Key: "k", Waited: d})
 	}
 	text := written(s)
 	for _, want := range []string{`_bucket{key="k",le="0"} 2`, `_bucket{key="k",le="0.1"} 3`, `_bucket{key="k",le="1"} 4`, `_bucket{key="k",le="5"} 5`,
@@ -55,9 +63,9 @@ func TestTheLatestRunSetsTheExitCode(t *testing.T) {
 	s := &Set{}
 	at := time.Unix(1790000000, 0)
 	for i, ago := range []time.Duration{5, 1, 9} {
-		s.Add(&backends.Record{Key: "k", Outcome: "succeeded", EndedAt: at.Add(-ago * time.Second), ExitCode: &i}, false)
+		add(s, backends.Record{Key: "k", Outcome: "succeeded", EndedAt: at.Add(-ago * time.Second), ExitCode: &i})
 	}
-	s.Add(&backends.Record{Key: "k", Outcome: "skipped", EndedAt: at}, false)
+	add(s, backends.Record{Key: "k", Outcome: "skipped", EndedAt: at})
 	text := written(s)
 	for _, want := range []string{`lockrun_last_exit_code{key="k"} 1`, `lockrun_last_success_timestamp_seconds{key="k"} 1789999999`, `lockrun_runs_total{key="k",outcome="skipped"} 1`} {
 		if !strings.Contains(text, want+"\n") {

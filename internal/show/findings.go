@@ -8,7 +8,7 @@ func Findings(p *Page, checks []backends.Check) {
 		JSONLines(p, checks)
 		return
 	}
-	t := &table{head: []string{"RESULT", "WHERE", "CHECK", "FINDING"}, colored: 0}
+	t := &table{head: []string{"RESULT", "WHERE", "CHECK", "FINDING"}, colored: []int{0}}
 	for _, k := range checks {
 		result, finding := "ok", k.Cause
 		if k.Remedy != "" {

@@ -8,39 +8,58 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // History prints finished and refused runs, newest first.
-func History(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) (bool, error) {
-	ago, since, err := config.ParseSince(cfg.Since)
-	if ago > 0 {
-		since, err = b.Now(ctx) // records are dated by the store's clock
-	}
+func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (bool, error) {
+	q, err := queryOf(ctx, from, cfg)
 	if err != nil {
 		return false, err
 	}
-	q := backends.Query{Since: since.Add(-ago), Limit: cfg.Limit, Outcomes: config.OutcomesOf(cfg.Outcomes...)}
+
+	t := historyTable()
+	for r, err := range from.Records(ctx, q, backends.Selection{Outputs: p.asJSON}) {
+		switch {
+		case err != nil:
+			return false, err
+		case p.asJSON:
+			JSONLines(p, []backends.Record{r})
+		default:
+			t.row(recordCells(r)...)
+		}
+	}
+
+	if len(t.rows) > 0 {
+		t.print(p)
+	} else if !p.asJSON { // name the store, since it may be the wrong one
+		fmt.Fprintln(p, "no such runs in", from.Name())
+	}
+
+	return true, nil
+}
+
+func queryOf(ctx context.Context, from survey.Source, cfg *config.Config) (backends.Query, error) {
+	q := backends.Query{Prefix: cfg.Prefix, Limit: cfg.Limit, Outcomes: config.OutcomesOf(cfg.Outcomes...)}
 	if len(cfg.Keys) > 0 {
 		q.Key = cfg.Keys[0]
 	}
-	records, err := b.History(ctx, q)
-	switch {
-	case err != nil:
-		return false, err
-	case p.asJSON:
-		JSONLines(p, records)
-	case len(records) == 0: // name the store, since it may be the wrong one
-		fmt.Fprintln(p, "no such runs in", b.Name())
-	default:
-		t := &table{head: []string{"STARTED", "KEY", "OUTCOME", "EXIT", "TOOK", "WAITED", "ATTEMPT", "HOLDER", "TOKEN", "RUN ID", "REASON"},
-			shrink: []int{10, 9, 7, 1}, optional: []int{5, 6, 8, 9, 10, 3, 4}, colored: 2}
-		for _, r := range records {
-			t.row(recordCells(r)...)
-		}
-		t.print(p)
+
+	ago, since, err := config.ParseSince(cfg.Since)
+	if ago > 0 {
+		since, err = from.Now(ctx) // records are dated by the store's clock
 	}
-	return true, nil
+	q.Since = since.Add(-ago)
+
+	return q, err
+}
+
+func historyTable() *table {
+	return &table{
+		head:   []string{"STARTED", "KEY", "OUTCOME", "EXIT", "TOOK", "WAITED", "ATTEMPT", "HOLDER", "TOKEN", "RUN ID", "REASON"},
+		shrink: []int{10, 9, 7, 1}, optional: []int{5, 6, 8, 9, 10, 3, 4}, colored: []int{2},
+	}
 }
 
 func recordCells(r backends.Record) []string {

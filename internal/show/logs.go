@@ -3,35 +3,45 @@ package show
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Logs prints the output that --keep-output saved for the newest run, or for the run with --token. It reports whether there was any.
-func Logs(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) (bool, error) {
-	runs, err := b.History(ctx, backends.Query{Key: cfg.Keys[0]})
-	if err != nil {
-		return false, err
-	}
-	for _, r := range runs {
-		if r.Output == "" || cfg.Token != 0 && r.Token != cfg.Token {
-			continue
+func Logs(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (bool, error) {
+	q := backends.Query{Key: cfg.Keys[0], Outcomes: backends.Runs}
+	for r, err := range from.Records(ctx, q, backends.Selection{Outputs: true}) {
+		if err != nil {
+			return false, err
 		}
-		p.Untrusted(r.Output)
-		return true, nil
+
+		if r.Output != "" && (cfg.Token == 0 || r.Token == cfg.Token) {
+			fmt.Fprint(p.Untrusted(), r.Output)
+			return true, nil
+		}
 	}
+
 	return false, nil
 }
 
-// Untrusted prints text that comes from other hosts. Only a terminal needs protection from it.
-func (p *Page) Untrusted(text string) {
+// Untrusted returns a writer for whole lines that come from other hosts. Only a terminal needs protection from them.
+func (p *Page) Untrusted() io.Writer {
 	if p.terminal {
-		text = defused(text)
+		return defuser{to: p}
 	}
-	fmt.Fprint(p, text)
+	return p
+}
+
+type defuser struct{ to io.Writer }
+
+func (d defuser) Write(lines []byte) (int, error) {
+	_, err := io.WriteString(d.to, defused(string(lines)))
+	return len(lines), err
 }
 
 // defused escapes all control characters except newlines and tabs, so that a job's output cannot control the terminal.

@@ -5,55 +5,136 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Status prints who holds what, and reports whether all the given keys are held.
-func Status(ctx context.Context, b backends.Backend, cfg *config.Config, p *Page) (bool, error) {
-	states, err := b.Status(ctx, cfg.Keys...)
-	if err != nil {
-		return false, err
+func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (bool, error) {
+	t := &table{
+		head:   []string{"KEY", "STATE", "HOLDER", "AGE", "LEFT", "ATTEMPT", "WAITERS", "TOKEN", "HEALTH", "NEXT", "RUN ID", "REASON"},
+		shrink: []int{11, 10, 2, 0}, optional: []int{10, 9, 6, 11, 5, 7}, colored: []int{1, 8},
 	}
-	if p.asJSON {
-		JSONLines(p, states)
-	} else {
-		statusTable(ctx, b, states).print(p)
+
+	allHeld := true
+	for e, err := range from.Survey(ctx, backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}) {
+		if err != nil {
+			return false, err
+		}
+		allHeld = allHeld && e.States[0].State == backends.Held
+
+		lines := StatusLines(e.States, health.Judge(e))
+		if p.asJSON {
+			JSONLines(p, lines)
+			continue
+		}
+		for _, l := range lines {
+			t.row(l.cells(e.At)...)
+		}
 	}
-	held := map[string]bool{}
-	for _, s := range states {
-		held[s.Key] = held[s.Key] || s.State == backends.Held
+
+	if !p.asJSON {
+		t.print(p)
 	}
-	return !slices.ContainsFunc(cfg.Keys, func(key string) bool { return !held[key] }), nil
+
+	return allHeld || len(cfg.Keys) == 0, nil
 }
 
-func statusTable(ctx context.Context, b backends.Backend, states []backends.State) *table {
-	storeTime := sync.OnceValue(func() time.Time {
-		if now, err := b.Now(ctx); err == nil {
-			return now
-		}
-		return time.Now()
-	})
-	t := &table{head: []string{"KEY", "STATE", "HOLDER", "AGE", "LEFT", "ATTEMPT", "WAITERS", "TOKEN", "RUN ID", "REASON"},
-		shrink: []int{9, 8, 2, 0}, optional: []int{6, 8, 9, 5, 7}, colored: 1}
+// StatusLine is one lease of a key, or a key that is not held.
+type StatusLine struct {
+	state   backends.State
+	verdict health.Verdict
+}
+
+// StatusLines returns the lines of a key.
+func StatusLines(states []backends.State, v health.Verdict) (lines []StatusLine) {
 	for _, s := range states {
-		key, left, waiters := shownKey(s.Key), "", ""
-		if s.Slot != nil && *s.Slot > 0 {
-			key += fmt.Sprintf("[%d]", *s.Slot)
-		}
-		if s.ExpiresIn != nil {
-			left = ui.Duration(max(*s.ExpiresIn, 0))
-		}
-		if s.Waiters != nil {
-			waiters = nonZero(*s.Waiters)
-		}
-		t.row(key, s.State, s.Holder, age(s, storeTime), left, nonZero(s.Attempt), waiters, nonZero(s.Token), s.RunID, s.Reason)
+		lines = append(lines, StatusLine{state: s, verdict: v})
 	}
-	return t
+
+	return lines
+}
+
+func (l StatusLine) cells(now time.Time) []string {
+	s := l.state
+	key, age, left, next := shownKey(s.Key), "", "", ""
+
+	if s.Slot != nil && *s.Slot > 0 {
+		key += fmt.Sprintf("[%d]", *s.Slot)
+	}
+	if s.AcquiredAt != nil {
+		age = ui.Duration(max(now.Sub(*s.AcquiredAt), 0))
+	}
+	if s.ExpiresIn != nil {
+		left = ui.Duration(max(*s.ExpiresIn, 0))
+	}
+	if !l.verdict.Next.IsZero() {
+		next = ui.Duration(l.verdict.Next.Sub(now).Round(time.Second))
+	}
+
+	return []string{key, s.State, s.Holder, age, left, nonZero(s.Attempt), nonZero(len(s.Queue)), nonZero(s.Token),
+		string(l.verdict.Health), next, s.RunID, s.Reason}
+}
+
+// verdictJSON follows the fields of the state. Its names are part of the contract with users.
+type verdictJSON struct {
+	Health      health.Health     `json:"health"`
+	LastOutcome *backends.Outcome `json:"last_outcome"`
+	NextAt      *string           `json:"next_at"`
+	Queue       []queuedJSON      `json:"queue"`
+}
+
+type queuedJSON struct {
+	Holder *string `json:"holder"`
+	Host   *string `json:"host"`
+	PID    *int    `json:"pid"`
+	RunID  *string `json:"run_id"`
+	Since  *string `json:"since"`
+}
+
+// MarshalJSON writes one object.
+func (l StatusLine) MarshalJSON() ([]byte, error) {
+	more := verdictJSON{Health: l.verdict.Health, NextAt: timestamp(l.verdict.Next), Queue: []queuedJSON{}}
+	if l.verdict.Last != nil {
+		more.LastOutcome = &l.verdict.Last.Outcome
+	}
+	for _, q := range l.state.Queue {
+		more.Queue = append(more.Queue, queuedJSON{
+			Holder: orNull(q.Holder), Host: orNull(q.Host), PID: orNull(q.PID), RunID: orNull(q.RunID), Since: timestamp(q.Since),
+		})
+	}
+
+	head, err := l.state.MarshalJSON()
+	if err != nil {
+		return nil, err
+	}
+	tail, err := ui.JSON(more)
+	if err != nil {
+		return nil, err
+	}
+
+	return slices.Concat(head[:len(head)-1], []byte(","), tail[1:]), nil
+}
+
+func orNull[T comparable](v T) *T {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return &v
+}
+
+// timestamp writes a time as the state's own fields do.
+func timestamp(t time.Time) *string {
+	if t.IsZero() {
+		return nil
+	}
+	return new(t.UTC().Format("2006-01-02T15:04:05.000000Z"))
 }
 
 // nonZero formats n, or returns "" for 0.
@@ -62,15 +143,4 @@ func nonZero[T int | int64](n T) string {
 		return ""
 	}
 	return strconv.FormatInt(int64(n), 10)
-}
-
-// age formats how long the key has been held or paused. A state with an expiry implies the store's time, which saves a request.
-func age(s backends.State, storeTime func() time.Time) string {
-	switch {
-	case s.State == backends.Free || s.AcquiredAt == nil:
-		return ""
-	case s.ExpiresAt == nil || s.ExpiresIn == nil:
-		return ui.Duration(max(storeTime().Sub(*s.AcquiredAt), 0))
-	}
-	return ui.Duration(max(s.ExpiresAt.Sub(*s.AcquiredAt)-*s.ExpiresIn, 0))
 }

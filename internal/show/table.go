@@ -13,40 +13,53 @@ import (
 // table is a listing for people. Scripts use --json.
 type table struct {
 	head     []string
-	rows     [][]string
-	shrink   []int // columns to truncate on a narrow terminal, in this order
-	optional []int // columns to hide if they are empty or truncating is not enough, in this order
-	colored  int   // the column with the state or outcome
+	rows     []string // the cells of each, joined by newlines, which takes a fraction of the memory
+	shrink   []int    // columns to truncate on a narrow terminal, in this order
+	optional []int    // columns to hide if they are empty or truncating is not enough, in this order
+	colored  []int    // columns with a state or an outcome
 }
 
-func (t *table) row(cells ...string) {
+func (t *table) row(cells ...string) { t.rows = append(t.rows, strings.Join(oneLineEach(cells), "\n")) }
+
+func oneLineEach(cells []string) []string {
 	for i, c := range cells {
 		cells[i] = ui.OneLine(c)
 	}
-	t.rows = append(t.rows, cells)
+
+	return cells
 }
 
 func (t *table) print(p *Page) {
 	widths := t.layout(p.width)
-	for n, row := range slices.Concat([][]string{t.head}, t.rows) {
-		line := ""
-		for i, cell := range row {
-			if widths[i] == 0 {
-				continue
-			}
-			if utf8.RuneCountInString(cell) > widths[i] {
-				cell = string([]rune(cell)[:widths[i]-1]) + "…"
-			}
-			padding := strings.Repeat(" ", widths[i]+2-utf8.RuneCountInString(cell))
-			if p.color && n == 0 {
-				cell = bold + cell + reset
-			} else if p.color && i == t.colored {
-				cell = colorOf(cell) + cell + reset
-			}
-			line += cell + padding
-		}
-		fmt.Fprintln(p, strings.TrimRight(line, " "))
+
+	fmt.Fprintln(p, t.line(p, widths, t.head, true))
+	for _, row := range t.rows {
+		fmt.Fprintln(p, t.line(p, widths, strings.Split(row, "\n"), false))
 	}
+}
+
+// line formats the heading or a row.
+func (t *table) line(p *Page, widths []int, cells []string, heading bool) string {
+	var line strings.Builder
+	for i, cell := range cells {
+		if widths[i] == 0 {
+			continue
+		}
+
+		if utf8.RuneCountInString(cell) > widths[i] {
+			cell = string([]rune(cell)[:widths[i]-1]) + "…"
+		}
+		padding := strings.Repeat(" ", widths[i]+2-utf8.RuneCountInString(cell))
+
+		if p.color && heading {
+			cell = bold + cell + reset
+		} else if p.color && slices.Contains(t.colored, i) {
+			cell = colorOf(cell) + cell + reset
+		}
+		line.WriteString(cell + padding)
+	}
+
+	return strings.TrimRight(line.String(), " ")
 }
 
 const reset, bold, dim, red, green, yellow = "\x1b[0m", "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[32m", "\x1b[33m"
@@ -56,7 +69,7 @@ func colorOf(word string) string {
 	switch word {
 	case "held", "succeeded", "ok":
 		return green
-	case "paused", "skipped", "advice":
+	case "paused", "skipped", "advice", "stopped", "late", "slow":
 		return yellow
 	case "free", "done":
 		return dim
@@ -67,14 +80,18 @@ func colorOf(word string) string {
 // layout returns the column widths for a screen of this width. A hidden column has width 0.
 func (t *table) layout(screen int) []int {
 	widths := make([]int, len(t.head))
-	for i, heading := range t.head {
-		for _, row := range t.rows {
-			widths[i] = max(widths[i], utf8.RuneCountInString(row[i]))
+	for _, row := range t.rows {
+		for i, cell := range strings.Split(row, "\n") {
+			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
+	}
+
+	for i, heading := range t.head {
 		if widths[i] > 0 || len(t.rows) == 0 || !slices.Contains(t.optional, i) {
 			widths[i] = max(widths[i], len(heading))
 		}
 	}
+
 	for i := 0; screen > 0; i++ {
 		fitted := slices.Clone(widths)
 		if t.fit(fitted, screen) || i == len(t.optional) {

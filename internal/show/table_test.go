@@ -58,7 +58,7 @@ func TestTableHidesOptionalColumns(t *testing.T) {
 }
 
 func TestTableInColours(t *testing.T) {
-	tab := &table{head: []string{"KEY", "STATE"}, colored: 1}
+	tab := &table{head: []string{"KEY", "STATE"}, colored: []int{1}}
 	tab.row("k", "held")
 	got := printed(Page{color: true}, tab.print)
 	if want := "\x1b[1mKEY\x1b[0m  \x1b[1mSTATE\x1b[0m\nk    \x1b[32mheld\x1b[0m\n"; got != want {

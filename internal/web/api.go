@@ -26,9 +26,9 @@ func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 	case "healthz":
 		send(w, r, http.StatusOK, "text/plain", func(w io.Writer) { fmt.Fprintln(w, "ok") })
 	case "metrics":
-		send(w, r, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", s.reader.metrics.Print)
+		send(w, r, http.StatusOK, "text/plain; version=0.0.4; charset=utf-8", v.metrics.Print)
 	case "status":
-		send(w, r, http.StatusOK, lines, func(w io.Writer) { show.JSONLines(w, v.States) })
+		send(w, r, http.StatusOK, lines, v.printStatus)
 	case "history":
 		records := v.history(r.URL.Query().Get("key"))
 		if text := r.URL.Query().Get("n"); text != "" {
@@ -43,14 +43,25 @@ func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 	}
 }
 
-// history returns the records of a key, newest first. The empty key means all keys.
+// printStatus prints the lines of status --json.
+func (v *View) printStatus(w io.Writer) {
+	byKey := func(a, b *Job) int { return cmp.Compare(a.Key, b.Key) }
+	for _, j := range slices.SortedFunc(slices.Values(v.Jobs), byKey) {
+		show.JSONLines(w, show.StatusLines(j.states, j.Verdict))
+	}
+}
+
+// history returns the records of a key or a group, newest first. The empty key means all keys.
 func (v *View) history(key string) (all []*backends.Record) {
 	for _, j := range v.Jobs {
-		if key == "" || key == j.Key {
-			all = append(all, j.history()...)
+		for _, r := range slices.Concat(j.Runs, j.Skips) {
+			if key == "" || key == j.Key || key == r.Key {
+				all = append(all, r)
+			}
 		}
 	}
 	slices.SortStableFunc(all, newest)
+
 	return all
 }
 

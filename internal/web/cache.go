@@ -1,73 +1,86 @@
 package web
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/survey"
 )
 
-// These limits keep the cache at about 20 MB. Every key keeps its newest records, however busy the others are.
+// These limits keep the cache at about 20 MB. Every job keeps its newest records, however busy the others are.
 const (
 	maxRuns     = 30_000
 	maxRefusals = 10_000
 	minPerKey   = 30
+	maxPerGroup = 1000
+	maxOutputs  = 20 // of a job
 )
 
-// cache holds the records of each key, newest first. Refusals are kept separately, so that they cannot crowd out runs.
+// cache holds the records of each job, newest first. Refusals are kept separately, so that they cannot crowd out runs.
 type cache map[bucket][]*backends.Record
 
 type bucket struct {
-	key     string
+	job     string
 	refused bool
-}
-
-// recordID identifies a record within its bucket. A refusal has no token, so it needs the other fields.
-type recordID struct {
-	token  int64
-	at     time.Time
-	holder string
-	pid    int
-}
-
-func idOf(r *backends.Record) recordID {
-	if r.Token != 0 {
-		return recordID{token: r.Token}
-	}
-	return recordID{at: r.StartedAt, holder: r.Holder, pid: r.PID}
 }
 
 func newest(a, b *backends.Record) int { return b.EndedAt.Compare(a.EndedAt) }
 
-// add merges records into the cache. It calls count for each one that is new or has changed its outcome.
-func (c cache) add(records []backends.Record, count func(r *backends.Record, correction bool)) {
-	found := cache{}
-	for _, r := range records { // copied, so that one cached record does not pin the whole slice
-		at := bucket{r.Key, r.Outcome.Refusal()}
-		found[at] = append(found[at], &r)
-	}
-	for at, some := range found {
-		known, seen := map[recordID]*backends.Record{}, map[recordID]bool{}
-		for _, r := range c[at] {
-			known[idOf(r)] = r
+// add appends records to those of a job. They are out of order until tidy.
+func (c cache) add(job string, records []backends.Record) {
+	for _, r := range slices.Backward(records) { // copied, so that one cached record does not pin the whole slice
+		at := bucket{job: job, refused: r.Outcome.Refusal()}
+		c[at] = append(c[at], &r)
+
+		if job != r.Key && len(c[at]) > 2*maxPerGroup {
+			all := tidied(c[at])
+			c[at] = slices.Clone(all[:min(len(all), maxPerGroup)])
 		}
-		var all []*backends.Record
-		for _, r := range slices.Concat(some, c[at]) {
-			m := idOf(r)
-			if seen[m] {
-				continue
-			}
-			if before := known[m]; before == nil || before.Outcome != r.Outcome {
-				count(r, before != nil)
-			}
-			seen[m], all = true, append(all, r)
-		}
-		slices.SortStableFunc(all, newest)
-		c[at] = all
 	}
+}
+
+// tidy puts the records in order. It drops those of jobs that are gone, and the oldest if there are too many.
+func (c cache) tidy(jobs map[string]*Job) {
+	for at, records := range c {
+		if jobs[at.job] == nil {
+			delete(c, at)
+		} else {
+			c[at] = tidied(records)
+		}
+	}
+
 	c.trim(false, maxRuns)
 	c.trim(true, maxRefusals)
+}
+
+// tidied returns the records in order, each as it was added last.
+func tidied(records []*backends.Record) (all []*backends.Record) {
+	seen := map[uint64]bool{}
+	for _, r := range slices.Backward(records) {
+		id := survey.ID(r)
+		if !seen[id] {
+			all = append(all, r)
+		}
+		seen[id] = true
+	}
+	slices.SortFunc(all, func(a, b *backends.Record) int { return cmp.Or(newest(a, b), cmp.Compare(b.Token, a.Token)) })
+
+	outputs := 0
+	for i, r := range all {
+		if r.Output == "" {
+			continue
+		}
+
+		outputs++
+		if outputs > maxOutputs {
+			all[i] = new(*r) // viewers may be reading r
+			all[i].Output = ""
+		}
+	}
+
+	return all
 }
 
 // trim drops the oldest records if there are too many.
@@ -94,27 +107,4 @@ func (c cache) trim(refused bool, limit int) {
 			c[at] = slices.Clone(records[:n])
 		}
 	}
-}
-
-// jobs returns all jobs with their current state, worst first.
-func (c cache) jobs(states []backends.State, now time.Time) []*Job {
-	byKey := map[string]*Job{}
-	job := func(key string) *Job {
-		if byKey[key] == nil {
-			byKey[key] = &Job{Key: key, Slots: 1}
-		}
-		return byKey[key]
-	}
-	for at, records := range c {
-		job(at.key).addRecords(records)
-	}
-	for i := range states {
-		job(states[i].Key).addState(&states[i], now)
-	}
-	jobs := slices.Collect(maps.Values(byKey))
-	for _, j := range jobs {
-		j.assess(now)
-	}
-	slices.SortFunc(jobs, worst)
-	return jobs
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 )
 
 const hour, day = time.Hour, 24 * time.Hour
@@ -44,7 +45,7 @@ func TestJobStates(t *testing.T) {
 		{ago(ok, 2*hour), "fine", "Succeeded 1 h 58 min ago"},
 		{ago(ok, hour, 2*hour, 3*hour), "fine", "Succeeded 58 min ago"},
 		{ago(ok, 2*hour, 3*hour, 4*hour), "late", "Has not started, expected at 07:14"},
-		{ago(ok, 8*day, 8*day+hour, 8*day+2*hour), "rest", "Succeeded on 9 Dec at 08:14, and has not run since"},
+		{ago(ok, 8*day, 8*day+hour, 8*day+2*hour), "late", "Has not started, expected on 9 Dec at 09:14"},
 		{scheduled(ago(ok, night)), "fine", "Succeeded 5 h 11 min ago"},
 		{scheduled(ago(ok, night+day)), "late", "Has not started, expected at 03:00"},
 		{scheduled(ago(ok, 17*hour)), "late", "Has not started, expected at 03:00"}, // a rerun in the afternoon
@@ -53,11 +54,12 @@ func TestJobStates(t *testing.T) {
 		{ago(failed, hour), "failing", "Failed at 07:16"},
 		{ago(failed, hour, 2*hour, 30*hour), "failing", "Failing since yesterday 02:14, 3 times in a row"},
 		{slices.Concat(ago(ok, hour), ago(failed, 2*hour)), "fine", "Succeeded 58 min ago"},
-		{ago(failed, 9*day), "rest", "Failed on 8 Dec at 08:14, and has not run since"},
+		{ago(failed, 9*day), "failing", "Failed on 8 Dec at 08:16"},
+		{ago(backends.Stopped, hour), "rest", "Was stopped 58 min ago"},
 		{ago(backends.Unavailable, hour, 2*hour), "failing", "Could not start since 06:14, 2 tries"},
 		{ago(backends.NotStarted, hour), "failing", "Could not start at 07:14"},
 		{ago(backends.Unlocked, hour), "failing", "Was unlocked at 07:16"},
-		{ago(backends.NotStarted, 9*day), "rest", "Could not be started on 8 Dec at 08:14, and has not run since"},
+		{ago(backends.NotStarted, 9*day), "failing", "Could not start on 8 Dec at 08:14"},
 		{ago(backends.Crashed, hour), "failing", "Crashed at 07:16"},
 	} {
 		if j := assessed(c.runs); j.State != c.state || j.Summary != c.says {
@@ -68,9 +70,14 @@ func TestJobStates(t *testing.T) {
 
 // assessed returns a job with these records.
 func assessed(records ...[]*backends.Record) *Job {
-	j := &Job{Key: "k", Slots: 1}
+	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}}}
+	for _, r := range slices.Concat(records...) {
+		e.Recent = append(e.Recent, *r)
+	}
+
+	j := newJob(e, health.Judge(e))
 	j.addRecords(slices.Concat(records...))
-	j.assess(morning)
+	j.describe(morning)
 	return j
 }
 
@@ -92,7 +99,7 @@ func TestHeadlines(t *testing.T) {
 func TestALateJobNamesThePauseThatCausedIt(t *testing.T) {
 	j := assessed(scheduled(ago(backends.Succeeded, day)))
 	j.Pauses = []backends.PastPause{{By: "maria", Reason: "new API", From: morning.Add(-6 * hour), To: morning}}
-	j.assess(morning)
+	j.describe(morning)
 	wants(t, "the detail", j.Detail, "It was paused then by maria: new API")
 }
 
@@ -117,12 +124,11 @@ func TestHolesAreShown(t *testing.T) {
 		{"whenever somebody wants", runs(1, 6, 7, 20, 28, 29, 50), 0, 0},
 		{"daily, but not at the weekend", runs(24, 96, 120, 144), 0, 0},
 	} {
-		j := &Job{Key: "k", Slots: 1}
+		j := assessed(c.runs)
 		if c.pause > 0 {
 			j.Pauses = []backends.PastPause{{From: morning.Add(-c.pause), To: morning.Add(-hour)}}
 		}
-		j.addRecords(c.runs)
-		if j.assess(morning); strings.Count(string(jobLane(newWindow("7d", morning), j)), "Did not run\nusually ") != c.holes {
+		if strings.Count(string(jobLane(newWindow("7d", morning), j)), "Did not run\nusually ") != c.holes {
 			t.Errorf("%s: %v, every %v", c.what, j.holes(), j.Every)
 		}
 	}

@@ -16,12 +16,12 @@ import (
 type block struct {
 	*backends.Record
 	from, to time.Time
-	class    string // ok, run, bad, cut, none
+	class    string // ok, run, stop, bad, cut, none
 	row      int
 }
 
 // bad reports whether the block gets a mark above it, so that trouble is not shown by colour alone.
-func (b *block) bad() bool { return b.class != "ok" && b.class != "run" }
+func (b *block) bad() bool { return b.class != "ok" && b.class != "run" && b.class != "stop" }
 
 // runURL returns the link to a run. Colons are escaped, or html/template would see an unknown scheme and drop the link.
 func runURL(r *backends.Record) string {
@@ -33,6 +33,9 @@ func runURL(r *backends.Record) string {
 
 func blockOf(r *backends.Record, w Window) block {
 	b := block{Record: r, from: r.StartedAt, to: r.EndedAt, class: glyph(r.Outcome)}
+	if r.Outcome == backends.Failed && r.Signal != "" { // as when a service is handed over
+		b.class = "stop"
+	}
 	if b.class == "none" { // it never started, so it has no length of its own
 		b.to = b.from.Add(5 * w.pixel())
 	}
@@ -70,7 +73,7 @@ func jobLane(w Window, j *Job) template.HTML {
 	case "failing":
 		l.line("since", j.Since, w.Now)
 	case "late":
-		l.rect("late", j.Expected, w.Now, j.Key+"\nHas not started\nexpected "+moment(j.Expected, w.Now))
+		l.rect("late", j.Since, w.Now, j.Key+"\nHas not started\nexpected "+moment(j.Since, w.Now))
 	}
 	for _, h := range j.holes() {
 		if h.to.After(w.From) {
@@ -87,7 +90,7 @@ func jobLane(w Window, j *Job) template.HTML {
 		if p.ExpiresAt != nil && p.ExpiresAt.Before(to) {
 			to = *p.ExpiresAt
 		}
-		l.rect("pause", *p.AcquiredAt, to, j.Key+"\n"+j.Summary+"\n"+j.Detail)
+		l.rect("pause", *p.AcquiredAt, to, j.Key+"\nPaused by "+p.Holder+"\n"+p.Reason)
 	}
 	l.skips(j.Skips)
 	return l.draw()

@@ -89,3 +89,15 @@ func TestMetricsFollowACrash(t *testing.T) {
 		}
 	})
 }
+
+// Hosts that start the same cron line skip it, which is no contention.
+func TestOnlyALaterRunIsBlocked(t *testing.T) {
+	c := newCounter(t, 1000)
+	for range 3 {
+		c.acquire(true)
+	}
+	c.wants(`lockrun_runs_total{key="k",outcome="skipped"} 2`, `lockrun_blocked_total{key="k"} 0`)
+
+	c.acquire(true)
+	c.wants(`lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_blocked_total{key="k"} 1`)
+}

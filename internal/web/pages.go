@@ -68,11 +68,13 @@ func functions() template.FuncMap {
 func newPage(v *View, name string, q url.Values) *Page {
 	p := &Page{View: v, W: newWindow(q.Get("last"), v.At), Query: q, Name: "missing", Title: "Not here"}
 	p.W.Stale = v.Err != nil
+
+	wanted, _ := v.groups.jobOf(q.Get("key"))
 	for _, j := range v.Jobs {
 		if j.Trouble() {
 			p.Trouble++
 		}
-		if j.Key == q.Get("key") {
+		if j.Key == wanted {
 			p.Job = j
 		}
 	}
@@ -217,6 +219,11 @@ func (p *Page) hosts() {
 // job lists the runs of the window.
 func (p *Page) job() {
 	p.Name, p.Title = "job", p.Job.Key
+	if p.Query.Get("last") == "" && p.Job.Every > 12*time.Hour { // a day would show one run at most
+		p.W = newWindow("7d", p.At)
+		p.W.Stale = p.Err != nil
+	}
+
 	want, n := backends.Outcome(p.Query.Get("outcome")), map[backends.Outcome]int{}
 	for _, r := range p.Job.history() {
 		if r.EndedAt.Before(p.W.From) {
@@ -239,7 +246,7 @@ func (p *Page) job() {
 
 // run shows one run, and what else happened around that time.
 func (p *Page) run() {
-	all := p.Job.history()
+	all := p.history(p.Query.Get("key"))
 	i := slices.IndexFunc(all, func(r *backends.Record) bool { return r.StartedAt.UTC().Format(time.RFC3339Nano) == p.Query.Get("at") })
 	if i < 0 {
 		return
@@ -284,6 +291,8 @@ func glyph(name any) string {
 		return "slow"
 	case "running":
 		return "run"
+	case "stopped":
+		return "stop"
 	case "paused":
 		return "pause"
 	case "skipped", "done", "rest":

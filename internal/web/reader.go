@@ -2,43 +2,44 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/metrics"
+	"github.com/lockrun/lockrun/internal/survey"
 )
 
 const (
 	pollInterval = 5 * time.Second
-	scanInterval = time.Minute      // between two reads of the history of all keys
-	overlap      = 10 * time.Minute // a record may be written this long after its run ended
+	scanInterval = 50 * time.Second // between looks for new refusals, so that a scrape each minute has them
 )
 
 // View is an immutable snapshot of a store.
 type View struct {
-	Store  string
-	At     time.Time // of the last answer, by the store's clock; zero before the first
-	Err    error     // set if the last poll failed
-	States []backends.State
-	Jobs   []*Job // worst first
+	Store string
+	At    time.Time // of the last answer, by the store's clock; zero before the first
+	Err   error     // set if the last poll failed
+	Jobs  []*Job    // worst first
+
+	groups  groups
+	metrics *metrics.Set
 }
 
 // reader polls the store for all viewers.
 type reader struct {
-	o        Options
-	timeout  time.Duration // per request
-	source   Source        // nil until opened
-	cache    cache
-	metrics  metrics.Set
-	versions map[string]string // by key; changes whenever a run starts or ends
-	polled   time.Time         // the last poll, by the store's clock
-	scanned  time.Time         // the last read of all keys
-	wanted   chan struct{}     // requests a poll
-	latest   atomic.Pointer[result]
+	o       Options
+	timeout time.Duration // for the first request of a poll
+	source  survey.Source // nil until opened
+	cache   cache
+	metrics metrics.Set
+	feed    survey.Feed
+	wanted  chan struct{} // requests a poll
+	latest  atomic.Pointer[result]
 }
 
 // result is what a poll publishes.
@@ -51,6 +52,14 @@ type result struct {
 func newReader(o Options) *reader {
 	// With the default timeout, a dead store then shows within 10 seconds, the poll interval included.
 	r := &reader{o: o, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
+	r.feed = survey.Feed{
+		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
+		First:     firstDepth, Rescan: scanInterval,
+	}
+	if o.MetricsOnly { // no open page keeps polling, so each scrape can afford to be exact
+		r.feed.Rescan = 0
+	}
+
 	r.latest.Store(&result{replaced: make(chan struct{})})
 	return r
 }
@@ -117,100 +126,86 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		}
 		r.source = source
 	}
+
 	now, err := backends.Within(ctx, r.timeout, r.source.Now)
 	if err != nil {
 		return View{}, err
 	}
-	states, err := backends.Within(ctx, r.timeout, func(ctx context.Context) ([]backends.State, error) { return r.source.Status(ctx) })
+
+	jobs := map[string]*Job{}
+	r.metrics.Begin()
+	err = r.feed.Poll(ctx, r.source, func(e *backends.Entry, news []survey.News) {
+		now = e.At
+		r.add(jobs, e, news)
+	})
 	if err != nil {
 		return View{}, err
 	}
-	versions := map[string]string{}
-	for _, s := range states {
-		versions[s.Key] += fmt.Sprint(s.State, s.Token, s.Ended, ",")
+
+	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), groups: r.o.Groups, metrics: r.metrics.End()}
+	r.cache.tidy(jobs)
+	for name, j := range jobs {
+		j.addRecords(r.cache[bucket{job: name}])
+		j.addRecords(r.cache[bucket{job: name, refused: true}])
+		j.describe(v.At)
 	}
-	if r.polled.IsZero() {
-		r.scanned = now // the first poll finds every key changed
-	}
-	if now.Sub(r.scanned) < scanInterval {
-		err = r.readChanged(ctx, versions)
-	} else {
-		err = r.readAll(ctx, now)
-	}
-	if err != nil {
-		return View{}, err
-	}
-	r.versions, r.polled = versions, now
-	r.metrics.SetStates(states)
-	now = now.In(r.o.Zone)
-	return View{Store: r.source.Name(), At: now, States: states, Jobs: r.cache.jobs(states, now)}, nil
+	v.Jobs = slices.SortedFunc(maps.Values(jobs), worst)
+
+	return v, nil
 }
 
-// readChanged reads the history of the keys that changed. It takes a few at a time, so that a million records need not fit in memory.
-func (r *reader) readChanged(ctx context.Context, versions map[string]string) error {
-	var keys []string
-	for key, version := range versions {
-		if r.versions[key] != version {
-			keys = append(keys, key)
-		}
+// add takes in one key of a poll.
+func (r *reader) add(jobs map[string]*Job, e *backends.Entry, news []survey.News) {
+	name, grouped := groups(r.o.Groups).jobOf(e.Key)
+	verdict := health.Judge(e)
+
+	r.metrics.Add(name, e, news, verdict.Health.Good())
+	if r.o.MetricsOnly {
+		return
 	}
-	for some := range slices.Chunk(keys, 4) {
-		found := make([][]backends.Record, len(some))
-		err := backends.Each(len(some), func(i int) (err error) {
-			found[i], err = r.readKey(ctx, some[i], initialLimit(len(keys)))
-			return err
-		})
+
+	r.cache.add(name, e.Records)
+	if !grouped {
+		jobs[name] = newJob(e, verdict)
+		return
+	}
+
+	if jobs[name] == nil {
+		jobs[name] = &Job{Key: name}
+	}
+	jobs[name].addToGroup(e, verdict)
+}
+
+// firstDepth is how much to read of a key at first. It changes in big steps, so that the counters of lockrun metrics
+// rarely jump.
+func firstDepth(e *backends.Entry, keys int) backends.Depth {
+	d := survey.Everything(e, keys)
+	d.Limit = 1000
+	for d.Limit > minPerKey && d.Limit*keys > 2*maxRuns {
+		d.Limit /= 2
+	}
+
+	return d
+}
+
+// WriteMetrics prints the text of /metrics once. It returns only errors of the store, and then has printed nothing.
+func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
+	source, err := o.Open()
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+
+	var set metrics.Set
+	for e, err := range source.Survey(ctx, backends.Selection{Prefix: o.Prefix, Queues: true, History: firstDepth}) {
 		if err != nil {
 			return err
 		}
-		r.cache.add(slices.Concat(found...), r.metrics.Add)
-	}
-	return nil
-}
 
-// readKey reads the new records of a key. The first poll reads up to limit runs, and as many refusals.
-func (r *reader) readKey(ctx context.Context, key string, limit int) ([]backends.Record, error) {
-	if !r.polled.IsZero() {
-		return r.history(ctx, backends.Query{Key: key, Since: r.polled.Add(-overlap)})
+		name, _ := groups(o.Groups).jobOf(e.Key)
+		set.Add(name, e, survey.AllNew(e), health.Judge(e).Health.Good())
 	}
-	runs, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: backends.Runs})
-	if err != nil {
-		return nil, err
-	}
-	refusals, err := r.history(ctx, backends.Query{Key: key, Limit: limit, Outcomes: backends.Refusals})
-	return append(runs, refusals...), err
-}
+	set.Print(w)
 
-// initialLimit returns how many runs to read per key. It changes in big steps, so that the counters of lockrun metrics rarely jump.
-func initialLimit(keys int) int {
-	n := 1000
-	for n > minPerKey && n*keys > 2*maxRuns {
-		n /= 2
-	}
-	return n
-}
-
-// readAll reads the new records of all keys, because refusals do not change a key's version.
-func (r *reader) readAll(ctx context.Context, now time.Time) error {
-	records, err := r.history(ctx, backends.Query{Since: r.scanned.Add(-overlap)})
-	if err == nil {
-		r.cache.add(records, r.metrics.Add)
-		r.scanned = now
-	}
-	return err
-}
-
-func (r *reader) history(ctx context.Context, q backends.Query) ([]backends.Record, error) {
-	return backends.Within(ctx, r.timeout, func(ctx context.Context) ([]backends.Record, error) { return r.source.History(ctx, q) })
-}
-
-// WriteMetrics prints the text of /metrics once. It returns only errors of the store, so w should be a buffer.
-func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
-	r := newReader(o)
-	defer r.close()
-	if _, err := r.poll(ctx); err != nil {
-		return err
-	}
-	r.metrics.Print(w)
 	return nil
 }

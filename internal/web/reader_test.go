@@ -18,6 +18,7 @@ import (
 // flaky is a store that can stop answering. It counts polls.
 type flaky struct {
 	backends.Backend
+	backends.Surveyor
 	polls atomic.Int32
 	dead  atomic.Bool
 }
@@ -33,6 +34,7 @@ func (m *flaky) Now(ctx context.Context) (time.Time, error) {
 
 func newFlaky() (*flaky, Options) {
 	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
+	m.Surveyor = m.Backend.(backends.Surveyor)
 	o := optionsFor(m)
 	o.Timeout = 5 * time.Second
 	return m, o
@@ -162,21 +164,44 @@ func TestTheAPIFailsUntilTheFirstPollEnds(t *testing.T) {
 
 // The cache is bounded, but keeps some records of every key.
 func TestOldRecordsAreForgotten(t *testing.T) {
-	p := cache{}
+	p, jobs := cache{}, map[string]*Job{}
 	for i := range 50 {
 		var some []backends.Record
 		for n := range 1000 {
 			some = append(some, backends.Record{Key: string(rune('a' + i)), Token: int64(n + 1), EndedAt: morning.Add(time.Duration(n-1000*i) * time.Second)})
 		}
-		p.add(some, func(*backends.Record, bool) {})
+		p.add(some[0].Key, some)
+		jobs[some[0].Key] = &Job{}
 	}
+	p.tidy(jobs)
+
 	sum := 0
 	for at, records := range p {
 		if sum += len(records); len(records) < minPerKey || records[0].Token != 1000 {
-			t.Errorf("%q has %d records, the newest is %d", at.key, len(records), records[0].Token)
+			t.Errorf("%q has %d records, the newest is %d", at.job, len(records), records[0].Token)
 		}
 	}
 	if sum < maxRuns || sum > maxRuns+maxRuns/8+50*minPerKey {
 		t.Errorf("%d records are kept", sum)
 	}
+}
+
+func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		b := lease.New(s, backends.Options{})
+		run(t, b, "retired", backends.Failed)
+
+		h := New(t.Context(), optionsFor(b))
+		wants(t, "the page", get(t, h, "/").Body.String(), "retired needs a look")
+
+		_ = s.Delete(t.Context(), lease.KeyName("retired"))
+		time.Sleep(time.Minute)
+
+		for _, path := range []string{"/", "/metrics", "/api/status", "/api/history"} {
+			if strings.Contains(get(t, h, path).Body.String(), "retired") {
+				t.Errorf("%s still has it", path)
+			}
+		}
+	})
 }

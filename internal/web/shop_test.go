@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"iter"
 	"math"
 	"math/rand"
 	"slices"
@@ -9,10 +10,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // shop is a store with a week of a shop's jobs, believable enough to judge the page by. It is a Source.
 type shop struct {
+	backends.Surveyor // the page needs only Survey
+
 	r      *rand.Rand
 	now    time.Time
 	all    []backends.Record
@@ -22,15 +26,22 @@ type shop struct {
 
 const shopStore = "redis://leases.internal:6379/2"
 
-func (s *shop) Name() string                                                { return shopStore }
-func (s *shop) Close() error                                                { return nil }
-func (s *shop) Now(context.Context) (time.Time, error)                      { return s.now, nil }
-func (s *shop) Status(context.Context, ...string) ([]backends.State, error) { return s.states, nil }
-func (s *shop) History(_ context.Context, q backends.Query) ([]backends.Record, error) {
-	if q.Key != "" {
-		return q.Select(slices.Clone(s.byKey[q.Key])), nil
+func (s *shop) Name() string                           { return shopStore }
+func (s *shop) Close() error                           { return nil }
+func (s *shop) Now(context.Context) (time.Time, error) { return s.now, nil }
+
+func (s *shop) Survey(context.Context, backends.Selection) iter.Seq2[*backends.Entry, error] {
+	return func(yield func(*backends.Entry, error) bool) {
+		for key, records := range s.byKey {
+			e := &backends.Entry{Key: key, Known: true, At: s.now, Records: records}
+			e.States = slices.DeleteFunc(slices.Clone(s.states), func(x backends.State) bool { return x.Key != key })
+			e.Recent = backends.Query{Outcomes: backends.Runs, Limit: 14}.Select(slices.Clone(records))
+
+			if !yield(e, nil) {
+				return
+			}
+		}
 	}
-	return q.Select(slices.Clone(s.all)), nil
 }
 
 var hosts = []string{"web-1", "web-2", "worker-1", "worker-2", "jobs-7d9f4-x2klp"}
@@ -40,6 +51,7 @@ func newShop(now time.Time) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: now}
 	s.quiet()
 	s.trouble()
+	s.schedule()
 	s.hold("settlement", "worker-2", 14*time.Minute, 0, 0)
 	s.hold("search-index", hosts[4], 2*time.Hour-time.Minute, 0, 1)
 	for i, since := range []time.Duration{23, 11, 4} {
@@ -49,6 +61,24 @@ func newShop(now time.Time) *shop {
 		AcquiredAt: new(s.at(0, 6, 52)), ExpiresAt: new(s.at(0, 10, 0))})
 	s.sort()
 	return s
+}
+
+// schedule names the runs of most jobs after their ticks.
+func (s *shop) schedule() {
+	schedules := map[string]string{
+		"backup": "0 3 * * *", "supplier-invoices": "0 6 * * *", "daily-report": "30 5 * * *", "mail-digest": "0 7 * * *",
+		"tax-export": "15 1 * * *", "settlement": "@hourly", "cart-cleanup": "20 * * * *", "search-index": "15 */2 * * *",
+		"order-reconcile": "*/5 * * * *", "price-import": "*/30 * * * *",
+	}
+
+	for key, expr := range schedules {
+		cron, _ := schedule.ParseIn(expr, "UTC")
+		for i := range s.all {
+			if r := &s.all[i]; r.Key == key {
+				r.Schedule, r.Zone, r.RunID = expr, "UTC", cron.Before(r.StartedAt).Format(time.RFC3339)
+			}
+		}
+	}
 }
 
 // sort orders records and states as a store does.
@@ -68,7 +98,8 @@ func (s *shop) sort() {
 
 func (s *shop) hold(key, host string, since time.Duration, slot, waiters int) {
 	s.states = append(s.states, backends.State{Key: key, State: backends.Held, Holder: host, Host: host, PID: 4711, Token: s.now.UnixMicro(), Slot: &slot,
-		AcquiredAt: new(s.now.Add(-since)), RenewedAt: &s.now, ExpiresAt: new(s.now.Add(time.Minute)), ExpiresIn: new(time.Minute), Waiters: &waiters})
+		AcquiredAt: new(s.now.Add(-since)), RenewedAt: &s.now, ExpiresAt: new(s.now.Add(time.Minute)), ExpiresIn: new(time.Minute), Waiters: &waiters,
+		Queue: slices.Repeat([]backends.Queued{{Holder: "web-2", Since: s.now.Add(-10 * time.Minute)}}, waiters)})
 }
 
 // at is a time of the page's day, or of an earlier one.
@@ -134,11 +165,6 @@ func (s *shop) trouble() {
 			"WARN  supplier 88121: answer 503, asking again in 60s\nERROR supplier 88121: no invoice list after 5 tries\nsupplier-invoices: gave up, nothing was booked\n"
 	}
 	s.every("backup", day, 3*time.Hour, 52*time.Minute, .9, s.at(0, 3, 0))
-	for i := range s.all {
-		if r := &s.all[i]; r.Key == "backup" {
-			r.Schedule, r.RunID = nightly, r.StartedAt.Truncate(time.Minute).Format(time.RFC3339)
-		}
-	}
 	s.every("search-index", 2*time.Hour, 15*time.Minute, 24*time.Minute, .2, s.at(0, 6, 15), s.at(0, 8, 15))
 	s.every("settlement", time.Hour, 0, 11*time.Minute, .5, s.at(0, 2, 0), s.at(0, 8, 0))
 	l := s.run("settlement", "worker-1", s.at(0, 2, 0), 7*time.Minute+20*time.Second, backends.Lost)

@@ -4,10 +4,11 @@
 // the last element of a path counts, so it also works behind a proxy and under any prefix.
 //
 // Requests never query the store. One reader polls it for all viewers, at most every 5 seconds and only on demand (reader.go). It
-// fetches new records and caches the rest (cache.go). job.go derives each job's state, and pages.go and lane.go render it.
+// fetches new records and caches the rest (cache.go). job.go puts each job's health into words, and pages.go and lane.go render it.
 package web
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"context"
@@ -20,23 +21,19 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/survey"
 )
-
-// Source is the part of backends.Backend that the page needs.
-type Source interface {
-	Name() string
-	Now(ctx context.Context) (time.Time, error)
-	Status(ctx context.Context, keys ...string) ([]backends.State, error)
-	History(ctx context.Context, q backends.Query) ([]backends.Record, error)
-	Close() error
-}
 
 // Options configures the page.
 type Options struct {
-	Open    func() (Source, error) // called again after an error
-	Timeout time.Duration          // for each exchange with the source
-	Zone    *time.Location         // in which times are shown
+	Open    func() (survey.Source, error) // called again after an error
+	Timeout time.Duration                 // for each exchange with the source
+	Zone    *time.Location                // in which times are shown
+	Prefix  string                        // only keys that begin with it
+	Groups  []string                      // prefixes; the keys of each are shown as one job
+
+	// MetricsOnly leaves out the page and the records, which may show more than the metrics do.
+	MetricsOnly bool
 }
 
 //go:embed page
@@ -71,6 +68,11 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_, name := path.Split(r.URL.Path)
+	if s.reader.o.MetricsOnly && name != "metrics" && name != "healthz" {
+		pointToMetrics(w, name)
+		return
+	}
+
 	switch name {
 	case "style.css", "script.js", "ok.svg", "bad.svg":
 		h.Set("Cache-Control", "max-age=300")
@@ -82,6 +84,15 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		s.page(w, r, name)
 	}
+}
+
+func pointToMetrics(w http.ResponseWriter, name string) {
+	code := http.StatusNotFound
+	if name == "" {
+		code = http.StatusOK
+	}
+
+	http.Error(w, "lockrun: the metrics are at /metrics", code)
 }
 
 // page renders an HTML page.
@@ -114,19 +125,20 @@ func visible(r rune) rune {
 	return r
 }
 
-// send responds with the output of write, compressed if possible. It buffers, so that a slow client cannot hold up write.
+// send responds with the output of write, compressed if possible. Writing fails only if the client is gone.
 func send(w http.ResponseWriter, r *http.Request, code int, contentType string, write func(io.Writer)) {
-	var b bytes.Buffer
-	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-		w.Header().Set("Content-Encoding", "gzip")
-		z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed) // fails only for unknown levels
-		write(z)
-		_ = z.Close()
-	} else {
-		write(&b)
-	}
 	w.Header().Set("Vary", "Accept-Encoding")
 	w.Header().Set("Content-Type", contentType)
+
+	body := bufio.NewWriter(w)
+	if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+		w.Header().Set("Content-Encoding", "gzip")
+		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // fails only for unknown levels
+		defer z.Close()
+		body.Reset(z)
+	}
+
 	w.WriteHeader(code)
-	_, _ = w.Write(b.Bytes()) // fails only if the client is gone
+	write(body)
+	_ = body.Flush()
 }

@@ -16,20 +16,23 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/lease"
 )
 
 var morning = time.Date(2026, 12, 17, 8, 14, 0, 0, time.UTC)
 
 // source is a store that others go on using when the page has closed it.
-type source struct{ Source }
+type source struct{ survey.Source }
 
 func (source) Close() error { return nil }
 
 const nightly = "CRON_TZ=UTC 0 3 * * *"
 
-func optionsFor(s Source) Options {
-	return Options{Open: func() (Source, error) { return source{s}, nil }, Timeout: time.Minute, Zone: time.UTC}
+// optionsFor takes a survey.Source, or a backend that is one.
+func optionsFor(store any) Options {
+	open := func() (survey.Source, error) { return source{store.(survey.Source)}, nil }
+	return Options{Open: open, Timeout: time.Minute, Zone: time.UTC}
 }
 
 func get(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
@@ -67,9 +70,11 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
 	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need a look The other 11 are fine: 2 running, 1 paused.",
 		"supplier-invoices Failing since 06:00, 2 times in a row supplier-invoices: gave up, nothing was booked",
-		"backup Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 24 min On jobs-7d9f4-x2klp since 06:15, 1 run waiting",
+		"backup Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 25 min On jobs-7d9f4-x2klp since 06:15, 1 run waiting",
 		"product-images 3 running, of at most 4", "settlement Running for 14 min on worker-2", "price-import Paused by maria until 10:00",
 		"tax-export Succeeded 6 h 19 min ago daily")
+	wants(t, "the queue", text(get(t, h, "/job?key=search-index").Body.String()), "Waiting web-2 since 08:04")
+	wants(t, "the next run", text(get(t, h, "/job?key=backup").Body.String()), "Next run tomorrow at 03:00.")
 	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job has "nosuch" in its name.`)
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()

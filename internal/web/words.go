@@ -10,6 +10,13 @@ import (
 
 func upper(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
+func plural(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 func lastLine(s string) string {
 	s = strings.TrimSpace(s)
 	return s[strings.LastIndexByte(s, '\n')+1:]
@@ -19,6 +26,9 @@ func lastLine(s string) string {
 func verb(r *backends.Record) string {
 	switch r.Outcome {
 	case backends.Failed:
+		if r.Signal != "" {
+			return "was ended by " + r.Signal
+		}
 		if r.ExitCode != nil {
 			return fmt.Sprintf("failed with exit code %d", *r.ExitCode)
 		}
@@ -26,6 +36,8 @@ func verb(r *backends.Record) string {
 		return "ran out of time"
 	case backends.Lost:
 		return "lost its lease and was stopped"
+	case backends.Stopped:
+		return "was stopped"
 	case backends.Unlocked:
 		return "was unlocked"
 	case backends.Skipped:
@@ -47,6 +59,7 @@ func explain(r *backends.Record) string {
 		backends.Failed:      "The command itself ended with an error. The lease was released, so the next run can start at once.",
 		backends.TimedOut:    "The command ran for as long as --timeout allows, and was stopped. The lease was released.",
 		backends.Lost:        "The lease could not be kept, so the command was stopped before another host could get it.",
+		backends.Stopped:     "lockrun stop or a run with --replace ended the command. The lease was kept until it was gone.",
 		backends.Unlocked:    "Somebody broke the lease, so the command was stopped.",
 		backends.Crashed:     "Nothing was heard from this run after it had started: its host or lockrun itself died. The job was free again when the lease ran out.",
 		backends.Skipped:     "The command was not started, because another run had the lease or the job was paused.",
@@ -116,6 +129,8 @@ func clock(t, now time.Time) string {
 		return t.Format("15:04")
 	case days == 1:
 		return "yesterday " + t.Format("15:04")
+	case days == -1:
+		return "tomorrow " + t.Format("15:04")
 	case days > 0 && days < 7:
 		return t.Format("Monday 15:04")
 	}
@@ -126,7 +141,7 @@ func clock(t, now time.Time) string {
 func moment(t, now time.Time) string {
 	s := clock(t, now)
 	i := strings.LastIndexByte(s, ' ') + 1
-	if i > 0 && s[:i] != "yesterday " {
+	if i > 0 && s[:i] != "yesterday " && s[:i] != "tomorrow " {
 		return "on " + s[:i] + "at " + s[i:]
 	}
 	return s[:i] + "at " + s[i:]

@@ -10,6 +10,7 @@ tests:
     input_series:
       - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+9x30'}
       - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: '0+1x30'}
+      - {series: 'lockrun_blocked_total{key="k"}', values: '0+1x30'}
     alert_rule_test:
       - {eval_time: 4m, alertname: LockrunContention, exp_alerts: []}
       - eval_time: 10m
@@ -18,27 +19,14 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: 10% of the runs find the lease held'
-              description: 'A run takes longer than its interval, or too many hosts try. lockrun history --outcome skipped k tells who holds it.'
-
-  - name: "two hosts, summed up, of which one is skipped each time"
-    interval: 1m
-    input_series:
-      - {series: 'lockrun_runs_total{key="k", outcome="succeeded", instance="a"}', values: '0+1x30'}
-      - {series: 'lockrun_runs_total{key="k", outcome="skipped", instance="b"}', values: '0+1x30'}
-    alert_rule_test:
-      - eval_time: 10m
-        alertname: LockrunContention
-        exp_alerts:
-          - exp_labels: {severity: warning, key: k}
-            exp_annotations:
-              summary: 'k: 50% of the runs find the lease held'
-              description: 'A run takes longer than its interval, or too many hosts try. lockrun history --outcome skipped k tells who holds it.'
+              description: 'A run takes longer than its interval. lockrun history --outcome skipped k tells who holds it.'
 
   - name: "one run in a hundred is skipped"
     interval: 1m
     input_series:
       - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+99x30'}
       - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: '0+1x30'}
+      - {series: 'lockrun_blocked_total{key="k"}', values: '0+1x30'}
     alert_rule_test:
       - {eval_time: 20m, alertname: LockrunContention, exp_alerts: []}
 
@@ -47,9 +35,34 @@ tests:
     input_series:
       - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+1x40'}
       - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: '0 0 5 5x40'}
+      - {series: 'lockrun_blocked_total{key="k"}', values: '0 0 5 5x40'}
     alert_rule_test:
       - {eval_time: 9m, alertname: LockrunContention, exp_alerts: []}
       - {eval_time: 20m, alertname: LockrunContention, exp_alerts: []}
+
+  - name: "three healthy hosts start each run"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+1x200'}
+      - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: '0+2x200'}
+      - {series: 'lockrun_blocked_total{key="k"}', values: '0x200'}
+      - {series: 'lockrun_job_healthy{key="k"}', values: '1x200'}
+    promql_expr_test:
+      - {eval_time: 3h, expr: ALERTS, exp_samples: []}
+
+  - name: "a job that no rule names stops running"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_job_healthy{key="k"}', values: '1x10 0x60'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LockrunUnhealthy, exp_alerts: []}
+      - eval_time: 1h
+        alertname: LockrunUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: critical, key: k}
+            exp_annotations:
+              summary: 'k: the job has failed, is late or is slow'
+              description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
 
   - name: "runs of 2000 s, without a bound of their own: 1800 s"
     interval: 1m
@@ -438,10 +451,10 @@ tests:
     alert_rule_test:
       - {eval_time: 3h, alertname: LockrunNoSuccess, exp_alerts: []}
 
-  - name: "nothing is known of a job that is expected"
+  - name: "a job that is expected only ever fails"
     interval: 1m
     input_series:
-      - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+1x300'}
+      - {series: 'lockrun_runs_total{key="order-reconcile", outcome="failed"}', values: '0+1x300'}
     alert_rule_test:
       - {eval_time: 90m, alertname: LockrunNeverSucceeded, exp_alerts: []}
       - eval_time: 3h
@@ -487,3 +500,99 @@ tests:
             exp_annotations:
               summary: 'no metrics of lockrun reach Prometheus'
               description: 'While that is so, no other alert of lockrun can come.'
+
+  - name: "LockrunReleaseFailed: one more"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_release_failures_total{key="k"}', values: '0x10 1x60'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LockrunReleaseFailed, exp_alerts: []}
+      - eval_time: 12m
+        alertname: LockrunReleaseFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, key: k}
+            exp_annotations:
+              summary: 'k: a lease could not be given back'
+              description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+      - {eval_time: 40m, alertname: LockrunReleaseFailed, exp_alerts: []}
+
+  - name: "LockrunReleaseFailed: in the very first that is known of the key"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_release_failures_total{key="k"}', values: '_x20 1x60'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LockrunReleaseFailed, exp_alerts: []}
+      - eval_time: 22m
+        alertname: LockrunReleaseFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, key: k}
+            exp_annotations:
+              summary: 'k: a lease could not be given back'
+              description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+      - {eval_time: 45m, alertname: LockrunReleaseFailed, exp_alerts: []}
+
+  - name: "LockrunReleaseFailed: many, long ago"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_release_failures_total{key="k"}', values: '7x60'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: LockrunReleaseFailed, exp_alerts: []}
+
+  - name: "LockrunFallback: one more"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_fallbacks_total{key="k"}', values: '0x10 1x60'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LockrunFallback, exp_alerts: []}
+      - eval_time: 12m
+        alertname: LockrunFallback
+        exp_alerts:
+          - exp_labels: {severity: critical, key: k}
+            exp_annotations:
+              summary: 'k: runs use the fallback store'
+              description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'
+      - {eval_time: 40m, alertname: LockrunFallback, exp_alerts: []}
+
+  - name: "LockrunFallback: in the very first that is known of the key"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_fallbacks_total{key="k"}', values: '_x20 1x60'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LockrunFallback, exp_alerts: []}
+      - eval_time: 22m
+        alertname: LockrunFallback
+        exp_alerts:
+          - exp_labels: {severity: critical, key: k}
+            exp_annotations:
+              summary: 'k: runs use the fallback store'
+              description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'
+      - {eval_time: 45m, alertname: LockrunFallback, exp_alerts: []}
+
+  - name: "LockrunFallback: many, long ago"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_fallbacks_total{key="k"}', values: '7x60'}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: LockrunFallback, exp_alerts: []}
+
+  - name: "five renewals in a row fail"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_renew_failures_total{key="k"}', values: '0x10 5x60'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LockrunRenewalsFail, exp_alerts: []}
+      - eval_time: 12m
+        alertname: LockrunRenewalsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, key: k}
+            exp_annotations:
+              summary: 'k: renewals of the lease go unanswered'
+              description: 'When they do so for long enough the job is stopped. See lockrun doctor --key k.'
+      - {eval_time: 40m, alertname: LockrunRenewalsFail, exp_alerts: []}
+
+  - name: "one renewal fails"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_renew_failures_total{key="k"}', values: '0x10 1x60'}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: LockrunRenewalsFail, exp_alerts: []}

@@ -3,18 +3,19 @@
 #     rule_files: [lockrun.rules.yml]
 #
 # and scrape "lockrun serve", which covers every host that shares the store (see docs/operating.md). Runs that could not reach
-# any store are not counted; LockrunNoSuccess catches those.
+# any store are not counted; LockrunUnhealthy catches those.
 #
 # A new counter has no earlier sample, so increase() would miss a key whose first run fails. The clause "or (... unless ...
 # offset 10m)" catches series that did not exist ten minutes ago. As a side effect, old failures alert once when Prometheus
 # first scrapes a store.
 groups:
-  # Per-job thresholds; edit these. Unlisted keys use the defaults in the alerts below.
+  # Optional limits for single jobs. LockrunUnhealthy needs none.
   - name: lockrun-expectations
     rules:
       # Maximum time between successes, allowing for one failed run.
+      # For a job of your own, leave out "and ...": then you also hear if it never runs.
       - record: lockrun:expected_interval_seconds
-        expr: vector(7200)
+        expr: vector(7200) and on () {__name__=~"lockrun_.+", key="order-reconcile"}
         labels: {key: order-reconcile}
       # Maximum time a run should hold its lease, averaged over an hour.
       - record: lockrun:hold_bound_seconds
@@ -23,16 +24,24 @@ groups:
 
   - name: lockrun
     rules:
+      - alert: LockrunUnhealthy
+        expr: min by (key) (lockrun_job_healthy) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.key }}: the job has failed, is late or is slow'
+          description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
+
       - alert: LockrunContention
-        # If two hosts start each tick on purpose, use --schedule (the second is "done", not "skipped") or exclude the key.
+        # Hosts that start the same run at the same time do not count.
         expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome="skipped"}[5m]))
+          sum by (key) (increase(lockrun_blocked_total[5m]))
             / sum by (key) (increase(lockrun_runs_total[5m])) > 0.05
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: {{ $value | humanizePercentage }} of the runs find the lease held'
-          description: 'A run takes longer than its interval, or too many hosts try. lockrun history --outcome skipped {{ $labels.key }} tells who holds it.'
+          description: 'A run takes longer than its interval. lockrun history --outcome skipped {{ $labels.key }} tells who holds it.'
 
       - alert: LockrunHeldTooLong
         expr: |
@@ -136,3 +145,29 @@ groups:
         annotations:
           summary: 'no metrics of lockrun reach Prometheus'
           description: 'While that is so, no other alert of lockrun can come.'
+
+      # Only a run itself knows about these, so they need --metrics-file or --pushgateway.
+      - alert: LockrunReleaseFailed
+        expr: |
+          sum by (key) (increase(lockrun_release_failures_total[10m])) > 0
+            or sum by (key) (lockrun_release_failures_total unless lockrun_release_failures_total offset 10m) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.key }}: a lease could not be given back'
+          description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+
+      - alert: LockrunRenewalsFail
+        expr: sum by (key) (increase(lockrun_renew_failures_total[10m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.key }}: renewals of the lease go unanswered'
+          description: 'When they do so for long enough the job is stopped. See lockrun doctor --key {{ $labels.key }}.'
+
+      - alert: LockrunFallback
+        expr: |
+          sum by (key) (increase(lockrun_fallbacks_total[10m])) > 0
+            or sum by (key) (lockrun_fallbacks_total unless lockrun_fallbacks_total offset 10m) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.key }}: runs use the fallback store'
+          description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'

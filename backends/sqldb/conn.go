@@ -2,44 +2,17 @@ package sqldb
 
 import (
 	"context"
-	"crypto/tls"
 	"math/rand/v2"
-	"net"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// server is a parsed URL.
+// server is where a URL leads.
 type server struct {
-	*backends.URL
-	network, addr, database string
-	tls                     *tls.Config // nil: without
-}
-
-func readURL(u *backends.URL, port string) (*server, error) {
-	s := &server{URL: u, network: "unix", addr: u.Param("socket"), database: strings.TrimPrefix(u.Path, "/")}
-	example := u.Scheme + "://user@host:" + port + "/database"
-	switch {
-	case u.User == "" || s.database == "":
-		return nil, u.Wrong("it does not name a user and a database", example)
-	case s.addr != "" && (s.addr[0] != '/' || u.Param("tls") == "true"):
-		return nil, u.Wrong("socket is not an absolute path, or comes with tls=true", example+"?socket=/run/server/socket")
-	case s.addr == "" && len(u.Hosts) != 1:
-		return nil, u.Wrong("it does not name one host", example+", with an address that leads to the primary server")
-	case s.addr == "":
-		s.network, s.addr = "tcp", u.Addrs(port)[0]
-	}
-	var err error
-	if s.tls, err = u.OptionalTLS(); s.tls != nil && s.tls.ServerName == "" {
-		s.tls.ServerName, _, _ = net.SplitHostPort(s.addr)
-	}
-	return s, err
-}
-
-func (s *server) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, s.network, s.addr)
+	addr, database string
+	portHint       string // a remedy, if the port may not be the one that was meant
+	connect        func(context.Context) (conn, error)
 }
 
 // conn is one connection. It is used by one method at a time.
@@ -98,15 +71,24 @@ func (p *pool) Close() error {
 	}
 }
 
-// ask sends statements, and retries while another transaction is in their way.
-func (s *Store) ask(ctx context.Context, text string) (rows [][][]byte, err error) {
+// ask is send, with a remedy for its error.
+func (s *Store) ask(ctx context.Context, text string) ([][][]byte, error) {
+	rows, err := s.send(ctx, text)
+	return rows, s.fail(ctx, err)
+}
+
+// send sends statements, and retries while another transaction is in their way.
+func (s *Store) send(ctx context.Context, text string) (rows [][][]byte, err error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+		loggedIn := false
 		err = s.with(ctx, func(c conn) (err error) {
+			loggedIn = true
 			rows, err = c.ask(ctx, text)
 			return err
 		})
-		if !codeOf(err).undone() || !backends.Sleep(ctx, rand.N(pause)) {
-			return rows, s.fail(ctx, err)
+
+		if !loggedIn || !codeOf(err).undone() || !backends.Sleep(ctx, rand.N(pause)) {
+			return rows, err
 		}
 	}
 }

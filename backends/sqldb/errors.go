@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -17,10 +18,17 @@ const (
 	hungUp     code = "hung-up"
 	noTLS      code = "no-TLS"
 	wrongTable code = "wrong-column"
+
+	weakLogin     code = "weak-login"
+	clearPassword code = "clear-password"
+	poolerDenies  code = "pooler-denies"  // user or password
+	poolerRefuses code = "pooler-refuses" // a login, for any other reason
 )
 
 // notOurs are errors about columns and their types.
 const notOurs = string(wrongTable) + " 1054 1347 42703 42804 42809 42883"
+
+const isReadOnly = "1290 1792 1836 25006"
 
 // refusal is an error that the server answered.
 type refusal struct {
@@ -66,10 +74,15 @@ var remedies = []struct {
 	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; lockrun init needs CREATE, or run what lockrun init --print shows", true},
 	{"1045 1698 28P01", "check user and password; if the user requires TLS, add tls=true", true},
 	{"1130 28000 3159", "allow the user to connect from this host; if the server asks for TLS, add tls=true", true},
-	{string(noTLS), "leave tls and ca out of the URL, or enable TLS on the server", true},
+	{string(noTLS), "enable TLS on the server, or stop asking for it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
+	{string(weakLogin), "use TLS and a SCRAM password, or change channel_binding or require_auth", true},
+	{string(clearPassword), "add tls=true, and ca=FILE if the server has its own authority", true},
+	{string(poolerDenies), "check user and password; some poolers need the project in the user's name", true},
+	{string(poolerRefuses), "check the log and the limits of the connection pooler", false},
+	{"3F000", "create the schema, or correct its name in the URL", true},
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
 	{"1820 1862 3118 4151", "unlock the account, or change its password", true},
-	{"1290 1792 1836 25006", "point the URL at the primary server, or end its read-only mode", false},
+	{isReadOnly, "point the URL at the primary server, or end its read-only mode", false},
 	{"1047 08S01", "bring back the nodes of the cluster that are missing", false},
 	{"1040 1203 1226 53300", "allow more connections at the server", false},
 	{"1021 1030 1114 53100", "free some space on the server's disk", false},
@@ -79,6 +92,19 @@ var remedies = []struct {
 
 // fail adds the remedy to an error.
 func (s *Store) fail(ctx context.Context, err error) error {
+	if better := s.whyNoTable(ctx, err); better != nil {
+		return better
+	}
+
+	return s.explain(ctx, err)
+}
+
+// explain is fail without further questions to the server.
+func (s *Store) explain(ctx context.Context, err error) error {
+	if s.portHint != "" && errors.Is(err, syscall.ECONNREFUSED) {
+		return &backends.Error{Err: backends.InWords(s.addr+": connection refused", err), Remedy: s.portHint}
+	}
+
 	var r *refusal
 	if !errors.As(err, &r) {
 		return backends.Unreachable(ctx, s.addr, err)
@@ -90,7 +116,7 @@ func (s *Store) fail(ctx context.Context, err error) error {
 		}
 	}
 	if r.code.in(notOurs) {
-		e.Err = backends.InWords("the table "+s.table+" is not lockrun's: "+err.Error(), err)
+		e.Err = backends.InWords("the table "+s.shownTable()+" is not lockrun's: "+err.Error(), err)
 		e.Remedy, e.Permanent = "it was left as it is; choose another name with ?table=NAME and run lockrun init", true
 	}
 	return e

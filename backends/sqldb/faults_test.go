@@ -22,6 +22,7 @@ type database struct {
 	exec              func(statement string)
 	server            backendtest.Freezer
 
+	password        string // changes the clerk's
 	cut             string // ends lockrun's connections
 	level, readOnly string // what new connections begin with
 }
@@ -31,12 +32,14 @@ func TestMariaDBFaults(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
 	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: m.Exec, server: m,
-		cut: "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}
+		password: "ALTER USER clerk IDENTIFIED BY '%s'",
+		cut:      "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE USER " + user + " IDENTIFIED BY 'secret'")
 		d.exec("GRANT " + rights + " ON lockrun.* TO " + user)
 	}
 	d.faults(t)
+	testMySQLTables(t, m)
 
 	table := made(t, d.url)
 	backendtest.Findings(t, driver.Open(t, table), "^advice durability: innodb_flush_log_at_trx_commit=2; change")
@@ -50,12 +53,15 @@ func TestPostgresFaults(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	d := &database{url: p.URL(), addr: p.Addr(), socket: p.Socket(), exec: p.Exec, server: p,
-		cut:   "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockrun'",
-		level: "ALTER DATABASE lockrun SET default_transaction_isolation = '%s'", readOnly: "ALTER ROLE clerk SET default_transaction_read_only = %s"}
+		password: "ALTER ROLE clerk PASSWORD '%s'",
+		cut:      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockrun'",
+		level:    "ALTER DATABASE lockrun SET default_transaction_isolation = '%s'", readOnly: "ALTER ROLE clerk SET default_transaction_read_only = %s"}
 	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE ROLE " + user + " LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT " + rights + " ON TABLES TO " + user)
 	}
 	testWatchWithoutNotification(t, p)
+	testWatchListens(t, p)
+	testSchemas(t, p)
 	d.faults(t)
 
 	d.exec("ALTER ROLE reader CONNECTION LIMIT 0")
@@ -75,6 +81,8 @@ func (d *database) faults(t *testing.T) {
 	t.Run("crowd", d.testCrowd)
 	t.Run("lost data", d.testLostData)
 	t.Run("read-only", d.testReadOnly)
+	t.Run("rotation", d.testRotation)
+	t.Run("doctor", d.testDoctor)
 	t.Run("frozen", d.testFrozen)
 }
 
@@ -244,14 +252,25 @@ func TestPostgresPromotion(t *testing.T) {
 		t.Fatalf("the replica has %+v, %v", items, err)
 	}
 	backendtest.Fails(t, swap(t, s, "k/x", items[0].Version), backendtest.Temporary, "primary")
+
+	both := strings.Replace(table, replica.Addr(), replica.Addr()+","+primary.Addr(), 1)
+	held := backendtest.Acquire(t, driver.Open(t, both), "k")
+	backendtest.Await(t, "the replica to have the lease", func() bool {
+		return replica.Value("SELECT count(*) FROM "+tableOf(table)+" WHERE name = 'k/k'") == "1"
+	})
+
+	firstHangs := strings.Replace(both, replica.Addr(), backendtest.Answering(t, ""), 1)
+	backendtest.Acquire(t, driver.OpenWith(t, firstHangs, backends.Options{Timeout: time.Second}), "other")
+
 	primary.Kill()
 	replica.Promote()
+	backendtest.Renew(t, held)
 	if err := swap(t, s, "k/x", items[0].Version); err != nil {
 		t.Error(err)
 	}
 }
 
-// Behind a pooler nobody is told of a change, so a waiter looks as well.
+// Nobody is told of a change by hand, so a waiter looks as well.
 func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 	table := made(t, p.URL())
 	s := driver.Open(t, table)
@@ -264,26 +283,6 @@ func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 	p.Exec("DELETE FROM " + tableOf(table))
 	if err := <-woken; err != nil {
 		t.Error(err)
-	}
-}
-
-func TestTLS(t *testing.T) {
-	t.Parallel()
-	certs := testserver.NewCerts(t)
-	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{TLS: certs, Args: []string{"--require-secure-transport=ON"}})
-	p := testserver.StartPostgres(t, testserver.PostgresConfig{TLS: certs, Access: "hostnossl all all all reject"})
-	for _, good := range []string{m.URL(), p.URL()} {
-		table := made(t, good+"?tls=true&ca="+certs.File)
-		plain, _, _ := strings.Cut(table, "?")
-		for raw, word := range map[string]string{
-			table: "", table + "&server_name=localhost": "",
-			plain: "add tls=true", plain + "?tls=true": "ca", table + "&server_name=other.example": "other.example",
-		} {
-			_, _, err := driver.Open(t, raw).Load(backendtest.Within(t, time.Minute), "k/x")
-			if word == "" && err != nil || word != "" && (!backends.IsPermanent(err) || !strings.Contains(err.Error(), word)) {
-				t.Errorf("%s: %v, want %q", raw, err, word)
-			}
-		}
 	}
 }
 
@@ -328,11 +327,4 @@ func TestGalera(t *testing.T) {
 	backendtest.Renew(t, held)
 	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
 	backendtest.Refuses(t, all[2], backendtest.Temporary, "nodes of the cluster")
-}
-
-func TestURLs(t *testing.T) {
-	backendtest.WrongURLs(t, driver, map[string]string{
-		"mysql://h/db": "user", "postgres://u@h": "database", "mysql://u@h1,h2/db": "one host", "postgres://u@h/db?sslmode=x": "sslmode",
-		"mysql://u@h/db?socket=m.sock": "absolute", "mysql://u@h/db?table=a.b": "table", "mysql://u@h/db?ca=/none": "/none",
-	})
 }

@@ -12,15 +12,17 @@ import (
 )
 
 var mysqlDialect = dialect{
-	port:     "3306",
-	connect:  connectMySQL,
-	binary:   "x'%x'",
-	clock:    "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)", // whatever the session's time zone is
-	columns:  "name, version",
-	data:     "data",
-	ifAbsent: " ON DUPLICATE KEY UPDATE name = name",
-	schema:   "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
-	durable:  "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
+	port:       mysqlPort,
+	parameters: mysqlParameters,
+	readURL:    mysqlServer,
+	quote:      "`",
+	binary:     "x'%x'",
+	clock:      "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)", // whatever the session's time zone is
+	columns:    "name, version",
+	data:       "data",
+	ifAbsent:   " ON DUPLICATE KEY UPDATE name = name",
+	schema:     "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
+	settings:   mysqlSettings,
 }
 
 // Session settings are sent with the first request, which saves an exchange. A Galera node has to catch up with the others
@@ -35,12 +37,7 @@ type mysqlConn struct {
 	first string // settings that have not been sent yet
 }
 
-func connectMySQL(ctx context.Context, s *server) (conn, error) {
-	c := mysql.NewConfig()
-	c.User, c.Passwd, c.DBName, c.Addr, c.TLS = s.User, s.Password, s.database, s.addr, s.tls
-	c.DialFunc, c.MultiStatements, c.Logger = s.dial, true, &mysql.NopLogger{}
-	c.ConnectionAttributes = "program_name:lockrun"
-	c.AllowCleartextPasswords = s.tls != nil || s.network == "unix" // nobody can eavesdrop there
+func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
 		return nil, err
@@ -110,6 +107,8 @@ func mysqlError(err error) error {
 		return refused(strconv.Itoa(int(e.Number)), e.Message)
 	case errors.Is(err, mysql.ErrNoTLS):
 		return &refusal{noTLS, "the server does not offer TLS"}
+	case errors.Is(err, mysql.ErrCleartextPassword):
+		return &refusal{code: clearPassword, text: "the server asks for the password in clear text"}
 	case errors.Is(err, mysql.ErrInvalidConn), errors.Is(err, driver.ErrBadConn):
 		return io.ErrUnexpectedEOF
 	}

@@ -7,7 +7,7 @@
 // Values are written in hexadecimal, so no character set, SQL mode or quote can change what a statement means.
 //
 // sqldb.go has the methods, conn.go keeps connections, errors.go says what to do about errors. What differs between the
-// databases is in mysql.go and postgres.go.
+// databases is in the files named after them.
 package sqldb
 
 import (
@@ -20,34 +20,48 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
 // dialect is what differs between the databases.
 type dialect struct {
-	port     string
-	connect  func(ctx context.Context, s *server) (conn, error)
+	port       string
+	parameters urlparams.Table
+	readURL    func(u *backends.URL, timeout time.Duration) (*server, error)
+
+	quote    string // around a name
 	binary   string // a value, given in hexadecimal
 	begin    string // goes before each text
 	clock    string // microseconds since 1970, by the server's clock
 	columns  string // name and version
 	data     string
-	ifAbsent string // after an INSERT that does nothing if the name exists
-	notify   string // after a write, wakes the watchers
-	schema   string // of a new table
-	durable  string // asks whether a crash or a failover may forget what was written; see Doctor
+	ifAbsent string    // after an INSERT that does nothing if the name exists
+	notify   string    // after a write, wakes the watchers
+	schema   string    // of a new table
+	byIndex  string    // goes before a query that has to walk the primary key
+	settings []setting // what Doctor looks at
 }
 
 // Store is a backends.Store.
 type Store struct {
 	dialect
+	server
 	pool
-	name, addr, table string
-	readOnly          bool
+	name     string
+	readOnly bool
+
+	table        string // as it is written in SQL
+	tableName    string // without quotes and schema
+	schemaName   string // "" leaves it to PostgreSQL's search path
+	schemaChosen bool   // the URL names a schema or a search path
 }
 
 var (
 	_ backends.Initer  = (*Store)(nil)
 	_ backends.Doctor  = (*Store)(nil)
+	_ backends.Pager   = (*Store)(nil)
+	_ backends.Remover = (*Store)(nil)
+	_ backends.Scoped  = (*Store)(nil)
 	_ backends.Watcher = (*listener)(nil)
 )
 
@@ -57,21 +71,31 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if u.Scheme != "mysql" {
 		d = postgresDialect
 	}
-	if err := u.Only("tls", "ca", "cert", "key", "server_name", "socket", "table"); err != nil {
-		return nil, err
-	}
-	to, err := readURL(u, d.port)
+
+	u, err := d.parameters.Translate(u, urlparams.Nothing)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{dialect: d, name: u.Scheme + "://" + to.addr + "/" + to.database, addr: to.addr, table: "lockrun", readOnly: o.ReadOnly}
-	s.pool = pool{func(ctx context.Context) (conn, error) { return d.connect(ctx, to) }, make(chan conn, 4)}
-	if t := u.Param("table"); t != "" {
-		if strings.Trim(t, "abcdefghijklmnopqrstuvwxyz0123456789_") != "" || t[0] <= '9' || len(t) > 60 {
-			return nil, u.Wrong("table is not a plain name", "up to 60 lowercase letters, digits and underscores")
-		}
-		s.name, s.table = s.name+"?table="+t, t
+	if socket := u.Param("socket"); socket != "" && socket[0] != '/' {
+		return nil, u.Wrong("socket is not an absolute path", u.Scheme+"://user@/database?socket=/run/server/socket")
 	}
+
+	to, err := d.readURL(u, o.WithDefaults().Timeout)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &Store{
+		dialect:  d,
+		server:   *to,
+		pool:     pool{dial: to.connect, idle: make(chan conn, 4)},
+		name:     u.Scheme + "://" + to.addr + "/" + to.database,
+		readOnly: o.ReadOnly,
+	}
+	if err := s.readTable(u); err != nil {
+		return nil, err
+	}
+
 	if d.notify != "" {
 		return &listener{s}, nil
 	}
@@ -135,12 +159,26 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, now, nil
 }
 
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	after := prefix[:len(prefix)-1] + "0" // which comes after a slash
-	rows, err := s.ask(ctx, s.begin+"SELECT "+s.columns+" FROM "+s.table+" WHERE name > "+s.value(prefix)+" AND name < "+s.value(after))
-	for _, r := range rows {
-		names = append(names, string(r[0]))
+func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
+	return s.names(ctx, s.selectNames(prefix, prefix))
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	first := max(prefix, after+"\x00")
+	return s.names(ctx, s.byIndex+s.selectNames(prefix, first)+" ORDER BY name LIMIT "+strconv.Itoa(limit))
+}
+
+func (s *Store) selectNames(prefix, first string) string {
+	return "SELECT " + s.columns + " FROM " + s.table + " WHERE name >= " + s.value(first) + " AND name < " + s.value(prefix+"\xff")
+}
+
+func (s *Store) names(ctx context.Context, query string) (names []string, err error) {
+	rows, err := s.ask(ctx, s.begin+query)
+	for _, row := range rows {
+		names = append(names, string(row[0]))
 	}
+
 	return names, err
 }
 
@@ -149,37 +187,14 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// InitPlan implements backends.Initer.
-func (s *Store) InitPlan() string {
-	return "CREATE TABLE IF NOT EXISTS " + s.table + " " + s.schema + ";\n"
-}
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	here := s.among([]string{name})
 
-// Init implements backends.Initer. Then it looks into the table, which may be somebody else's.
-func (s *Store) Init(ctx context.Context) error {
-	if _, err := s.ask(ctx, s.InitPlan()); err != nil {
-		return err
+	found, _, err := s.look(ctx, "DELETE FROM "+s.table+here+" AND version = "+s.value(version)+s.notify+"; ", here)
+	if err == nil && len(found) > 0 {
+		return backends.ErrConflict
 	}
-	_, _, err := s.look(ctx, "", s.among([]string{"k/"}))
+
 	return err
-}
-
-// Doctor implements backends.Doctor. It tests the rights to write with statements that match no row.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	_, _, err := s.look(ctx, "", s.among([]string{"k/"}))
-	table := backends.Checked(s, "table", s.table, err)
-	if err != nil {
-		return []backends.Check{table}
-	}
-	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
-	_, err = s.ask(ctx, fmt.Sprintf(writes, s.table))
-	writing := backends.Checked(s, "writing", "allowed", err)
-
-	rows, err := s.ask(ctx, s.durable)
-	durability := backends.Checked(s, "durability", "", err)
-	if err == nil {
-		if durability.Cause = string(rows[0][0]); string(rows[0][1]) != "t" {
-			durability.Remedy = "change that setting: if the server crashes it may forget a lease, and then two jobs may run"
-		}
-	}
-	return []backends.Check{table, writing, durability}
 }

@@ -23,6 +23,8 @@ func TestMariaDB(t *testing.T) {
 func TestMySQL(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMySQL(t, testserver.MariaDBConfig{})
+	backendtest.Findings(t, driver.Open(t, made(t, m.URL())), "^advice durability.*$")
+
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return fresh(t, m.URL()) })
 }
 

@@ -93,6 +93,18 @@ func (p *Postgres) Exec(statements string) {
 	}
 }
 
+// Value runs a query as postgres, and returns the first column of its only row.
+func (p *Postgres) Value(query string) string {
+	p.t.Helper()
+
+	results, err := p.ask(Database, query)
+	if err != nil || len(results[0].Rows) != 1 {
+		p.t.Fatalf("%s: %s does not return one row: %v", p.name, query, err)
+	}
+
+	return string(results[0].Rows[0][0])
+}
+
 // RestartEmpty is Restart with an empty database.
 func (p *Postgres) RestartEmpty() {
 	p.t.Helper()

@@ -63,7 +63,11 @@ func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 					choices := strings.Join(slices.Sorted(maps.Keys(t.TLS[name])), ", ")
 					return nil, u.Wrong(fmt.Sprintf("%s cannot be %.40q", name, value), "one of "+choices)
 				}
+
 				said = append(said, meaning)
+				if slices.Contains(strings.Fields(t.Kept), name) {
+					ours.Query[name] = u.Query[name]
+				}
 			case t.Renamed[name] != "":
 				ours.Query[t.Renamed[name]] = append(ours.Query[t.Renamed[name]], value)
 			case !slices.Contains(strings.Fields(t.Ignored), name):

@@ -1,0 +1,147 @@
+package sqldb
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// setting is a check that takes one query. Its row has the finding, and "t" if that is fine. {table} is the table's name.
+type setting struct{ check, query, remedy string }
+
+const (
+	notDurable  = "change that setting: if the server crashes it may forget a lease, and then two jobs may run"
+	diskUnknown = `'; the free disk space was not checked'`
+	mysqlTable  = " FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '{table}'"
+)
+
+var mysqlSettings = []setting{{
+	check:  "durability",
+	query:  "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
+	remedy: notDurable,
+}, {
+	check: "version",
+	query: "SELECT VERSION(), 't'",
+}, {
+	check:  "engine",
+	query:  "SELECT engine, IF(engine = 'InnoDB', 't', '')" + mysqlTable,
+	remedy: "convert the table to InnoDB: other engines may lose leases in a crash, or keep them on one node",
+}, {
+	check: "size",
+	query: "SELECT CONCAT('about ', CEIL((data_length + index_length) / 1048576), ' MB', " + diskUnknown + "), 't'" + mysqlTable,
+}}
+
+var postgresSettings = []setting{{
+	check:  "durability",
+	query:  "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
+	remedy: notDurable,
+}, {
+	check: "version",
+	query: "SELECT current_setting('server_version'), true",
+}, {
+	check:  "size",
+	query:  "SELECT pg_size_pretty(pg_total_relation_size('{table}')) || " + diskUnknown + ", current_setting('autovacuum') = 'on'",
+	remedy: "turn autovacuum on: without it, the table grows until the disk is full",
+}}
+
+// Doctor implements backends.Doctor.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	_, err := s.ask(ctx, "SELECT 1")
+	if err != nil {
+		return []backends.Check{
+			backends.Checked(s, "connection", "", err),
+			{Backend: s.name, Check: "table", Cause: "not checked", Remedy: "run lockrun doctor again when it answers"},
+		}
+	}
+
+	err = s.checkTable(ctx)
+	found := []backends.Check{backends.Checked(s, "table", s.shownTable(), err)}
+	if err != nil {
+		return append(found, backends.Check{Backend: s.name, Check: "schema", Cause: "not checked", Remedy: "correct the table first"})
+	}
+
+	found = append(found, s.checkSchema(ctx))
+	found = append(found, s.checkWrites(ctx)...)
+	for _, one := range s.settings {
+		found = append(found, s.checkSetting(ctx, one))
+	}
+
+	if s.portHint != "" {
+		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "it differs from PGPORT", Remedy: s.portHint})
+	}
+
+	return found
+}
+
+func (s *Store) checkSchema(ctx context.Context) backends.Check {
+	if !s.isPostgres() {
+		return backends.Checked(s, "schema", "the table has lockrun's columns", nil)
+	}
+
+	used, others, err := s.schemas(ctx)
+	if err != nil {
+		return s.notChecked("schema", err)
+	}
+
+	check := backends.Checked(s, "schema", used, nil)
+	if len(others) > 0 {
+		check.Cause += "; other users may have separate locks in " + strings.Join(others, ", ")
+		check.Remedy = "name the schema on all hosts, with table=SCHEMA." + s.tableName
+	}
+
+	return check
+}
+
+// checkWrites tests the rights with statements that match no row, so that it writes nothing that it could not delete.
+func (s *Store) checkWrites(ctx context.Context) []backends.Check {
+	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
+
+	rights := backends.Checked(s, "rights", "SELECT, INSERT, UPDATE, DELETE", nil)
+	readOnly := backends.Checked(s, "read_only", "off for this user", nil)
+
+	_, err := s.ask(ctx, fmt.Sprintf(writes, s.table))
+	switch {
+	case err == nil:
+		err = backends.ProbeWrites(ctx, s, "doctor/"+rand.Text())
+	case codeOf(err).in(isReadOnly):
+		rights.Cause = "not checked"
+		readOnly = backends.Checked(s, "read_only", "", err)
+	default:
+		rights = backends.Checked(s, "rights", "", err)
+		readOnly.Cause = "not checked"
+	}
+
+	return []backends.Check{backends.Checked(s, "writing", "allowed", err), rights, readOnly}
+}
+
+func (s *Store) checkSetting(ctx context.Context, one setting) backends.Check {
+	table := s.tableName
+	if s.isPostgres() {
+		table = s.table
+	}
+
+	rows, err := s.send(ctx, strings.ReplaceAll(one.query, "{table}", table))
+	if err != nil || len(rows) == 0 {
+		return s.notChecked(one.check, err)
+	}
+
+	check := backends.Checked(s, one.check, string(rows[0][0]), nil)
+	if string(rows[0][1]) != "t" {
+		check.Remedy = one.remedy
+	}
+
+	return check
+}
+
+// notChecked is the finding for what the server does not show. Jobs run without it.
+func (s *Store) notChecked(check string, why error) backends.Check {
+	cause := "not checked"
+	if why != nil {
+		cause += ": " + why.Error()
+	}
+
+	return backends.Checked(s, check, cause, nil)
+}

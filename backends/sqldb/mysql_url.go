@@ -1,0 +1,122 @@
+package sqldb
+
+import (
+	"context"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/go-sql-driver/mysql"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/urlparams"
+)
+
+// mysqlModes are the values of ssl-mode, also in the spelling of MariaDB's connectors and of libpq.
+var mysqlModes = urlparams.Values{
+	"disabled": urlparams.Off, "disable": urlparams.Off,
+	"preferred": urlparams.Preferred, "prefer": urlparams.Preferred,
+	"required": urlparams.SkipVerify, "require": urlparams.SkipVerify, "trust": urlparams.SkipVerify,
+	"verify_ca": urlparams.VerifyCA, "verify-ca": urlparams.VerifyCA,
+	"verify_identity": urlparams.VerifyFull, "verify-full": urlparams.VerifyFull,
+}
+
+// mysqlParameters are lockrun's, with those of MySQL Shell, JDBC, Prisma, and the drivers for Go, Python and Node.js.
+var mysqlParameters = urlparams.Table{
+	Own:  []string{"ssl-mode", "tls", "ca", "cert", "key", "server_name", "socket", "table"},
+	Kept: "allowCleartextPasswords",
+	Ignored: `charset collation encoding characterEncoding useUnicode parseTime loc serverTimezone interpolateParams
+		multiStatements allowPublicKeyRetrieval reconnect autoReconnect pool connection_limit pool_timeout
+		timeout readTimeout writeTimeout connect_timeout connect-timeout connectTimeout socket_timeout socketTimeout`,
+	Renamed: map[string]string{
+		"ssl-ca": "ca", "ssl_ca": "ca", "sslca": "ca", "ssl-cert": "cert", "ssl_cert": "cert", "ssl-key": "key", "ssl_key": "key",
+		"unix_socket": "socket", "socketPath": "socket",
+	},
+	TLS: map[string]urlparams.Values{
+		"ssl-mode": mysqlModes, "ssl_mode": mysqlModes, "sslMode": mysqlModes, "sslmode": mysqlModes,
+
+		"sslaccept":               prismaTLS,
+		"useSSL":                  urlparams.Switch(urlparams.On, urlparams.Off),
+		"requireSSL":              urlparams.Switch(urlparams.On, urlparams.Nothing),
+		"verifyServerCertificate": urlparams.Switch(urlparams.VerifyCA, urlparams.NoChecks),
+		"ssl_verify_cert":         urlparams.Switch(urlparams.VerifyCA, urlparams.NoChecks),
+		"ssl_verify_identity":     urlparams.Switch(urlparams.VerifyFull, urlparams.NoName),
+		"ssl": {
+			"true": urlparams.On, `{"rejectunauthorized":true}`: urlparams.VerifyFull,
+			"false": urlparams.Off, `{"rejectunauthorized":false}`: urlparams.SkipVerify,
+		},
+	},
+}
+
+const mysqlPort = "3306"
+
+func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
+	const example = "mysql://user@host:3306/database"
+
+	c := mysql.NewConfig()
+	c.User, c.DBName = u.User, strings.TrimPrefix(u.Path, "/")
+	c.Net, c.Addr = "unix", u.Param("socket")
+	c.MultiStatements = true
+	c.Logger = &mysql.NopLogger{}
+	c.ConnectionAttributes = "program_name:lockrun"
+
+	switch info, err := os.Stat(c.Addr); {
+	case c.User == "" || c.DBName == "":
+		return nil, u.Wrong("it does not name a user and a database", example)
+	case err == nil && info.IsDir():
+		return nil, u.Wrong("socket is a folder", "the socket's own path, like socket=/run/mysqld/mysqld.sock")
+	case c.Addr == "" && len(u.Hosts) != 1:
+		return nil, u.Wrong("it does not name one host", example+", with an address that leads to the primary server")
+	case c.Addr == "":
+		c.Net, c.Addr = "tcp", u.Addrs(mysqlPort)[0]
+	}
+
+	if err := setMySQLTLS(c, u); err != nil {
+		return nil, err
+	}
+
+	connect := func(ctx context.Context) (conn, error) {
+		login := c.Clone()
+		login.Passwd = u.CurrentPassword()
+
+		return connectMySQL(ctx, login)
+	}
+
+	return &server{addr: c.Addr, database: c.DBName, connect: connect}, nil
+}
+
+func setMySQLTLS(c *mysql.Config, u *backends.URL) (err error) {
+	switch mode := u.Param("tls"); {
+	case mode == "" && u.Param("cert")+u.Param("key")+u.Param("server_name") != "":
+		u.Query["tls"] = []string{"true"}
+	case mode == "preferred":
+		u.Query["tls"] = []string{"skip-verify"}
+		c.AllowFallbackToPlaintext = u.Param("ca") == ""
+	}
+
+	c.TLS, err = u.OptionalTLS()
+	if err != nil {
+		return err
+	}
+
+	// Logins by PAM, LDAP and IAM send the password as it is. It must not go to whoever claims to be the server.
+	c.AllowCleartextPasswords = c.Net == "unix"
+	if c.TLS != nil {
+		verified := !c.TLS.InsecureSkipVerify || c.TLS.RootCAs != nil
+		c.AllowCleartextPasswords = c.AllowCleartextPasswords || verified
+	}
+	if asked := u.Param("allowCleartextPasswords"); asked != "" {
+		c.AllowCleartextPasswords = asked == "true" || asked == "1"
+	}
+
+	if c.TLS == nil || c.TLS.ServerName != "" {
+		return nil
+	}
+	if c.Net == "unix" && !c.TLS.InsecureSkipVerify {
+		return u.Wrong("TLS over a socket has no name to check", "server_name=NAME, or leave TLS out")
+	}
+
+	c.TLS.ServerName, _, _ = net.SplitHostPort(c.Addr)
+	return nil
+}

@@ -1,0 +1,102 @@
+package sqldb_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+const advisoryLocks = "SELECT string_agg(objid::text, ' ') FROM pg_locks WHERE locktype = 'advisory'"
+
+// lockrun works behind PgBouncer, and leaves the session that it shares with an application as it was.
+func TestPgBouncer(t *testing.T) {
+	t.Parallel()
+	bouncer := testserver.StartPgBouncer(t, testserver.StartPostgres(t, testserver.PostgresConfig{}))
+
+	application, err := pgconn.Connect(t.Context(), bouncer.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer application.Close(t.Context())
+
+	ask := func(query string) string {
+		results, err := application.Exec(t.Context(), query).ReadAll()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(results[0].Rows[0][0])
+	}
+	ask("SELECT pg_advisory_lock(42); LISTEN orders")
+
+	s := driver.Open(t, made(t, bouncer.URL()))
+	woken := make(chan error)
+	go func() { woken <- s.(backends.Watcher).Watch(t.Context(), "k/k", "") }()
+
+	held := backendtest.Acquire(t, s, "k")
+	if err := <-woken; err != nil {
+		t.Error(err)
+	}
+	backendtest.Renew(t, held)
+	backendtest.Sees(t, s, 1)
+	backendtest.Release(t, held)
+	backendtest.Findings(t, s, "^$")
+
+	if _, err := backends.ListFrom(t.Context(), s, "k/", "", 1); err != nil {
+		t.Error(err)
+	}
+
+	for query, want := range map[string]string{
+		advisoryLocks:      "42",
+		"SHOW enable_sort": "on",
+		"SELECT string_agg(c, ' ') FROM pg_listening_channels() c": "orders",
+	} {
+		if got := ask(query); got != want {
+			t.Errorf("%s: %q, want %q", query, got, want)
+		}
+	}
+
+	wrong := strings.Replace(bouncer.URL(), "secret", "wrong", 1)
+	backendtest.Refuses(t, driver.Open(t, wrong), backendtest.Permanent, "check user and password")
+}
+
+// Without a pooler, a watcher asks to be notified.
+func testWatchListens(t *testing.T, p *testserver.Postgres) {
+	s := driver.Open(t, made(t, p.URL()))
+	before := p.Value(advisoryLocks)
+
+	woken := make(chan error)
+	go func() { woken <- s.(backends.Watcher).Watch(t.Context(), "k/heard", "") }()
+	backendtest.Await(t, "the watcher's lock", func() bool { return len(p.Value(advisoryLocks)) > len(before) })
+
+	backendtest.Acquire(t, s, "heard")
+	if err := <-woken; err != nil {
+		t.Error(err)
+	}
+}
+
+// Supabase's pooler refuses logins with XX000, which elsewhere means that a transaction should be repeated.
+func TestRefusedLoginsAreNotRepeatedAtOnce(t *testing.T) {
+	t.Parallel()
+
+	for message, permanent := range map[string]bool{"Tenant or user not found": true, "Max client connections reached": false} {
+		answer, _ := (&pgproto3.ErrorResponse{Severity: "FATAL", Code: "XX000", Message: message}).Encode(nil)
+		proxy := testserver.StartProxy(t, backendtest.Answering(t, string(answer)))
+		s := driver.Open(t, "postgres://u@"+proxy.Addr()+"/db")
+
+		ctx, began := backendtest.Within(t, 10*time.Second), time.Now()
+		for range 5 {
+			backendtest.Fails(t, backendtest.Try(ctx, s, "k"), permanent, message+".*pooler")
+		}
+
+		if most := 1 + int(time.Since(began)/time.Second); proxy.Accepted() > most {
+			t.Errorf("%s: %d logins", message, proxy.Accepted())
+		}
+	}
+}

@@ -1,0 +1,311 @@
+package sqldb
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"maps"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/urlparams"
+)
+
+// libpqParameters are handed to pgconn, which would take any other name for a setting of the server.
+const libpqParameters = `host port dbname passfile service servicefile connect_timeout target_session_attrs
+	options search_path application_name min_protocol_version max_protocol_version channel_binding require_auth
+	sslmode sslrootcert sslcert sslkey sslpassword sslcertmode sslsni sslnegotiation ssl_min_protocol_version
+	sslcrl sslcrldir gssencmode requirepeer hostaddr`
+
+// postgresParameters are lockrun's and libpq's, with those of JDBC, Prisma, node-postgres and asyncpg.
+var postgresParameters = urlparams.Table{
+	Own:  []string{"sslmode", "sslrootcert", "tls", "ca", "cert", "key", "server_name", "socket", "table", "schema"},
+	Kept: libpqParameters,
+	Ignored: `client_encoding fallback_application_name keepalives keepalives_idle keepalives_interval keepalives_count
+		tcp_user_timeout load_balance_hosts sslcompression pgbouncer supa connection_limit pool pool_timeout
+		pool_max_conns pool_min_conns statement_cache_size prepareThreshold uselibpqcompat`,
+	Renamed: map[string]string{
+		"currentSchema": "search_path", "ApplicationName": "application_name",
+		"connectTimeout": "connect_timeout", "channelBinding": "channel_binding",
+	},
+	TLS: map[string]urlparams.Values{
+		"sslaccept": prismaTLS,
+		"sslmode": {
+			"disable": urlparams.Off, "allow": urlparams.Nothing, "prefer": urlparams.Nothing,
+			"require": urlparams.SkipVerify, "no-verify": urlparams.SkipVerify,
+			"verify-ca": urlparams.VerifyCA, "verify-full": urlparams.VerifyFull,
+		},
+		"ssl": {
+			"true": urlparams.On, "false": urlparams.Off, "disable": urlparams.Off,
+			"require": urlparams.SkipVerify, "verify-ca": urlparams.VerifyCA, "verify-full": urlparams.VerifyFull,
+		},
+	},
+}
+
+var prismaTLS = urlparams.Values{"strict": urlparams.VerifyFull, "accept_invalid_certs": urlparams.SkipVerify}
+
+// sslModes are libpq's, from the weakest to the strongest.
+var sslModes = []string{"disable", "allow", "prefer", "require", "verify-ca", "verify-full"}
+
+// postgresURL is a URL in the terms of libpq.
+type postgresURL struct {
+	*backends.URL
+	settings map[string]string
+	own      *tls.Config // from lockrun's parameters; nil without any
+
+	// complete says that the URL names user, server and database. Then no variable may lead to another lock: PGPORT and
+	// PGOPTIONS are often meant for the job. The variables for TLS and the password apply all the same.
+	complete bool
+}
+
+func readPostgresURL(u *backends.URL) (*postgresURL, error) {
+	p := &postgresURL{URL: u, settings: map[string]string{"user": u.User, "dbname": strings.TrimPrefix(u.Path, "/")}}
+	if err := p.readHosts(); err != nil {
+		return nil, err
+	}
+
+	for _, name := range strings.Fields(libpqParameters) {
+		p.settings[name] = cmp.Or(u.Param(name), p.settings[name])
+	}
+	maps.DeleteFunc(p.settings, func(_, value string) bool { return value == "" })
+
+	p.complete = p.has("user") && p.has("host") && p.has("dbname") && !p.has("service")
+	if p.complete {
+		defaults := map[string]string{
+			"port": "5432", "options": "", "search_path": "", "target_session_attrs": "any", "connect_timeout": "0",
+		}
+		maps.Copy(defaults, p.settings)
+		p.settings = defaults
+	}
+
+	return p, p.readTLS()
+}
+
+func (p *postgresURL) has(name string) bool { return p.settings[name] != "" }
+
+func (p *postgresURL) readHosts() error {
+	var hosts, ports []string
+	for _, addr := range p.Addrs("") {
+		host, port, _ := net.SplitHostPort(addr)
+		host, err := url.PathUnescape(host)
+		if err != nil {
+			return p.Wrong("the folder of its socket is not encoded correctly", "postgres://user@/database?host=/run/postgresql")
+		}
+
+		hosts, ports = append(hosts, host), append(ports, port)
+	}
+
+	p.settings["host"] = strings.Join(hosts, ",")
+	if cmp.Or(ports...) != "" {
+		p.settings["port"] = strings.Join(ports, ",")
+	}
+
+	if p.Param("socket") != "" { // see address
+		p.settings["host"] = "/"
+	}
+
+	return nil
+}
+
+// readTLS adds lockrun's own parameters. If both they and sslmode are given, the stronger one counts.
+func (p *postgresURL) readTLS() (err error) {
+	mode := strings.ToLower(p.settings["sslmode"])
+	if mode == "no-verify" { // node-postgres
+		mode = "require"
+	}
+
+	p.own, err = p.OptionalTLS()
+	if err != nil {
+		return err
+	}
+
+	if p.Param("socket") != "" && p.Param("sslmode") == "" && p.own != nil {
+		return p.Wrong("PostgreSQL has no TLS on a socket", "socket or tls, not both")
+	}
+
+	if own := p.ownMode(); slices.Index(sslModes, own) > slices.Index(sslModes, mode) {
+		mode = own
+	}
+	if mode == "" && os.Getenv("PGSSLMODE") == "" && os.Getenv("PGREQUIRESSL") == "1" {
+		mode = "require"
+	}
+	if mode != "" {
+		p.settings["sslmode"] = mode
+	}
+
+	ca := cmp.Or(p.Param("ca"), p.settings["sslrootcert"], os.Getenv("PGSSLROOTCERT"))
+	if ca != "" || p.Param("tls") == "true" && p.Param("sslmode") == "" { // tls=true trusts the system, not ~/.postgresql
+		p.settings["sslrootcert"] = ca
+	}
+
+	return nil
+}
+
+// ownMode returns the sslmode that lockrun's parameters ask for, or "".
+func (p *postgresURL) ownMode() string {
+	switch {
+	case p.own == nil && p.Param("tls") == "false":
+		return "disable"
+	case p.own == nil:
+		return ""
+	case !p.own.InsecureSkipVerify:
+		return "verify-full"
+	case p.own.VerifyConnection != nil:
+		return "verify-ca"
+	}
+
+	return "require"
+}
+
+// silentOnTLS reports whether neither the URL nor a variable says anything about TLS.
+func (p *postgresURL) silentOnTLS() bool {
+	for name := range p.settings {
+		if strings.HasPrefix(name, "ssl") || name == "channel_binding" {
+			return false
+		}
+	}
+
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if value != "" && (strings.HasPrefix(name, "PGSSL") || name == "PGCHANNELBINDING" || name == "PGSERVICE") {
+			return false
+		}
+	}
+
+	return p.complete
+}
+
+// config lets pgconn add libpq's variables and files. An sslmode other than "" overrules them.
+func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
+	var text strings.Builder
+	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
+	for name, value := range p.settings {
+		text.WriteString(name + "='" + quote.Replace(value) + "' ")
+	}
+	if sslmode != "" {
+		text.WriteString("sslmode=" + sslmode)
+	}
+
+	c, err := pgconn.ParseConfig(text.String())
+	if err != nil {
+		return nil, p.unusable(err)
+	}
+	if err := p.refuseUnsupported(c); err != nil {
+		return nil, err
+	}
+
+	for _, host := range hostsOf(c) {
+		p.adjustTLS(host.TLSConfig, unread(c, "ssl_min_protocol_version"))
+	}
+
+	c.RuntimeParams = map[string]string{
+		"application_name": cmp.Or(p.settings["application_name"], "lockrun"),
+		"options":          c.RuntimeParams["options"],
+		"search_path":      c.RuntimeParams["search_path"],
+	}
+	maps.DeleteFunc(c.RuntimeParams, func(_, value string) bool { return value == "" })
+
+	return c, nil
+}
+
+// unusable returns an error of pgconn without the settings that it quotes, which may have a secret.
+func (p *postgresURL) unusable(err error) error {
+	if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		parse.ConnString = ""
+	}
+
+	return &backends.UsageError{
+		What:   p.Scheme + " URL",
+		Why:    strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "cannot parse ``: ")), " "),
+		Remedy: "check its parameters, and variables like PGSERVICE, PGSSLMODE and PGSSLROOTCERT",
+	}
+}
+
+// unread returns a setting of libpq that pgconn does not know, from the URL, the service or its variable.
+func unread(c *pgconn.Config, name string) string {
+	return cmp.Or(c.RuntimeParams[name], os.Getenv(variableOf(name)))
+}
+
+func variableOf(setting string) string {
+	return "PG" + strings.ToUpper(strings.ReplaceAll(setting, "_", ""))
+}
+
+// refuseUnsupported fails for a setting that would be ignored, although it protects the connection or names the server.
+func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
+	for name, applies := range map[string]bool{
+		"sslcrl":      c.TLSConfig != nil,
+		"sslcrldir":   c.TLSConfig != nil,
+		"requirepeer": filepath.IsAbs(c.Host),
+		"gssencmode":  !slices.Contains([]string{"disable", "prefer"}, unread(c, "gssencmode")),
+		"hostaddr":    !p.complete || p.has("hostaddr"),
+	} {
+		if applies && unread(c, name) != "" {
+			return &backends.UsageError{
+				What:   p.Scheme + " URL",
+				Why:    "lockrun does not support " + name + " (" + variableOf(name) + ")",
+				Remedy: "leave it out, or set the variable only inside the job",
+			}
+		}
+	}
+
+	return nil
+}
+
+func (p *postgresURL) adjustTLS(c *tls.Config, minVersion string) {
+	if c == nil {
+		return
+	}
+
+	if strings.EqualFold(minVersion, "TLSv1.3") {
+		c.MinVersion = tls.VersionTLS13
+	}
+	if p.own != nil {
+		c.ServerName = cmp.Or(p.own.ServerName, c.ServerName)
+		c.Certificates = p.own.Certificates
+	}
+}
+
+// hostsOf returns what pgconn tries, in order. A host may come twice, with and without TLS.
+func hostsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
+	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
+}
+
+// addresses returns each server once.
+func (p *postgresURL) addresses(c *pgconn.Config) []string {
+	var all []string
+	for _, host := range hostsOf(c) {
+		_, addr := pgconn.NetworkAddress(host.Host, host.Port)
+		all = append(all, p.address(addr))
+	}
+
+	return slices.Compact(all)
+}
+
+// address returns addr, unless the parameter socket names a socket or its folder.
+func (p *postgresURL) address(addr string) string {
+	socket := p.Param("socket")
+	if info, err := os.Stat(socket); err == nil && info.IsDir() {
+		return filepath.Join(socket, filepath.Base(addr))
+	}
+
+	return cmp.Or(socket, addr)
+}
+
+// portHint returns a remedy if PGPORT was ignored.
+func (p *postgresURL) portHint() string {
+	port, err := strconv.Atoi(os.Getenv("PGPORT"))
+	written := p.Param("port") != "" || slices.ContainsFunc(p.Hosts, func(h string) bool { return strings.HasSuffix(h, ":5432") })
+	if err != nil || port == 5432 || written || p.settings["port"] != "5432" || p.Param("socket") != "" {
+		return ""
+	}
+
+	return "write the port in the URL: PGPORT does not apply to one with user, host and database"
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/metrics"
+	"github.com/lockrun/lockrun/internal/show"
 )
 
 // TestOptionsAreDocumented compares docs/options.md with the help. A table follows its name, which is in a comment.
@@ -206,7 +207,7 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 		}
 	}
 	same("field", 0, fieldsOf(t, backends.Record{}))
-	same("field", 1, fieldsOf(t, backends.State{}))
+	same("field", 1, fieldsOf(t, show.StatusLine{}))
 	same("outcome", 0, strings.Fields(strings.Trim(fmt.Sprint(backends.Outcomes), "[]")))
 	same("metric", 0, metrics.Names())
 }

@@ -195,7 +195,7 @@ func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 
 func TestScheduleSurvivesABriefOutage(t *testing.T) {
 	store, open := inMemory()
-	invoke(t, open, nil, "pause", "k").want(t, 0)
+	invoke(t, open, nil, "pause", "-q", "k").want(t, 0)
 	flaky := faulty{Backend: store.Open(), faults: faults{"now": fails(syscall.ECONNREFUSED, nil)}}
 	invoke(t, flaky.open, nil, "--key", "k", "--schedule", "@daily", "--", "true").want(t, codeSkipped)
 }

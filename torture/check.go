@@ -93,7 +93,7 @@ func (k *checker) check() {
 		}
 	}
 	for _, rs := range places {
-		if rs[0].key != severalStores { // there each host has tokens of its own
+		if key := rs[0].key; key != severalStores && key != withFallback { // their tokens come from different stores
 			k.tokens(rs)
 		}
 		k.updates(rs)
@@ -149,8 +149,18 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 		if r.act.kind == freezeTree && r.act.from <= newer.job.start && until <= cmp.Or(r.act.to, k.now)+killBound+k.slack {
 			return freezeTree
 		}
+		if strings.Contains(r.stderr, "the fallback does not answer") {
+			return "the fallback did not answer"
+		}
 	}
+
+	// A store that is split in two may serve both to the end. One that has only lost an entry must tell one of them.
+	unnoticed := older.confirmed() != "" && newer.confirmed() != "" && newer.job.start < until && k.spoiled[newer.n]
 	for _, w := range k.windows {
+		if w.key != "" && unnoticed {
+			continue
+		}
+
 		to := cmp.Or(w.to, k.now)
 		if w.forgets && w.hits(older.key) && older.began <= to && w.from <= newer.job.start && until <= to+older.ttl/2+killBound+k.slack {
 			return w.fault

@@ -126,6 +126,12 @@ func (g *game) args(r *run) []string {
 	if r.key == severalStores {
 		args = append(args, "-b", fmt.Sprintf("sqlite://%s/host-%d.db", g.dir, r.host), "-b", g.arena.url)
 	}
+	if r.key == withFallback {
+		args = append(args, "--on-unavailable", "fallback", "--fallback", "sqlite://"+g.dir+"/fallback.db")
+	}
+	if r.key == withFallback && r.host%2 == 0 {
+		args = append(args, "-b", "sqlite:///dev/null/down.db")
+	}
 	if r.runID != "" {
 		args = append(args, "--run-id", r.runID)
 	}
@@ -239,6 +245,10 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 }
 
 func (g *game) askToStop(r *run) {
+	if r.job.token == 0 { // it has fallen back
+		return
+	}
+
 	if _, stopped := g.order("stop", r.key, "--token", fmt.Sprint(r.job.token), "--wait", "20s"); stopped {
 		g.mu.Lock()
 		defer g.mu.Unlock()

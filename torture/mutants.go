@@ -29,47 +29,6 @@ type mutant struct {
 
 type edit struct{ file, from, to string }
 
-// mutants are the mistakes that a lock of this kind is known for. Each was made by some peer.
-var mutants = []mutant{
-	{name: "no deadline", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"run.go", `if r.cfg.OnLost != "continue" {`, `if r.cfg.OnLost == "" {`},
-		{"heartbeat.go", `	if k.now() >= until {
-		k.to(stateLost, errDeadline)
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.state`, `	_ = until
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.state`},
-	}},
-	{name: "the owner is not compared", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/document.go", `l.Owner == owner && l.live(at)`, `owner != "" && l.live(at)`},
-	}},
-	{name: "token from the host's clock", store: "sqlite", fault: "none", rules: []string{ruleToken}, edits: []edit{
-		{"run.go", `strconv.FormatInt(g.Token, 10)`, `strconv.FormatInt(time.Now().Unix(), 10)`},
-	}},
-	{name: "expiry by the host's clock", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/store.go", `early, late := v.now, v.now`, `early, late := time.Now(), v.now`},
-	}},
-	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
-		{"exitcodes.go", `endWith(codeUnavailable, `, `endWith(codeSkipped, `},
-	}},
-	{name: "release before the tree is gone", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"internal/supervise/stop.go", `	if t.left = t.countLeft(); t.left == 0 {`, `	if t.left = 0; t.left == 0 {`},
-	}},
-	{name: "a guard that kills nothing", store: "sqlite", fault: "none", rules: []string{ruleOverlap, ruleGone}, edits: []edit{
-		{"internal/supervise/proctree.c", "void tree_strike(struct tree *t) {\n", "void tree_strike(struct tree *t) {\n	return;\n"},
-		{"internal/supervise/proctree.c", "int tree_kill(struct tree *t) {\n", "int tree_kill(struct tree *t) {\n	return 0;\n"},
-	}},
-	{name: "redis: a change does not look at the version", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"backends/redis/redis.go", `~= ARGV[1] or is == '' then`, `== 'none' then`},
-	}},
-	{name: "mariadb: the version is not compared", store: "mariadb", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"backends/sqldb/sqldb.go", `here + " AND version = " + s.value(version)`, `here`},
-	}},
-}
-
 // findMutants builds and tortures each, and fails if one is not found out.
 func (o *options) findMutants() (code int, err error) {
 	for _, m := range mutants {

@@ -63,7 +63,8 @@ var shared = []sharedKey{
 	{key: "replaced", slots: 1, share: 8},
 	{key: "alone-or-not", slots: 3, share: 8, current: true},
 	{key: "standby", slots: 1, share: 10, runIDs: true, current: true},
-	{key: severalStores, slots: 2, share: 10, runIDs: true, current: true},
+	{key: severalStores, slots: 2, share: 8, runIDs: true, current: true},
+	{key: withFallback, slots: 1, share: 4, current: true},
 }
 
 type sharedKey struct {
@@ -76,6 +77,9 @@ type sharedKey struct {
 
 // severalStores is the key for which each host names a store of its own first.
 const severalStores = "several-stores"
+
+// withFallback is the key whose runs are all on one host. Half of them cannot reach the store.
+const withFallback = "with-fallback"
 
 // jobFailure is the exit code of a job in the mode failing.
 const jobFailure = 3
@@ -150,6 +154,8 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 	}
 
 	switch {
+	case s.key == withFallback:
+		p.clock = 0
 	case s.key == "standby":
 		p.options = []string{"--standby", "3s"}
 	case s.key == "replaced" && !p.older:

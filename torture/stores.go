@@ -55,7 +55,11 @@ var stores = []store{
 	{"zookeeper", zookeeper.Open, func(t testserver.TB, g *game) *arena {
 		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
 		// A server that crashes while it follows a new leader may lose what was committed: ZOOKEEPER-4646.
-		return behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
+		a := behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
+		a.faults = append(a.faults, fault{name: "one node deleted", forgets: true, oneKey: true, do: func(b *blow) {
+			_ = e.Servers[0].DeleteAll("/torture/k/" + b.key) // it fails if the key is written meanwhile
+		}})
+		return a
 	}},
 	{"etcd", etcd.Open, func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()

@@ -24,6 +24,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -48,7 +49,7 @@ func main() {
 		ignoreEnds()
 	}
 	slot := os.Getenv("LOCKRUN_SLOT")
-	say("S", os.Getpid(), os.Getenv("LOCKRUN_TOKEN"), slot)
+	say("S", os.Getpid(), cmp.Or(os.Getenv("LOCKRUN_TOKEN"), "0"), slot)
 	key := os.Getenv("LOCKRUN_KEY")
 	claims := []*claim{newClaim(key + "." + slot)}
 	if id := os.Getenv("LOCKRUN_RUN_ID"); id != "" {

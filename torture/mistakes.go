@@ -1,0 +1,78 @@
+package main
+
+import "time"
+
+// mutants are the mistakes that a lock of this kind is known for.
+var mutants = []mutant{
+	{name: "no deadline", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"heartbeat.go", `h.deadline.Set(d.Stop, d.Kill)`, ``},
+	}},
+	{name: "the owner is not compared", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/document.go", `l.Owner == owner && l.live(at)`, `owner != "" && l.live(at)`},
+	}},
+	{name: "token from the host's clock", store: "sqlite", fault: "none", rules: []string{ruleToken}, edits: []edit{
+		{"run.go", `FormatInt(rec.Token, 10)`, `FormatInt(time.Now().Unix(), 10)`},
+	}},
+	{name: "expiry by the host's clock", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/store.go", `early, late := v.now, v.now`, `early, late := time.Now(), v.now`},
+	}},
+	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
+		{"outcome.go", `endWith(codeUnavailable, `, `endWith(codeSkipped, `},
+	}},
+	{name: "release before the tree is gone", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"internal/supervise/stop.go", `t.left = t.countLeft()`, `t.left = 0`},
+	}},
+	{name: "a guard that kills nothing", store: "sqlite", fault: "none", rules: []string{ruleOverlap, ruleGone}, edits: []edit{
+		{"internal/guard/guard.go", `w.job.strike()`, `syscall.Exit(0)`},
+	}},
+	{name: "redis: the version is not compared", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"backends/redis/write.go", `~= version or is == '' then`, `== 'none' then`},
+	}},
+	{name: "mariadb: the version is not compared", store: "mariadb", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
+		{"backends/sqldb/sqldb.go", `text + here + " AND version = " + s.value(version)`, `text + here`},
+	}},
+	{name: "zookeeper: a marker outlives its node", store: "zookeeper", fault: "node deleted", key: "hot-a", rules: []string{ruleOverlap}, edits: []edit{
+		{"backends/zookeeper/write.go", `strings.HasPrefix(name, "k/")`, `false`},
+		{"backends/zookeeper/write.go", `string(next.Data), old.writes)`, `string(next.Data), -1)`},
+	}},
+	{name: "only the first store gets the run id", store: "sqlite", fault: "none", key: severalStores, rules: []string{ruleOnce}, edits: []edit{
+		{"internal/holder/several.go", `slot := granted.Grant().Slot`, `slot := granted.Grant().Slot; r.RunID = ""`},
+	}},
+	{name: "stores grant different slots", store: "sqlite", fault: "none", key: severalStores, rules: []string{ruleOverlap}, edits: []edit{
+		{"internal/holder/several.go", `i > 0 && slot != r.FirstSlot`, `false`},
+	}},
+	{name: "the fallback is not held too", store: "sqlite", fault: "none", key: withFallback, rules: []string{ruleOverlap}, edits: []edit{
+		{"acquire.go", `c.holdFallbackToo()`, ``},
+	}},
+	{name: "a release gives up early", store: "redis", fault: "outage", rules: []string{ruleRelease}, edits: []edit{
+		{"internal/holder/release.go", `!l.insists(end, err)`, `true`},
+	}},
+	{name: "a killed script frees the lock", store: "sqlite", fault: "none", rules: []string{ruleOverlap, ruleGone}, edits: []edit{
+		{"internal/supervise/stop.go", ` || t.status.Signaled() {`, ` {`},
+	}},
+	{name: "the largest --slots wins", store: "sqlite", fault: "none", key: "alone-or-not", rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/rules.go", `min(limit, l.Limit)`, `max(limit, l.Limit)`},
+	}},
+	{name: "a failure is recorded as a success", store: "sqlite", fault: "none", rules: []string{ruleHistory}, edits: []edit{
+		{"outcome.go", `case last.Code != 0:`, `case last.Code < 0:`},
+	}},
+	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
+		{"lease/report_keys.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; backends.Sleep(ctx, 1e8)`},
+		{"lease/report_keys.go", `if len(dead) > 0 {`, `if false {`},
+	}},
+	{name: "stop does not wait", store: "sqlite", fault: "none", rules: []string{ruleStop}, edits: []edit{
+		{"stop.go", `for c.mayRun(store, job) {`, `for false {`},
+	}},
+	{name: "--replace breaks the lease", store: "sqlite", fault: "none", key: "replaced", rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/stop.go", `err := b.askToStop(ctx, d.Key, token, "replaced`, `_, err := b.Break(ctx, d.Key, token, "replaced`},
+	}},
+	{name: "a standby repeats a failure", store: "sqlite", fault: "none", key: "standby", leisure: time.Hour, rules: []string{ruleStandby}, edits: []edit{
+		{"lease/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
+	}},
+	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
+		{"lease/forget.go", `d.Pause = nil`, `d.Slots = nil`},
+	}},
+	{name: "prune removes what is in use", store: "sqlite", fault: "none", key: "tick", rules: []string{ruleOnce, ruleOverlap}, edits: []edit{
+		{"lease/prune.go", `if !idle {`, `if !idle && false {`},
+	}},
+}

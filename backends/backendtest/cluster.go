@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -20,10 +21,18 @@ func PassesSilentServer(t *testing.T, good string, at func(hosts string) backend
 		hosts = append(hosts, Answering(t, ""))
 	}
 
-	s := at(strings.Join(append(hosts, good), ","))
-	if _, _, err := s.Load(Within(t, 12*time.Second), "k/x"); err != nil {
-		t.Error(err)
+	list := strings.Join(append(hosts, good), ",")
+
+	var runs sync.WaitGroup
+	for range 8 { // some stores begin with a random host
+		s, ctx := at(list), Within(t, 12*time.Second)
+		runs.Go(func() {
+			if _, _, err := s.Load(ctx, "k/x"); err != nil {
+				t.Error(err)
+			}
+		})
 	}
+	runs.Wait()
 }
 
 // OpenWithPasswordFile is Open for a password that comes from a file. rotate puts another one there.

@@ -261,6 +261,10 @@ func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
 	return changes, nil
 }
 
+// lookAgain is how often a watcher reads the document. A purge sends no report, and a busy server may purge the empty message
+// of a deletion before it has delivered it.
+const lookAgain = 2 * time.Second
+
 // Watch implements backends.Watcher. It looks at the document when the server has begun to watch.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	_, err := s.with(ctx, func(l link) error {
@@ -270,15 +274,19 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 		}
 		defer changes.Unsubscribe()
 
-		if is, _, err := s.get(l, name); err != nil || is.Version != version {
-			return err
-		}
+		for {
+			if is, _, err := s.get(l, name); err != nil || is.Version != version {
+				return err
+			}
 
-		if _, err := changes.NextMsgWithContext(ctx); ctx.Err() == nil {
-			return err
+			_, err := backends.Within(ctx, lookAgain, changes.NextMsgWithContext)
+			switch {
+			case ctx.Err() != nil:
+				return nil // the connection is still good
+			case !errors.Is(err, context.DeadlineExceeded):
+				return err
+			}
 		}
-
-		return nil // the connection is still good
 	})
 
 	return cmp.Or(err, ctx.Err())

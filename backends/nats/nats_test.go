@@ -21,5 +21,6 @@ func TestStore(t *testing.T) {
 
 	t.Run("forgetful buckets", func(t *testing.T) { testForgetfulBuckets(t, server) })
 	t.Run("a deleted entry", func(t *testing.T) { testDeletedEntry(t, server) })
+	t.Run("a purge wakes a watcher", func(t *testing.T) { testPurgeWakes(t, server) })
 	t.Run("a hanging server", func(t *testing.T) { testHangingServer(t, server) })
 }

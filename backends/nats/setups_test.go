@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
@@ -138,4 +139,26 @@ func testHangingServer(t *testing.T, server *testserver.NATS) {
 	backendtest.PassesSilentServer(t, server.Addr(), func(hosts string) backends.Store {
 		return driver.Open(t, "nats://"+hosts+"/hanging")
 	})
+}
+
+func testPurgeWakes(t *testing.T, server *testserver.NATS) {
+	url := "nats://" + server.Addr() + "/purged"
+	s, watcher := driver.Init(t, url), driver.Open(t, url)
+
+	item, _, err := s.Swap(t.Context(), "k/x", "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	woken := make(chan error)
+	go func() { woken <- watcher.Watch(backendtest.Within(t, 30*time.Second), "k/x", item.Version) }()
+	backendtest.Await(t, "the watcher's first look", func() bool {
+		number, _ := watcher.recall(link{}, "k/x", item.Version)
+		return number > 0
+	})
+
+	administer(t, s, "$JS.API.STREAM.PURGE.KV_purged", "")
+	if err := <-woken; err != nil {
+		t.Error(err)
+	}
 }

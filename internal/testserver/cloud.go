@@ -1,7 +1,14 @@
 package testserver
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
 	"strings"
 )
 
@@ -33,3 +40,68 @@ func StartCloud(t TB, scheme string) *Cloud {
 
 // AzureKey is the published key of devstoreaccount1, the account of Azure's emulator.
 const AzureKey = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
+
+// StartSeaweedFS starts a real S3 server, which checks signatures. Its access key is "id", and the secret "secret".
+func StartSeaweedFS(t TB) *Cloud {
+	t.Helper()
+	weed := fetched(t, "weed") + "/env/bin/weed"
+	c := &Cloud{Process: prepare(t, "SeaweedFS")}
+
+	users := c.write("users.json", `{"identities": [{"name": "lockrun", "actions": ["Admin"],
+		"credentials": [{"accessKey": "id", "secretKey": "secret"}]}]}`)
+	c.argv = []string{weed, "-logtostderr", "server", "-ip=127.0.0.1", "-dir=" + c.data(),
+		"-master.peers=none", "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=100",
+		"-filer.localSocket=" + c.dir + "/filer.sock", "-s3.localSocket=" + c.dir + "/s3.sock",
+		"-s3", "-s3.config=" + users, "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", c.port)}
+	c.env = []string{"WEED_MASTER_VOLUME_GROWTH_COPY_1=1"} // a new master delays each further volume by 10 s
+
+	for _, part := range []string{"master", "volume", "filer", "s3"} {
+		if part != "s3" {
+			c.argv = append(c.argv, fmt.Sprintf("-%s.port=%d", part, freePort(t)))
+		}
+
+		port := freePort(t)
+		c.argv = append(c.argv, fmt.Sprintf("-%s.port.grpc=%d", part, port))
+		t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, port)) }) // no flag moves it
+	}
+
+	run(c.Process)
+	return c
+}
+
+// WithoutClouds runs the tests of a package apart from this user's logins and this machine's metadata server. No host
+// name resolves meanwhile. Call it from TestMain with m.Run.
+func WithoutClouds(run func() int) int {
+	ofClouds := regexp.MustCompile(`^(AWS_|AZURE_|MSI_|IMDS_|IDENTITY_|GOOGLE_|KUBE)|_EMULATOR_HOST$|(?i:_proxy)$`)
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); ofClouds.MatchString(name) {
+			os.Unsetenv(name)
+		}
+	}
+
+	metadata := httptest.NewServer(http.NotFoundHandler())
+	defer metadata.Close()
+
+	for name, value := range map[string]string{
+		"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.URL,
+		"AWS_ENDPOINT_URL_STS":              metadata.URL,
+		"AWS_ENDPOINT_URL_SSO":              metadata.URL,
+		"AWS_ENDPOINT_URL_SSO_OIDC":         metadata.URL,
+		"GCE_METADATA_HOST":                 metadata.Listener.Addr().String(),
+		"IDENTITY_ENDPOINT":                 metadata.URL,
+		"IDENTITY_HEADER":                   "none",
+		"AZURE_TOKEN_CREDENTIALS":           "prod", // which leaves out this user's az
+		"AWS_CONFIG_FILE":                   os.DevNull,
+		"AWS_SHARED_CREDENTIALS_FILE":       os.DevNull,
+		"CLOUDSDK_CONFIG":                   os.DevNull,
+		"KUBECONFIG":                        os.DevNull,
+	} {
+		os.Setenv(name, value)
+	}
+
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("tests ask no name server")
+	}}
+
+	return run()
+}

@@ -21,6 +21,7 @@ var downloads = map[string]download{
 	"mysql":    condaForge("mysql-server=" + mysqlVersion),
 	"nats":     goInstall("github.com/nats-io/nats-server/v2@v2.15.3"),
 	"s3":       goInstall("github.com/johannesboyne/gofakes3/cmd/gofakes3@v1.2.0"),
+	"weed":     condaForge("seaweedfs=4.18"),
 }
 
 // Download installs all programs that are not in the cache yet, so that the tests need no network.

@@ -32,7 +32,7 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 		argv: []string{find("kube-apiserver"), "--etcd-servers", k.Etcd.URL(), "--bind-address", "127.0.0.1", "--secure-port", fmt.Sprint(k.port),
 			"--tls-cert-file", cert, "--tls-private-key-file", key, "--client-ca-file", cert, "--token-auth-file", tokens, "--authorization-mode", "RBAC",
 			"--service-account-issuer", "https://kubernetes", "--service-account-key-file", cert, "--service-account-signing-key-file", key,
-			"--service-cluster-ip-range", "10.0.0.0/24", "--endpoint-reconciler-type", "none"},
+			"--service-cluster-ip-range", "10.0.0.0/24", "--endpoint-reconciler-type", "none", "--advertise-address", "127.0.0.1"},
 		ready: func() error {
 			if err := listens(k.port); err != nil {
 				return err // polling with kubectl would slow the server's start

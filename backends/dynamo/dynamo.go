@@ -6,38 +6,61 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/conditions"
 )
 
 // Store is a backends.Store.
 type Store struct {
 	backends.HTTP
 	url, table, region string
+	account            string // "" for that of the login
+	target             string // how requests name the table: by its ARN if there is an account
+	remover            conditions.Remover
 }
 
 const example = "dynamodb://table?region=eu-west-1"
 
 // Open does not use the network.
 func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
-	if err := u.Only("region", "endpoint"); err != nil {
+	if err := u.Only("region", "endpoint", "account", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}
 	if len(u.Hosts) != 1 || u.User != "" || strings.Trim(u.Path, "/") != "" || strings.Contains(u.Hosts[0], ":") {
 		return nil, u.Wrong("it does not name one table", example)
 	}
-	endpoint, region, err := cloudauth.AWSEndpoint(u, "dynamodb")
+
+	account := u.Param("account")
+	if u.Query["account"] != nil && (len(account) != 12 || strings.Trim(account, "0123456789") != "") {
+		return nil, u.Wrong("account does not have twelve digits", "account=123456789012")
+	}
+
+	service, err := cloudauth.AWS(u, "dynamodb")
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{table: u.Hosts[0], region: region, url: endpoint}
-	s.Sign, s.Help = cloudauth.AWS("dynamodb", s.region), s.help
+
+	s := &Store{url: service.Endpoint, table: u.Hosts[0], region: service.Region, account: account, target: u.Hosts[0]}
+	if account != "" {
+		s.target = "arn:" + service.Partition + ":dynamodb:" + s.region + ":" + account + ":table/" + s.table
+	}
+	s.Login, s.TLS, s.Help = service.Login, service.TLS, s.help
+	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: "trial/", Never: never}
+
 	return s, nil
 }
+
+// never is a version that no item has.
+const never = "never"
+
+// Billed implements backends.Metered.
+func (s *Store) Billed() bool { return cloudauth.IsVendor(s.url) }
 
 func (s *Store) Name() string { return "dynamodb://" + s.table }
 
@@ -45,8 +68,12 @@ const notOurs = "name another table, since this one is not lockrun's"
 
 func (s *Store) help(_ int, code string) string {
 	_, code, _ = strings.Cut(code, "#")
+	if code == "ResourceNotFoundException" {
+		return "check the table, the region (" + s.region + ") and the account; run lockrun init only if no host has the table yet"
+	}
+
 	return map[string]string{
-		"ResourceNotFoundException":   "check table and region in the URL, or run lockrun init",
+		"ExpiredTokenException":       "log in again; session keys in the environment must outlast --wait and the job",
 		"ValidationException":         notOurs,
 		"AccessDeniedException":       "allow dynamodb:BatchGetItem, PutItem, DeleteItem and Query on this table",
 		"UnrecognizedClientException": "check the credentials",
@@ -81,6 +108,11 @@ func (s *Store) ask(ctx context.Context, what string, body, into any, expected .
 	return s.Ask(ctx, "POST", s.url, map[string]string{"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + what}, body, into, expected...)
 }
 
+func hasCode(a *backends.Answer, want string) bool {
+	code, _ := a.Reason()
+	return strings.HasSuffix(code, want)
+}
+
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	found, now, err := s.get(ctx, names[:1]) // which has to be read before the others
 	if err == nil && len(names) > 1 {
@@ -97,24 +129,34 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 	for _, name := range names {
 		left = append(left, key(name))
 	}
+
+	pauses := backends.Backoff{First: 50 * time.Millisecond, Most: time.Second}
 	for len(left) > 0 {
 		n := min(len(left), 100)
 		var r struct {
 			Responses map[string][]item
 			Undone    map[string]struct{ Keys []any } `json:"UnprocessedKeys"`
 		}
-		a, err := s.ask(ctx, "BatchGetItem", object{"RequestItems": object{s.table: object{"Keys": left[:n], "ConsistentRead": true}}}, &r)
+		a, err := s.ask(ctx, "BatchGetItem", object{"RequestItems": object{s.target: object{"Keys": left[:n], "ConsistentRead": true}}}, &r)
 		if err != nil {
 			return nil, now, err
 		}
-		if now.IsZero() {
-			now = a.Now
+
+		now, left = a.Now, left[n:]
+		for _, items := range r.Responses { // of one table, by its name or its ARN
+			for _, one := range items {
+				found = append(found, one.item())
+			}
 		}
-		for _, one := range r.Responses[s.table] {
-			found = append(found, one.item())
+
+		for _, undone := range r.Undone {
+			left = append(left, undone.Keys...)
+			if !backends.Sleep(ctx, pauses.Next()) {
+				return nil, now, &backends.Error{Err: backends.ErrThrottled, Remedy: "raise the table's read capacity"}
+			}
 		}
-		left = append(left[n:], r.Undone[s.table].Keys...)
 	}
+
 	return found, now, nil
 }
 
@@ -122,7 +164,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	is = backends.Item{Name: name, Version: rand.Text(), Data: data}
 	full := key(name)
 	full["version"], full["data"] = text{is.Version}, object{"B": append([]byte{}, data...)}
-	body := object{"TableName": s.table, "Item": full, "ConditionExpression": "attribute_not_exists(kind)", "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}
+	body := object{"TableName": s.target, "Item": full, "ConditionExpression": "attribute_not_exists(kind)", "ReturnValuesOnConditionCheckFailure": "ALL_OLD"}
 	if version != "" {
 		body["ConditionExpression"], body["ExpressionAttributeValues"] = "version = :v", object{":v": text{version}}
 	}
@@ -133,7 +175,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	if a.Status < 300 {
 		return is, a.Now, nil
 	}
-	if code, _ := a.Reason(); !strings.HasSuffix(code, "ConditionalCheckFailedException") {
+	if !hasCode(a, "ConditionalCheckFailedException") {
 		return is, a.Now, s.Fail(a)
 	}
 	var r struct{ Item *item }
@@ -143,15 +185,31 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return backends.Conflict(ctx, s, name) // there is no item, or the server does not send it along
 }
 
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
+func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
+	return s.ListFrom(ctx, prefix, "", math.MaxInt)
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	kind, rest, _ := strings.Cut(prefix, "/")
 	condition, values := "kind = :k", object{":k": text{kind}}
 	if rest != "" {
 		condition, values[":n"] = "kind = :k AND begins_with(#n, :n)", text{rest}
 	}
-	body := object{"TableName": s.table, "ConsistentRead": true, "KeyConditionExpression": condition, "ExpressionAttributeValues": values,
+	body := object{"TableName": s.target, "ConsistentRead": true, "KeyConditionExpression": condition, "ExpressionAttributeValues": values,
 		"ProjectionExpression": "kind, #n", "ExpressionAttributeNames": object{"#n": "name"}}
+
+	// DynamoDB refuses a start that is empty, or outside the condition.
+	switch within := strings.HasPrefix(after, prefix); {
+	case within && after != kind+"/":
+		body["ExclusiveStartKey"] = key(after)
+	case !within && after > prefix:
+		return nil, nil
+	}
+
 	for {
+		body["Limit"] = min(limit-len(names), math.MaxInt32)
+
 		var r struct {
 			Items []item
 			Last  any `json:"LastEvaluatedKey"`
@@ -162,7 +220,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 		for _, one := range r.Items {
 			names = append(names, one.item().Name)
 		}
-		if r.Last == nil {
+		if r.Last == nil || len(names) >= limit {
 			return names, nil
 		}
 		body["ExclusiveStartKey"] = r.Last
@@ -171,60 +229,31 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return backends.Each(len(names), func(i int) error {
-		_, err := s.ask(ctx, "DeleteItem", object{"TableName": s.table, "Key": key(names[i])}, new(any))
+		_, err := s.ask(ctx, "DeleteItem", object{"TableName": s.target, "Key": key(names[i])}, new(any))
 		return err
 	})
 }
 
-// Doctor implements backends.Doctor.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	return backends.CheckWrites(ctx, s, "never")
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	return s.remover.Remove(ctx, name, version)
 }
 
-type keyElement struct{ AttributeName, KeyType string }
+func (s *Store) removeIf(ctx context.Context, name, version string) error {
+	body := object{
+		"TableName":                 s.target,
+		"Key":                       key(name),
+		"ConditionExpression":       "attribute_not_exists(kind) OR version = :v",
+		"ExpressionAttributeValues": object{":v": text{S: version}},
+	}
 
-var keySchema = []keyElement{{"kind", "HASH"}, {"name", "RANGE"}}
-
-// plan describes the table, with on-demand billing.
-func (s *Store) plan() object {
-	attribute := func(name string) object { return object{"AttributeName": name, "AttributeType": "S"} }
-	return object{"TableName": s.table, "BillingMode": "PAY_PER_REQUEST", "AttributeDefinitions": []object{attribute("kind"), attribute("name")},
-		"KeySchema": keySchema}
-}
-
-// InitPlan implements backends.Initer.
-func (s *Store) InitPlan() string {
-	text, _ := json.MarshalIndent(s.plan(), "", "  ")
-	return "aws dynamodb create-table --region " + s.region + " --cli-input-json '" + string(text) + "'\n"
-}
-
-// Init implements backends.Initer. It returns when the table can be used.
-func (s *Store) Init(ctx context.Context) error {
-	a, err := s.ask(ctx, "CreateTable", s.plan(), new(any), 400)
-	if err != nil {
+	a, err := s.ask(ctx, "DeleteItem", body, new(any), 400)
+	switch {
+	case err != nil || a.Status < 300:
 		return err
+	case hasCode(a, "ConditionalCheckFailedException"):
+		return backends.ErrConflict
 	}
-	if code, _ := a.Reason(); a.Status == 400 && !strings.HasSuffix(code, "ResourceInUseException") { // else it exists
-		return s.Fail(a)
-	}
-	for {
-		var r struct {
-			Table struct {
-				TableStatus string
-				KeySchema   []keyElement
-			}
-		}
-		if _, err := s.ask(ctx, "DescribeTable", object{"TableName": s.table}, &r); err != nil {
-			return err
-		}
-		if r.Table.TableStatus == "ACTIVE" {
-			if !slices.Equal(r.Table.KeySchema, keySchema) {
-				return backends.Permanent("the table's keys are not kind and name", notOurs)
-			}
-			return nil
-		}
-		if !backends.Sleep(ctx, 200*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
+
+	return s.Fail(a)
 }

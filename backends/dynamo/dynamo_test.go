@@ -9,6 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
+func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
+
 var driver = backendtest.Driver[*dynamo.Store](dynamo.Open)
 
 func TestStore(t *testing.T) {

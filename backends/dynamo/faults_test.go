@@ -53,11 +53,8 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_DYNAMODB"} {
-		t.Setenv(name, "")
-	}
-	t.Setenv("AWS_CONFIG_FILE", "/none")
 	backendtest.WrongURLs(t, dynamo.Open, map[string]string{
+		"dynamodb://table?account=12":              "twelve digits",
 		"dynamodb://table":                         "AWS_REGION",
 		"dynamodb://table/x?region=eu-west-1":      "one table",
 		"dynamodb://table?endpoint=localhost:8000": "endpoint=http://host:port",

@@ -68,12 +68,15 @@ func TestRefusals(t *testing.T) {
 
 func TestWrongURLs(t *testing.T) {
 	backendtest.WrongURLs(t, firestore.Open, map[string]string{
-		"firestore://project":                   "firestore://project/collection",
-		"firestore://project/a/b":               "firestore://project/collection",
-		"firestore://user@project/a":            "firestore://project/collection",
-		"firestore://project/a?endpoint=x:80":   "endpoint=http://127.0.0.1:8080",
-		"firestore://project/a?collection=b":    "it takes database",
-		"firestore://example.com:project/a/b/c": "",
+		"firestore://project":                     "firestore://project/collection",
+		"firestore://project/a/b":                 "firestore://project/collection",
+		"firestore://user@project/a":              "firestore://project/collection",
+		"firestore://project/a?endpoint=ftp://x":  "endpoint=https://HOST",
+		"firestore://p/a?endpoint=x&emulator=y:1": "only one of them",
+		"firestore://p/a?emulator=":               "emulator is empty",
+		"firestore://p/a?quota_project=My+Name":   "not a project's id",
+		"firestore://project/a?collection=b":      "it takes database",
+		"firestore://example.com:project/a/b/c":   "",
 	})
 }
 

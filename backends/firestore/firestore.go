@@ -11,11 +11,13 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/conditions"
 )
 
 // Store is a backends.Store.
@@ -24,13 +26,14 @@ type Store struct {
 	name, project, url string
 	root, parent       string // "projects/P/databases/D/documents", and the same or the document that has the collection
 	collection         string
+	remover            conditions.Remover
 }
 
 const example = "firestore://project/collection"
 
 // Open does not use the network.
 func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
-	if err := u.Only("database", "credentials", "endpoint"); err != nil {
+	if err := u.Only("database", "credentials", "quota_project", "endpoint", "emulator"); err != nil {
 		return nil, err
 	}
 	path := strings.Split(strings.Trim(u.Path, "/"), "/")
@@ -45,29 +48,61 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	s.root = "projects/" + s.project + "/databases/" + database + "/documents"
 	s.parent = strings.Join(append([]string{s.root}, path[:last]...), "/")
 	s.Exact = true // answers have a readTime or a commitTime
+	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: "trial/", Never: never}
+
 	return s, s.connect(u)
 }
 
 // connect chooses between Google, a custom endpoint, and an emulator, which needs no credentials.
 func (s *Store) connect(u *backends.URL) error {
-	endpoint := u.Param("endpoint")
-	if host := os.Getenv("FIRESTORE_EMULATOR_HOST"); endpoint == "" && host != "" {
-		endpoint = "http://" + host
+	endpoint, emulator, err := server(u)
+	if err != nil {
+		return err
 	}
-	s.url = cmp.Or(strings.TrimSuffix(endpoint, "/"), "https://firestore.googleapis.com") + "/v1/"
-	emulator := strings.HasPrefix(s.url, "http://") && u.Param("credentials") == ""
-	if !strings.HasPrefix(s.url, "http") {
-		return u.Wrong("endpoint is not a URL", "endpoint=http://127.0.0.1:8080 for an emulator")
-	}
-	s.Sign = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore")
+
+	s.url = strings.TrimSuffix(endpoint, "/") + "/v1/"
+	s.Help = func(status int, code string) string { return s.help(emulator, status, code) }
+
 	if emulator {
 		s.Sign = func(r *http.Request, _ []byte, _ time.Time) error {
 			r.Header.Set("Authorization", "Bearer owner") // its security rules do not apply to the owner
 			return nil
 		}
+		return nil
 	}
-	s.Help = func(status int, code string) string { return s.help(emulator, status, code) }
+
+	quotaProject := u.Param("quota_project")
+	if strings.Trim(quotaProject, "abcdefghijklmnopqrstuvwxyz0123456789-.:") != "" {
+		return u.Wrong("quota_project is not a project's id", "its id, not its name")
+	}
+	s.Login = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore", quotaProject)
+
 	return nil
+}
+
+// server returns the endpoint that the URL or the environment names.
+func server(u *backends.URL) (endpoint string, emulator bool, err error) {
+	endpoint = u.Param("endpoint")
+	host := cmp.Or(u.Param("emulator"), os.Getenv("FIRESTORE_EMULATOR_HOST"))
+
+	switch given := u.Query["emulator"] != nil; {
+	case given && endpoint != "":
+		return "", false, u.Wrong("it has both emulator and endpoint", "only one of them")
+	case given && u.Param("emulator") == "": // most likely an unset variable, and Google was not meant
+		return "", false, u.Wrong("emulator is empty", "emulator=127.0.0.1:8080")
+	case endpoint == "" && host != "":
+		endpoint, emulator = "http://"+strings.TrimPrefix(host, "http://"), true
+	case !strings.Contains(endpoint, "://"):
+		endpoint = "https://" + cmp.Or(endpoint, "firestore.googleapis.com")
+	default:
+		emulator = strings.HasPrefix(endpoint, "http://") && u.Param("credentials") == ""
+	}
+
+	if cloudauth.Host(endpoint) == "" {
+		return "", false, u.Wrong("the server is not an address", "endpoint=https://HOST or emulator=127.0.0.1:8080")
+	}
+
+	return endpoint, emulator, nil
 }
 
 func (s *Store) help(emulator bool, status int, code string) string {
@@ -76,6 +111,10 @@ func (s *Store) help(emulator bool, status int, code string) string {
 		return "check that Firestore's emulator is at " + strings.TrimSuffix(s.url, "/v1/") + ", and unset FIRESTORE_EMULATOR_HOST to use Google's service"
 	case code == "SERVICE_DISABLED":
 		return "run gcloud services enable firestore.googleapis.com --project " + s.project
+	case code == "ACCESS_TOKEN_SCOPE_INSUFFICIENT":
+		return "give the VM or node pool the scope datastore or cloud-platform"
+	case code == "USER_PROJECT_DENIED":
+		return "give the account roles/serviceusage.serviceUsageConsumer in the quota project"
 	case code == "FAILED_PRECONDITION":
 		return "use a database in native mode, not in Datastore mode"
 	case status == 401:
@@ -91,6 +130,14 @@ func (s *Store) help(emulator bool, status int, code string) string {
 }
 
 func (s *Store) Name() string { return s.name }
+
+// Billed implements backends.Metered.
+func (s *Store) Billed() bool { return cloudauth.IsVendor(s.url) }
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	return "collection " + s.parent + "/" + s.collection + " at " + cloudauth.Host(s.url), nil
+}
 
 type object = map[string]any
 
@@ -183,35 +230,64 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return backends.Conflict(ctx, s, name) // fails if the refusal was about the database
 }
 
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	id := object{"fieldPath": "__name__"}
-	bound := func(op, name string) object {
-		return object{"fieldFilter": object{"field": id, "op": op, "value": object{"referenceValue": s.id(name)}}}
-	}
-	var r found
-	_, err = s.ask(ctx, s.parent+":runQuery", object{"structuredQuery": object{
-		"select": object{"fields": []object{id}},
-		"from":   []object{{"collectionId": s.collection}},
-		"where": object{"compositeFilter": object{"op": "AND", "filters": []object{
-			bound("GREATER_THAN_OR_EQUAL", prefix), bound("LESS_THAN", prefix+"~~")}}}}}, &r)
-	for _, one := range r {
-		if one.Document != nil {
-			names = append(names, one.Document.name())
-		}
-	}
-	return names, err
-}
+// maxWrites is how many deletes go into one commit.
+const maxWrites = 500
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	var writes []object
-	for _, name := range names {
-		writes = append(writes, object{"delete": s.id(name)})
+	for batch := range slices.Chunk(names, maxWrites) {
+		var writes []object
+		for _, name := range batch {
+			writes = append(writes, object{"delete": s.id(name)})
+		}
+
+		if _, err := s.ask(ctx, s.root+":commit", object{"writes": writes}, new(any)); err != nil {
+			return err
+		}
 	}
-	_, err := s.ask(ctx, s.root+":commit", object{"writes": writes}, new(any))
-	return err
+
+	return nil
 }
 
-// Doctor asks for a write whose condition cannot hold. Rights are looked at before conditions.
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	return s.remover.Remove(ctx, name, version)
+}
+
+func (s *Store) removeIf(ctx context.Context, name, version string) error {
+	write := object{"delete": s.id(name), "currentDocument": object{"updateTime": version}}
+
+	a, err := s.ask(ctx, s.root+":commit", object{"writes": []object{write}}, new(any), 400, 404)
+	switch {
+	case err != nil || a.Status < 300:
+		return err
+	case a.Status == 400 && !strings.Contains(string(a.Body), "FAILED_PRECONDITION"):
+		return s.Fail(a)
+	}
+
+	return conditions.Refused(ctx, s, name)
+}
+
+// never is a version that no document has.
+const never = "1970-01-02T00:00:00Z"
+
+// Doctor implements backends.Doctor. It does what runs do, with a document of its own.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	return backends.CheckWrites(ctx, s, "1970-01-02T00:00:00Z")
+	err := s.Remove(ctx, "k/~", never) // no key has this name
+	if errors.Is(err, errors.ErrUnsupported) {
+		err = backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
+			"use Google's service, or Google's own emulator")
+	}
+
+	writes := backends.Checked(s, "write", "leases can be taken", err)
+	if err != nil {
+		return []backends.Check{writes}
+	}
+
+	_, err = s.scan(ctx, "k/", "", 1)
+
+	return []backends.Check{
+		writes,
+		backends.Checked(s, "rights", "documents can be listed and deleted", err),
+		backends.Checked(s, "quota", "not checked: only Google's console shows the project's daily usage", nil),
+	}
 }

@@ -119,5 +119,8 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 
 func TestWrongURLs(t *testing.T) {
 	outside(t, "/none")
-	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a": "set KUBECONFIG"})
+	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a?context=": "is empty"})
+
+	_, err := Open(&backends.URL{Scheme: "kubernetes", Hosts: []string{"a"}}, backends.Options{})
+	backendtest.Fails(t, err, backendtest.Permanent, "cannot open the store on kubernetes://a: .*/none.*set KUBECONFIG")
 }

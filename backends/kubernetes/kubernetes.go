@@ -1,5 +1,5 @@
 // Package kubernetes keeps documents in the Lease objects of a namespace, so that kubectl get leases shows who runs what. It speaks
-// plain HTTPS, since Kubernetes' own client would cost every start of lockrun 5 ms.
+// plain HTTPS, since Kubernetes' own client would slow every start of lockrun, on any store.
 //
 // The document of the key nightly is in the object lockrun.k.nightly, in an annotation. It is compressed, since all annotations of an
 // object together may have 256 KB.
@@ -19,6 +19,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -31,27 +32,50 @@ type Store struct {
 	name, namespace string
 	cluster         cloudauth.Cluster
 	url             string // of the namespace's leases
+	timeout         time.Duration
+
+	unsure atomic.Bool // whether the namespace exists; a writer learns that from its first write
 }
 
 // Open does not use the network.
-func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
-	if err := u.Only(); err != nil {
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := u.Only("context"); err != nil {
 		return nil, err
 	}
 	if len(u.Hosts) != 1 || u.Path != "" || u.User != "" || strings.Contains(u.Hosts[0], ":") {
 		return nil, u.Wrong("it does not name one namespace", "kubernetes://namespace")
 	}
-	c, err := cloudauth.Kubernetes()
-	if err != nil {
-		return nil, &backends.UsageError{What: u.String(), Why: err.Error()}
+	if u.Query["context"] != nil && u.Param("context") == "" {
+		return nil, u.Wrong("context is empty", "context=NAME, as kubectl config get-contexts shows it")
 	}
-	s := &Store{name: u.String(), namespace: u.Hosts[0], cluster: c}
+
+	c, err := cloudauth.Kubernetes(u)
+	if err != nil {
+		return nil, err
+	}
+
+	s := &Store{name: u.String(), namespace: u.Hosts[0], cluster: c, timeout: o.WithDefaults().Timeout}
 	s.url = c.Server + "/apis/coordination.k8s.io/v1/namespaces/" + s.namespace + "/leases"
-	s.TLS, s.Sign, s.Help = c.TLS, c.Sign, s.help
+	s.TLS, s.Proxy, s.Login, s.Help = c.TLS, c.Proxy, c.Login, s.help
+	s.unsure.Store(o.ReadOnly)
+
 	return s, nil
 }
 
 func (s *Store) Name() string { return s.name }
+
+// Warning returns one line with a remedy if another cluster may have been meant, and else "".
+func (s *Store) Warning() string { return s.cluster.Warning }
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	scope := "namespace " + s.namespace + " of the cluster at " + backends.Redact(s.cluster.Server)
+	if s.cluster.Authority != "" {
+		scope += " with the CA " + s.cluster.Authority
+	}
+
+	return scope + ", from " + s.cluster.From, nil
+}
 
 // verbs are what the account has to be allowed to do with leases.
 var verbs = []string{"get", "list", "watch", "create", "update", "delete"}
@@ -94,8 +118,11 @@ type resource struct {
 const most = 1 << 20
 
 type list struct {
-	Metadata struct{ ResourceVersion string }
-	Items    []resource
+	Metadata struct {
+		ResourceVersion, Continue string
+		RemainingItemCount        int
+	}
+	Items []resource
 }
 
 // These are compiled on first use, so that runs on other stores do not pay for them.
@@ -163,12 +190,28 @@ func (l *resource) item(name string) backends.Item {
 
 func (s *Store) ask(ctx context.Context, method, path string, body, into any, expected ...int) (*backends.Answer, error) {
 	a, err := s.Ask(ctx, method, s.url+path, nil, body, into, expected...)
-	var certificate *tls.CertificateVerificationError
-	var known *backends.Error
-	if errors.As(err, &certificate) && errors.As(err, &known) {
+
+	known, ok := errors.AsType[*backends.Error](err)
+	switch {
+	case ok && errors.As(err, new(*tls.CertificateVerificationError)):
 		known.Remedy = "correct server or certificate-authority in " + s.cluster.From
+	case ok && strings.Contains(known.Err.Error(), "exceeded quota"): // only its text tells it from a missing right
+		known.Remedy = makeRoom
 	}
+
 	return a, err
+}
+
+// checkNamespace keeps a mistyped namespace from reading as one without keys. Not every account may ask.
+func (s *Store) checkNamespace(ctx context.Context) error {
+	if !s.unsure.Load() {
+		return nil
+	}
+
+	_, err := s.Do(ctx, "GET", s.cluster.Server+"/api/v1/namespaces/"+s.namespace, nil, nil, 403)
+	s.unsure.Store(err != nil)
+
+	return err
 }
 
 func (s *Store) read(ctx context.Context, name string) (is backends.Item, now time.Time, err error) {
@@ -178,7 +221,7 @@ func (s *Store) read(ctx context.Context, name string) (is backends.Item, now ti
 	case err != nil:
 		return is, now, err
 	case a.Status == 404:
-		return backends.Item{Name: name}, a.Now, nil
+		return backends.Item{Name: name}, a.Now, s.checkNamespace(ctx)
 	}
 	return l.item(name), a.Now, nil
 }
@@ -204,17 +247,55 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return backends.Conflict(ctx, s, name)
 }
 
+// pageSize is how many Leases one answer has. Each comes with its document.
+const pageSize = "250"
+
+// List reads a page at a time. The store is no backends.Pager: names of objects have hashes, and so another order.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	var in []string
 	for label, value := range labels(prefix) {
 		in = append(in, label+"="+value)
 	}
-	var l list
-	_, err = s.ask(ctx, "GET", "?labelSelector="+url.QueryEscape(strings.Join(in, ",")), nil, &l)
-	for _, one := range l.Items {
-		names = append(names, one.Metadata.Annotations.Name)
+	query := url.Values{"labelSelector": {strings.Join(in, ",")}, "limit": {pageSize}}
+
+	for {
+		var page list
+		bounded, cancel := context.WithTimeout(ctx, s.timeout)
+		_, err := s.ask(bounded, "GET", "?"+query.Encode(), nil, &page)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+
+		for _, one := range page.Items {
+			names = append(names, one.Metadata.Annotations.Name)
+		}
+
+		if page.Metadata.Continue == "" {
+			break
+		}
+		query.Set("continue", page.Metadata.Continue)
 	}
-	return names, err
+
+	if len(names) == 0 {
+		return nil, s.checkNamespace(ctx)
+	}
+
+	return names, nil
+}
+
+// Remove implements backends.Remover. It tries nothing out first: preconditions are part of the API server itself, and
+// a trial Lease would not fit into the full quota that is to be freed.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	uid, resourceVersion, _ := strings.Cut(version, "/")
+	options := object{"preconditions": object{"uid": uid, "resourceVersion": resourceVersion}}
+
+	a, err := s.ask(ctx, "DELETE", "/lockrun."+id(name), options, new(any), 404, 409)
+	if err == nil && a.Status == 409 {
+		return backends.ErrConflict
+	}
+
+	return err
 }
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {
@@ -247,19 +328,4 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 		return nil
 	}
 	return backends.Unreachable(ctx, s.cluster.Server, err)
-}
-
-// Doctor implements backends.Doctor.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	err := backends.Each(len(verbs), func(i int) error {
-		var may struct{ Status struct{ Allowed bool } }
-		what := object{"namespace": s.namespace, "verb": verbs[i], "group": "coordination.k8s.io", "resource": "leases"}
-		_, err := s.Ask(ctx, "POST", s.cluster.Server+"/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", nil,
-			object{"spec": object{"resourceAttributes": what}}, &may)
-		if err == nil && !may.Status.Allowed {
-			err = &backends.Error{Err: errors.New("the account may not " + verbs[i] + " leases"), Remedy: s.help(403, "")}
-		}
-		return err
-	})
-	return append(backends.CheckWrites(ctx, s, "never/1"), backends.Checked(s, "rights", "the account may do all that lockrun needs", err))
 }

@@ -15,6 +15,8 @@ func outside(t *testing.T, config string) {
 	t.Setenv("KUBECONFIG", config)
 }
 
+func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
+
 var driver = backendtest.Driver[*Store](Open)
 
 // fresh makes an empty namespace for each test.
@@ -30,6 +32,10 @@ func TestStore(t *testing.T) {
 	server := testserver.StartKubernetes(t, "nobody", "reader")
 	outside(t, server.Admin())
 	backendtest.RunStore(t, fresh)
+	t.Run("long list", testLongList)
+	t.Run("missing namespace", testMissingNamespace)
+	t.Run("quota", func(t *testing.T) { testQuota(t, server) })
+	t.Run("logins", func(t *testing.T) { testLogins(t, server) })
 	testNetwork(t, server)
 	t.Run("faults", func(t *testing.T) { testFaults(t, server) })
 }

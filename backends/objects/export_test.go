@@ -9,7 +9,9 @@ import (
 // Put creates an object as another program would.
 func Put(ctx context.Context, store backends.Store, name, text string) error {
 	s := store.(*Store)
-	method, url, header := s.put(s, s.prefix+name, "")
-	_, err := s.Do(ctx, method, url, header, []byte(text))
+	_, err := s.send(ctx, s.put(s, s.prefix+name, "", []byte(text)))
 	return err
 }
+
+// AsVendor makes the store take its server for the vendor's own.
+func AsVendor(store backends.Store) { store.(*Store).vendor = true }

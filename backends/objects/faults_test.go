@@ -66,7 +66,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"s3", 301, "<Code>PermanentRedirect</Code>", "set region"},
 		{"s3", 403, "<Code>AccessDenied</Code>", "may get, put, delete and list"},
-		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser"},
+		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser.*scope"},
 		{"gs", 404, "The specified bucket does not exist.", "lockrun init"},
 	} {
 		addr := backendtest.AnsweringHTTP(t, c.status, c.body)
@@ -96,23 +96,18 @@ func TestServerThatIgnoresConditions(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"} {
-		t.Setenv(name, "")
-	}
-	t.Setenv("AWS_CONFIG_FILE", "/none")
-	t.Setenv("AZURE_STORAGE_CONNECTION_STRING", "AccountName=other;AccountKey=c2VjcmV0")
 	backendtest.WrongURLs(t, objects.Open, map[string]string{
 		"s3://bucket/prefix":                      "region=eu-west-1",
 		"s3://bucket?region=x&secret=y":           "unknown parameter",
 		"s3://a,b/prefix?region=x":                "s3://bucket/prefix",
 		"s3://bucket?endpoint=localhost:9000":     "endpoint=https://host:port",
-		"gs://":                                   "gs://bucket/prefix",
+		"s3://bucket?region=x&sse=kms":            "sse=aws:kms",
+		"s3://bucket?region=x&sse_kms_key_id=k":   "sse=aws:kms as well",
+		"s3://bucket?region=x/y":                  "is not a region",
+		"s3://a--use1-az4--x-s3?region=us-east-1": "S3 Express is not supported",
+		"gs://": "gs://bucket/prefix",
 		"gs://bucket/" + strings.Repeat("x", 200): "longer than 150 bytes",
 		"azblob://account":                        "azblob://account/container",
 		"s3://bucket/a/b?region=eu-west-1":        "",
 	})
-	u, _ := backends.ParseURL("azblob://account/container")
-	if _, err := objects.Open(u, backends.Options{}); err == nil || !strings.Contains(err.Error(), "is for the account other") {
-		t.Errorf("%s: %v", u, err)
-	}
 }

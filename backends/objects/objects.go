@@ -1,5 +1,5 @@
-// Package objects keeps documents as objects of S3, Google Cloud Storage or Azure Blob Storage, or of a server that speaks one of
-// their protocols. It needs conditional writes. dialects.go has what differs.
+// Package objects keeps documents as objects of S3, Google Cloud Storage or Azure Blob Storage, or of a server that
+// speaks one of their protocols. It needs conditional writes, which proof.go tries out. dialects.go says what differs.
 //
 // An object is a random line and then the document. The line gives each write an ETag of its own.
 package objects
@@ -7,22 +7,33 @@ package objects
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"encoding/xml"
+	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/conditions"
 )
 
 // Store is a backends.Store.
 type Store struct {
 	*dialect
 	backends.HTTP
-	name, base, bucket, prefix string
-	account, region            string      // of Azure; of S3
-	proven                     atomic.Bool // the server honours conditions
+	name, bucket, prefix string
+	base, bucketURL      string
+	vendor               bool // base is AWS, Google or Azure itself
+	remover              conditions.Remover
+
+	region, encryption, kmsKey string // of S3
+	location                   string // of a new bucket at Google
+	account                    string // of Azure
+
+	proven          atomic.Bool // the server honours conditions
+	provenVersioned atomic.Bool // and did so with versioning turned on
+	bareETags       atomic.Bool // it wants If-Match without quotes
 }
 
 // Open does not use the network.
@@ -35,16 +46,19 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{dialect: d, name: u.String(), prefix: strings.Trim(u.Path, "/"), base: strings.TrimSuffix(u.Param("endpoint"), "/")}
-	s.TLS = tls
+
+	s := &Store{dialect: d, name: u.String(), prefix: strings.Trim(u.Path, "/")}
+	s.base = strings.TrimSuffix(u.Param("endpoint"), "/")
+	s.TLS, s.Help = tls, s.help
 	switch {
 	case len(u.Hosts) != 1 || u.User != "" || strings.Contains(u.Hosts[0], ":"):
 		return nil, u.Wrong("it does not name one bucket", d.example)
-	case s.base != "" && !strings.HasPrefix(s.base, "http"):
+	case s.base != "" && cloudauth.Host(s.base) == "":
 		return nil, u.Wrong("endpoint is not a URL", "endpoint=https://host:port")
 	case len(s.prefix) > 150: // a name in it may have 850 bytes, and an object's 1024
 		return nil, u.Wrong("the prefix is longer than 150 bytes", d.example)
 	}
+
 	s.bucket = u.Hosts[0]
 	if err := d.open(s, u); err != nil {
 		return nil, err
@@ -52,29 +66,75 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	if s.prefix != "" {
 		s.prefix += "/"
 	}
-	s.Help = s.help
+
+	s.vendor = cloudauth.IsVendor(s.base)
+	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: trialPrefix, Never: d.never}
+
 	return s, nil
 }
 
 func (s *Store) Name() string { return s.name }
 
+// Billed implements backends.Metered.
+func (s *Store) Billed() bool {
+	return s.vendor || strings.HasSuffix(cloudauth.Host(s.base), ".r2.cloudflarestorage.com")
+}
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	scope := "bucket " + s.bucket
+	if s.account != "" {
+		scope = "container " + s.bucket + " of account " + s.account
+	}
+	if s.prefix != "" {
+		scope = "prefix " + s.prefix + " in " + scope
+	}
+
+	return scope + " at " + cloudauth.Host(s.base), nil
+}
+
 func (s *Store) help(status int, code string) string {
 	switch {
 	case strings.Contains(code, "Redirect") || strings.Contains(code, "AuthorizationHeaderMalformed"):
 		return "set region in the URL to that of the bucket"
+	case code == "ExpiredToken":
+		return "log in again; session keys in the environment must outlast --wait and the job"
 	case status == 401 || status == 403:
 		return "check the credentials, and that they may " + s.rights
 	case status == 404:
 		return "check the URL, or run lockrun init to create it"
+	case status == 409 || status == 412:
+		return "use a bucket whose objects can be replaced, without an immutability policy"
+	case status == 429:
+		return "use fewer --slots, a longer --heartbeat, or --splay"
+	case status == 501:
+		return needConditions
 	}
+
 	return ""
 }
 
-func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time, error) {
-	a, err := s.Do(ctx, "GET", s.get(s, s.prefix+name), nil, nil, 404)
-	if err != nil {
-		return backends.Item{}, time.Time{}, err
+func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends.Answer, error) {
+	return s.Do(ctx, r.method, r.url, r.header, r.body, expected...)
+}
+
+// blameLength explains an error that has no remedy yet. S3 clones keep objects as files, whose names have 255 bytes.
+func (s *Store) blameLength(name string, err error) error {
+	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
+
+	if known, ok := errors.AsType[*backends.Error](err); ok && known.Remedy == "" && long && !s.vendor {
+		known.Remedy = "use a shorter key: at most 255 bytes, of which all but a-z, A-Z, 0-9, - and _ count three times"
 	}
+
+	return err
+}
+
+func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time, error) {
+	a, err := s.send(ctx, s.get(s, s.prefix+name), 404)
+	if err != nil {
+		return backends.Item{}, time.Time{}, s.blameLength(name, err)
+	}
+
 	if a.Status == 404 {
 		code, text := a.Reason()
 		if code == "NoSuchBucket" || code == "ContainerNotFound" || strings.Contains(text, "bucket does not exist") {
@@ -82,131 +142,150 @@ func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time
 		}
 		return backends.Item{Name: name}, a.Now, nil
 	}
+
+	if bytes.HasPrefix(a.Body, []byte(versionedStamp)) {
+		s.provenVersioned.Store(true)
+	}
+
 	_, data := backends.Unstamp(a.Body)
 	return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	items, now, err := backends.LoadEach(ctx, names, s.read)
-	if err == nil && items[0].Version != "" { // whoever wrote it has proven the server's conditions
-		s.proven.Store(true)
-	}
-	return items, now, err
+	return backends.LoadEach(ctx, names, s.read)
 }
 
+// Swap has the server prove its conditions before a key's first document, and whenever its answer gives a reason.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if !s.proven.Load() {
-		if err := s.prove(ctx, false); err != nil {
+	isKey := strings.HasPrefix(name, "k/")
+	if isKey && version == "" {
+		if err := s.proveOnce(ctx); err != nil {
 			return backends.Item{}, time.Time{}, err
 		}
 	}
-	a, err := s.write(ctx, name, version, data)
+
+	w, err := s.write(ctx, name, version, data, s.bareETags.Load())
+	if w.refusedTrueCondition {
+		err = s.prove(ctx) // which finds out how this server spells ETags
+		if err == nil {
+			w, err = s.write(ctx, name, version, data, s.bareETags.Load())
+		}
+	}
+
+	if err == nil && isKey && w.versioned && !s.provenVersioned.Load() {
+		err = s.prove(ctx)
+	}
+
+	return w.found, w.now, err
+}
+
+// written is the result of a write, also of one that was refused.
+type written struct {
+	found                backends.Item
+	now                  time.Time
+	versioned            bool // the server is an S3 clone, and keeps old versions
+	refusedTrueCondition bool
+}
+
+// write is Swap without any proof. With bare, it sends the version without quotes.
+func (s *Store) write(ctx context.Context, name, version string, data []byte, bare bool) (written, error) {
+	_, body := backends.Stamp(data)
+	if s.provenVersioned.Load() {
+		body = append([]byte(versionedStamp), body...)
+	}
+
+	a, err := s.send(ctx, s.put(s, s.prefix+name, spell(version, bare), body), 404, 409, 412)
 	if err != nil {
-		return backends.Item{}, time.Time{}, err
+		return written{}, s.blameLength(name, err)
 	}
-	if a.Status < 300 {
-		return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
+	if a.Status >= 300 {
+		return s.refused(ctx, name, version, a)
 	}
-	return backends.Conflict(ctx, s, name)
+
+	id := a.Header.Get("X-Amz-Version-Id")
+	return written{
+		found:     backends.Item{Name: name, Version: s.version(a), Data: data},
+		now:       a.Now,
+		versioned: !s.vendor && id != "" && id != "null",
+	}, nil
 }
 
-// write returns a status of 300 or more if the object has another version.
-func (s *Store) write(ctx context.Context, name, version string, data []byte) (*backends.Answer, error) {
-	method, url, header := s.put(s, s.prefix+name, version)
-	_, stamped := backends.Stamp(data)
-	a, err := s.Do(ctx, method, url, header, stamped, 404, 409, 412)
-	if err == nil && a.Status == 404 && version == "" { // there is no bucket
-		return nil, s.Fail(a)
+func spell(version string, bare bool) string {
+	if bare {
+		return strings.Trim(version, `"`)
 	}
-	return a, err
+
+	return version
 }
 
-// mark is an object that says that somebody has proven the server's conditions.
-const (
-	mark   = "conditions"
-	proven = "The server refuses a write whose condition does not hold.\n"
-)
+// refused tells a lost race from the many other meanings of the same statuses.
+func (s *Store) refused(ctx context.Context, name, version string, a *backends.Answer) (w written, err error) {
+	w.found, w.now, err = s.read(ctx, name)
+	if err != nil {
+		return w, err
+	}
 
-// prove makes sure that the server honours conditions, since one that ignores them would grant a lease to everybody. The first
-// writer tests it and leaves a mark. With again, it is tested even if the mark is there.
-func (s *Store) prove(ctx context.Context, again bool) error {
-	is, _, err := s.read(ctx, mark)
-	if err != nil || !again && string(is.Data) == proven {
-		s.proven.Store(err == nil)
+	code, _ := a.Reason()
+	deletedSince := version == "" && (a.Status == 412 || code == "BlobAlreadyExists")
+	if w.found.Version != version || deletedSince {
+		return w, backends.ErrConflict
+	}
+
+	w.refusedTrueCondition = a.Status == 412
+	return w, s.Fail(a)
+}
+
+func (s *Store) Delete(ctx context.Context, names ...string) error {
+	return backends.Each(len(names), func(i int) error {
+		_, err := s.send(ctx, s.remove(s, s.prefix+names[i], ""), 404)
 		return err
-	}
-	for i, version := range []string{"", "", s.never} {
-		a, err := s.write(ctx, mark, version, []byte("lockrun is trying out whether this object is safe.\n"))
-		if err != nil {
-			return err
-		}
-		if i > 0 && a.Status < 300 {
-			return backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
-				"use a server that supports If-Match and If-None-Match")
-		}
-	}
-	if is, _, err = s.read(ctx, mark); err == nil {
-		_, err = s.write(ctx, mark, is.Version, []byte(proven))
-	}
-	s.proven.Store(err == nil)
-	return err
+	})
 }
 
-// Doctor implements backends.Doctor. It always repeats the test of conditional writes.
-func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	return []backends.Check{backends.Checked(s, "conditional writes", "the server refuses a write whose condition does not hold", s.prove(ctx, true))}
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	return s.remover.Remove(ctx, name, version)
 }
 
-// Init implements backends.Initer.
+func (s *Store) removeIf(ctx context.Context, name, version string) error {
+	a, err := s.send(ctx, s.remove(s, s.prefix+name, version), 404, 412, 501)
+	switch {
+	case err != nil || a.Status < 300:
+		return err
+	case a.Status == 501:
+		return errors.ErrUnsupported
+	}
+
+	return conditions.Refused(ctx, s, name)
+}
+
+// Init implements backends.Initer. It looks first: in us-east-1, creating a bucket again resets its ACLs.
 func (s *Store) Init(ctx context.Context) error {
-	method, url, body := s.create(s)
-	a, err := s.Do(ctx, method, url, map[string]string{"Content-Type": "application/json"}, []byte(body), 409) // only Google looks at it
-	if err != nil || a.Status < 300 {
+	if s.dialect == &azure { // the right to create containers does not include the right to look into them
+		return s.createBucket(ctx, "ContainerAlreadyExists")
+	}
+
+	a, err := s.look(ctx, 404)
+	if err != nil || a.Status != 404 {
 		return err
 	}
-	if code, _ := a.Reason(); code == "BucketAlreadyExists" { // it is somebody else's, unless we may read it
-		_, err = s.List(ctx, "k/")
+
+	return s.createBucket(ctx, "BucketAlreadyOwnedByYou")
+}
+
+// createBucket takes the error code ours for a success.
+func (s *Store) createBucket(ctx context.Context, ours string) error {
+	a, err := s.send(ctx, s.create(s), 409)
+	if err != nil {
+		return err
 	}
+	if code, _ := a.Reason(); a.Status < 300 || code == ours {
+		return nil
+	}
+
+	_, err = s.look(ctx) // it is somebody else's, unless we may read it
 	return err
 }
 
 // InitPlan implements backends.Initer.
 func (s *Store) InitPlan() string { return s.plan(s) + "\n" }
-
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	for next, more := "", true; more; more = next != "" {
-		a, err := s.Do(ctx, "GET", s.list(s, s.prefix+prefix, next), nil, nil)
-		if err != nil {
-			return nil, err
-		}
-		var l struct {
-			Items    []struct{ Name string } `json:"items" xml:"Blobs>Blob"` // Google, Azure
-			Contents []struct{ Key string }  // Amazon
-			Next     string                  `json:"nextPageToken" xml:"NextMarker"`
-			Token    string                  `json:"-" xml:"NextContinuationToken"`
-		}
-		decode := xml.Unmarshal
-		if bytes.HasPrefix(a.Body, []byte("{")) {
-			decode = json.Unmarshal
-		}
-		if err := decode(a.Body, &l); err != nil {
-			return nil, err
-		}
-		for _, o := range l.Items {
-			names = append(names, strings.TrimPrefix(o.Name, s.prefix))
-		}
-		for _, o := range l.Contents {
-			names = append(names, strings.TrimPrefix(o.Key, s.prefix))
-		}
-		next = l.Next + l.Token
-	}
-	return names, nil
-}
-
-func (s *Store) Delete(ctx context.Context, names ...string) error {
-	return backends.Each(len(names), func(i int) error {
-		url := strings.TrimSuffix(s.get(s, s.prefix+names[i]), "?alt=media")
-		_, err := s.Do(ctx, "DELETE", url, nil, nil, 404)
-		return err
-	})
-}

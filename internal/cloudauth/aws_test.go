@@ -1,95 +1,176 @@
 package cloudauth
 
 import (
+	"crypto/sha1"
+	"encoding/pem"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// The first is a test vector of AWS's own. The second was signed by AWS's library.
-func TestAWSSignature(t *testing.T) {
-	k := awsKeys{ID: "AKIDEXAMPLE", Secret: "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY"}
-	now := time.Date(2015, 8, 30, 12, 36, 0, 0, time.UTC)
-	r, _ := http.NewRequest("GET", "https://example.amazonaws.com/", nil)
-	k.sign(r, nil, "service", "us-east-1", now)
-	if got := r.Header.Get("Authorization"); !strings.HasSuffix(got, "SignedHeaders=host;x-amz-date, Signature=5fa00fa31553b73ebf1942676e86291e8372ff2a2260956d9b8aae1d763fbf31") {
-		t.Error(got)
-	}
-	k.Token = "token"
-	r, _ = http.NewRequest("PUT", "https://s3.eu-west-1.amazonaws.com/jobs/"+EscapeAWS("a=b/ü +x~/k/k~2F")+"?list-type=2&prefix=a%20b%2Fk", nil)
-	k.sign(r, []byte("body"), "s3", "eu-west-1", now)
-	if got := r.Header.Get("Authorization"); !strings.HasSuffix(got, "Signature=a0d197e6517454e1b1ae7a0fceff1f23bfe683c2414dbffb5dfb74ad9055e9f8") {
-		t.Error(got)
+// serveAWS answers as EC2's metadata server, a container's, and the services for tokens and SSO.
+func serveAWS(w http.ResponseWriter, r *http.Request) {
+	const keys = `{"Code":"Success","AccessKeyId":%q,"SecretAccessKey":"s","Token":"t","Expiration":"2099-01-02T03:04:05Z"}`
+	const assumed = `<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+		<SessionToken>t</SessionToken><Expiration>2099-01-02T03:04:05Z</Expiration></Credentials></%[1]sResult></%[1]sResponse>`
+
+	_, caller, _ := strings.Cut(r.Header.Get("Authorization"), "Credential=")
+	caller, _, _ = strings.Cut(caller, "/")
+
+	switch action := r.FormValue("Action"); {
+	case strings.HasSuffix(r.URL.Path, "/security-credentials/"): // it gives no session token, as beyond the hop limit
+		fmt.Fprint(w, "role")
+	case strings.HasSuffix(r.URL.Path, "/security-credentials/role"):
+		fmt.Fprintf(w, keys, "machine")
+	case r.URL.Path == "/container" && r.Header.Get("Authorization") == "jwt":
+		fmt.Fprintf(w, keys, "container")
+	case r.Header.Get("X-Amz-Sso_bearer_token") == "jwt":
+		fmt.Fprint(w, `{"roleCredentials":{"accessKeyId":"sso","secretAccessKey":"s","expiration":4000000000000}}`)
+	case r.FormValue("WebIdentityToken") == "jwt":
+		fmt.Fprintf(w, assumed, action, "pod-"+r.FormValue("RoleSessionName"))
+	case action == "AssumeRole":
+		fmt.Fprintf(w, assumed, action, caller+"-as-"+r.FormValue("RoleArn")+r.FormValue("ExternalId"))
+	default:
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>not trusted</Message></Error></ErrorResponse>")
 	}
 }
 
-// awsServer answers as EC2's metadata server, a container's, and the token service.
-func awsServer(t *testing.T) string {
-	const keys = `"SecretAccessKey":"s","Token":"t","Expiration":"2036-01-02T03:04:05Z"}`
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		answer := map[string]string{
-			"PUT /latest/api/token":                               "session",
-			"GET /latest/meta-data/iam/security-credentials/":     "role",
-			"GET /latest/meta-data/iam/security-credentials/role": `{"Code":"Success","AccessKeyId":"machine",` + keys,
-			"GET /container":                                      `{"AccessKeyId":"container",` + keys,
-			"POST /": `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult><Credentials>` +
-				`<AccessKeyId>pod</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2036-01-02T03:04:05Z</Expiration>` +
-				`</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`,
-		}[r.Method+" "+r.URL.Path]
-		if r.Method == "POST" && r.FormValue("WebIdentityToken") != "jwt" || r.Method == "GET" && strings.HasPrefix(r.URL.Path, "/latest") && r.Header.Get("X-Aws-Ec2-Metadata-Token") != "session" {
-			answer = ""
-		}
-		if answer == "" {
-			w.WriteHeader(http.StatusForbidden)
-		}
-		_, _ = w.Write([]byte(answer))
-	}))
-	t.Cleanup(s.Close)
-	return s.URL
-}
+const profiles = `
+[profile keys] # a note
+AWS_ACCESS_KEY_ID = keys
+AWS_SECRET_ACCESS_KEY = s3cret
+[profile role]
+role_arn = admin
+source_profile = keys
+[profile process]
+credential_process = cat && echo '{"Version":1,"AccessKeyId":"process","SecretAccessKey":"s3cret"}'
+[profile chain]
+role_arn = admin
+external_id = 7
+source_profile = process
+[profile broken]
+credential_process = echo session expired >&2 && false
+[profile garbled]
+credential_process = echo s3cret
+[profile orphan]
+role_arn = admin
+source_profile = gone
+[profile sso]
+sso_start_url = start
+sso_region = eu-west-1
+sso_account_id = 1
+sso_role_name = admin
+[profile minio]
+endpoint_url = http://minio
+services = local
+[services local]
+dynamodb =
+  endpoint_url = http://dynamo
+`
 
 func TestAWSCredentials(t *testing.T) {
-	url, silent := awsServer(t), answering(t, 0, "").URL
-	config := file(t, "[default]\nregion = eu-north-1\n[profile ops]\n# a comment = x\nregion=eu-west-3\ncredential_process = echo '{\"Version\":1,\"AccessKeyId\":\"process\",\"SecretAccessKey\":\"s\"}'\n[profile sso]\nsso_session = x\n"+
-		"[profile broken]\ncredential_process = false\n[profile empty]\ncredential_process = echo {}\n")
-	shared := file(t, "[default]\naws_access_key_id = profile\naws_secret_access_key = s\n")
-	for _, c := range []struct{ env, want string }{
-		{"AWS_ACCESS_KEY_ID=env", "Credential=env/20200102/eu-north-1/"},
-		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "jwt\n"), "Credential=pod/"},
-		{"AWS_SHARED_CREDENTIALS_FILE=" + shared, "Credential=profile/"},
-		{"AWS_PROFILE=ops", "Credential=process/"},
-		{"AWS_PROFILE=broken", "failed: exit status 1; run it by hand"},
-		{"AWS_PROFILE=empty", "are empty"},
-		{"AWS_WEB_IDENTITY_TOKEN_FILE=/none", "correct AWS_WEB_IDENTITY_TOKEN_FILE"},
-		{"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "old"), "403 Forbidden; check that the role"},
-		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=http://127.0.0.1:1", "does not answer: dial tcp"},
-		{"AWS_PROFILE=sso", "credential_process"},
-		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + url + "/container", "Credential=container/"},
-		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + url, "Credential=machine/"},
-		{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + silent, "set AWS_ACCESS_KEY_ID"},
+	server := httptest.NewServer(http.HandlerFunc(serveAWS))
+	defer server.Close()
+	setenv(t, "AWS_REGION=eu-north-1 AWS_ROLE_ARN=r HOME="+t.TempDir()+" AWS_CONFIG_FILE="+file(t, profiles))
+	for _, name := range []string{"AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL_SSO", "AWS_EC2_METADATA_SERVICE_ENDPOINT"} {
+		t.Setenv(name, server.URL)
+	}
+
+	loggedIn := t.TempDir()
+	_ = os.MkdirAll(loggedIn+"/.aws/sso/cache", 0o700)
+	put(t, fmt.Sprintf("%s/.aws/sso/cache/%x.json", loggedIn, sha1.Sum([]byte("start"))),
+		`{"accessToken":"jwt","expiresAt":"2099-01-02T03:04:05Z"}`)
+	jwt := file(t, "jwt\n")
+	container := "AWS_CONTAINER_CREDENTIALS_FULL_URI=" + server.URL + "/container AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="
+
+	defer func(was *os.File) { os.Stdin = was }(os.Stdin)
+	os.Stdin, _ = os.Open(file(t, "for the job"))
+	defer os.Stdin.Close()
+
+	for env, want := range map[string]string{
+		"AWS_PROFILE=gone AWS_ACCESS_KEY_ID=env":              "Credential=env/20200102/eu-north-1/",
+		"AWS_PROFILE=gone AWS_WEB_IDENTITY_TOKEN_FILE=" + jwt: "Credential=pod-lockrun/",
+		"AWS_WEB_IDENTITY_TOKEN_FILE=" + file(t, "s3cret"):    "AccessDenied: not trusted; .*AWS_ROLE_ARN",
+		"AWS_WEB_IDENTITY_TOKEN_FILE=/none":                   "open /none.*AWS_WEB_IDENTITY_TOKEN_FILE",
+
+		"AWS_PROFILE=gone":                 `no AWS profile "gone" in .*; correct AWS_PROFILE`,
+		"AWS_DEFAULT_PROFILE=gone":         `no AWS profile "gone"`,
+		"AWS_DEFAULT_PROFILE=keys":         "Credential=keys/",
+		"AWS_PROFILE=role":                 "Credential=keys-as-admin/",
+		"AWS_PROFILE=process":              "Credential=process/",
+		"AWS_PROFILE=chain":                "Credential=process-as-admin7/",
+		"AWS_PROFILE=broken":               "exit status 1: session expired; run it by hand",
+		"AWS_PROFILE=garbled":              "printed no credentials",
+		"AWS_PROFILE=orphan":               `"orphan" cannot be used.*gone`,
+		"AWS_PROFILE=sso":                  "aws sso login",
+		"AWS_PROFILE=sso HOME=" + loggedIn: "Credential=sso/",
+
+		container + jwt:                  "Credential=container/",
+		"":                               "Credential=machine/",
+		"AWS_EC2_METADATA_DISABLED=true": "disabled.*; set AWS_ACCESS_KEY_ID",
 	} {
-		t.Run(c.env, func(t *testing.T) {
-			for _, name := range []string{"AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
-				t.Setenv(name, "")
-			}
-			t.Setenv("AWS_CONFIG_FILE", config)
-			t.Setenv("AWS_SHARED_CREDENTIALS_FILE", "/none")
-			t.Setenv("AWS_ENDPOINT_URL_STS", url)
-			name, value, _ := strings.Cut(c.env, "=")
-			t.Setenv(name, value)
-			_, region, _ := AWSEndpoint(&backends.URL{}, "s3")
-			r, err := signed(t, AWS("s3", region), value == silent)
-			got := r.Header.Get("Authorization")
+		t.Run(env, func(t *testing.T) {
+			setenv(t, env)
+
+			service, err := AWS(&backends.URL{}, "s3")
 			if err != nil {
-				got = err.Error()
+				matches(t, err.Error(), want)
+				return
 			}
-			if !strings.Contains(got, c.want) {
-				t.Errorf("%s, %v; want %s", got, err, c.want)
-			}
+			signs(t, service.Login, want)
 		})
+	}
+
+	if left, _ := io.ReadAll(os.Stdin); string(left) != "for the job" {
+		t.Errorf("the job's stdin has %q left", left)
+	}
+}
+
+func TestAWSEndpoints(t *testing.T) {
+	setenv(t, "AWS_REGION=r AWS_CONFIG_FILE="+file(t, profiles))
+
+	for env, want := range map[string]string{
+		"AWS_REGION=cn-north-1":           "s3.cn-north-1.amazonaws.com.cn dynamodb.cn-north-1.amazonaws.com.cn",
+		"AWS_REGION=eusc-de-east-1":       "s3.eusc-de-east-1.amazonaws.eu dynamodb.eusc-de-east-1.amazonaws.eu",
+		"AWS_USE_FIPS_ENDPOINT=true":      "s3-fips.r.amazonaws.com dynamodb-fips.r.amazonaws.com",
+		"AWS_USE_DUALSTACK_ENDPOINT=true": "s3.dualstack.r.amazonaws.com dynamodb.r.api.aws",
+
+		"AWS_PROFILE=minio": "minio dynamo",
+		"AWS_PROFILE=minio AWS_ENDPOINT_URL=http://a AWS_ENDPOINT_URL_S3=http://b": "b a",
+		"AWS_PROFILE=minio AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true":               "s3.r.amazonaws.com dynamodb.r.amazonaws.com",
+	} {
+		t.Run(env, func(t *testing.T) {
+			setenv(t, env)
+
+			s3, _ := AWS(&backends.URL{}, "s3")
+			dynamo, _ := AWS(&backends.URL{}, "dynamodb")
+			matches(t, Host(s3.Endpoint)+" "+Host(dynamo.Endpoint), "^"+want+"$")
+		})
+	}
+}
+
+// The bundle counts for the token service and for the store.
+func TestAWSCABundle(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(serveAWS))
+	defer server.Close()
+	bundle := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	setenv(t, "AWS_PROFILE=role AWS_CONFIG_FILE="+file(t, profiles))
+	setenv(t, "AWS_CA_BUNDLE="+bundle+" AWS_ENDPOINT_URL="+server.URL+" AWS_ENDPOINT_URL_STS="+server.URL)
+
+	service, err := AWS(&backends.URL{}, "dynamodb")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	client := backends.HTTP{TLS: service.TLS, Login: service.Login}
+	if _, err := client.Do(t.Context(), "GET", service.Endpoint+"/security-credentials/", nil, nil); err != nil {
+		t.Error(err)
 	}
 }

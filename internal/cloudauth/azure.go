@@ -3,53 +3,99 @@ package cloudauth
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
+	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
+
 	"github.com/lockrun/lockrun/backends"
 )
 
-// azureVersion is the API version, which each request has to name.
+// azureVersion is the API version of requests that name none.
 const azureVersion = "2021-12-02"
 
-// Azure adds credentials for a storage account, and says where that account is if the environment names a place. It looks for
-// AZURE_STORAGE_CONNECTION_STRING, a key or a SAS token, and then for an identity, like Azure's own programs.
-func Azure(account string) (sign backends.Sign, endpoint string, err error) {
-	set := map[string]string{}
-	for _, part := range strings.Split(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), ";") {
-		name, value, _ := strings.Cut(part, "=")
-		set[name] = value
+// Azure returns the login to a storage account, and where that account is if the environment names a place. Like
+// Azure's own programs, it looks for a connection string, a key or a SAS token, and then for an identity.
+func Azure(account string) (l backends.Login, endpoint string) {
+	settings, skipped := azureSettings(account)
+
+	endpoint = strings.TrimSuffix(settings["BlobEndpoint"], "/")
+	if suffix := settings["EndpointSuffix"]; endpoint == "" && suffix != "" {
+		endpoint = cmp.Or(settings["DefaultEndpointsProtocol"], "https") + "://" + account + ".blob." + suffix
 	}
-	if name := set["AccountName"]; name != "" && name != account {
-		return nil, "", fmt.Errorf("AZURE_STORAGE_CONNECTION_STRING is for the account %s", name)
-	}
-	endpoint = strings.TrimSuffix(set["BlobEndpoint"], "/")
-	if suffix := set["EndpointSuffix"]; endpoint == "" && suffix != "" {
-		endpoint = cmp.Or(set["DefaultEndpointsProtocol"], "https") + "://" + account + ".blob." + suffix
-	}
-	if text := cmp.Or(set["AccountKey"], os.Getenv("AZURE_STORAGE_KEY")); text != "" {
-		key, err := base64.StdEncoding.DecodeString(text)
-		if err != nil {
-			return nil, "", fmt.Errorf("the key of the account is not base64")
+
+	fetch := func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
+		key, err := base64.StdEncoding.DecodeString(settings["AccountKey"])
+		switch {
+		case err != nil:
+			return nil, time.Time{}, backends.Permanent("the key of the account is not base64",
+				"correct AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY")
+		case len(key) > 0:
+			return versioned(sharedKey(account, key)), time.Time{}, nil
+		case settings["SharedAccessSignature"] != "":
+			return versioned(accessSignature(settings["SharedAccessSignature"])), time.Time{}, nil
 		}
-		return sharedKey(account, key), endpoint, nil
+
+		token, expiry, err := azureToken(ctx)
+		if err != nil {
+			return nil, time.Time{}, azureFailure(err, skipped)
+		}
+
+		sign := withHeaders(map[string]string{"Authorization": "Bearer " + token})
+		return versioned(sign), byServerClock(expiry, now), nil
 	}
-	if text := cmp.Or(set["SharedAccessSignature"], os.Getenv("AZURE_STORAGE_SAS_TOKEN")); text != "" {
-		return accessSignature(text), endpoint, nil
+
+	return &login{name: "the Azure login", source: fetch}, endpoint
+}
+
+// azureSettings returns the storage variables as the parts of a connection string. It skips those of another account,
+// which are the job's, and names that account.
+func azureSettings(account string) (settings map[string]string, skipped string) {
+	settings = map[string]string{}
+	for part := range strings.SplitSeq(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), ";") {
+		name, value, _ := strings.Cut(part, "=")
+		settings[name] = value
 	}
-	return headers(azureToken), endpoint, nil
+
+	owner := settings["AccountName"]
+	if endpoint := settings["BlobEndpoint"]; owner == "" && IsVendor(endpoint) {
+		owner, _, _ = strings.Cut(Host(endpoint), ".")
+	}
+	if owner != "" && owner != account {
+		clear(settings)
+		skipped = owner
+	}
+
+	if owner := os.Getenv("AZURE_STORAGE_ACCOUNT"); owner != "" && owner != account {
+		return settings, owner
+	}
+	settings["AccountKey"] = cmp.Or(settings["AccountKey"], os.Getenv("AZURE_STORAGE_KEY"))
+	settings["SharedAccessSignature"] = cmp.Or(settings["SharedAccessSignature"], os.Getenv("AZURE_STORAGE_SAS_TOKEN"))
+
+	return settings, skipped
+}
+
+// versioned adds the API version, which each request has to name.
+func versioned(sign backends.Sign) backends.Sign {
+	return func(r *http.Request, body []byte, now time.Time) error {
+		r.Header.Set("X-Ms-Version", cmp.Or(r.Header.Get("X-Ms-Version"), azureVersion))
+		return sign(r, body, now)
+	}
 }
 
 func accessSignature(text string) backends.Sign {
 	return func(r *http.Request, _ []byte, _ time.Time) error {
-		r.Header.Set("X-Ms-Version", azureVersion)
 		r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+strings.TrimPrefix(text, "?"), "&")
 		return nil
 	}
@@ -60,7 +106,6 @@ func sharedKey(account string, key []byte) backends.Sign {
 	return func(r *http.Request, body []byte, now time.Time) error {
 		h, length := r.Header, ""
 		h.Set("X-Ms-Date", now.Format(http.TimeFormat))
-		h.Set("X-Ms-Version", azureVersion)
 		if len(body) > 0 {
 			length = fmt.Sprint(len(body))
 		}
@@ -72,51 +117,60 @@ func sharedKey(account string, key []byte) backends.Sign {
 			}
 		}
 		for name, values := range r.URL.Query() {
-			query = append(query, name+":"+strings.Join(values, ","))
+			query = append(query, strings.ToLower(name)+":"+strings.Join(values, ","))
 		}
 		slices.Sort(own)
 		slices.Sort(query)
 		lines = append(append(append(lines, own...), "/"+account+r.URL.EscapedPath()), query...)
-		h.Set("Authorization", "SharedKey "+account+":"+base64.StdEncoding.EncodeToString(mac(key, strings.Join(lines, "\n"))))
+
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(strings.Join(lines, "\n")))
+		h.Set("Authorization", "SharedKey "+account+":"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+
 		return nil
 	}
 }
 
-// azureToken gets a token for the identity in the environment (a secret, or a pod's token), or else for the machine's.
-func azureToken(ctx context.Context, now time.Time) (map[string]string, time.Time, error) {
-	var t struct {
-		Token   string      `json:"access_token"`
-		Seconds json.Number `json:"expires_in"` // some of the servers write it as text
-	}
-	id, tenant := os.Getenv("AZURE_CLIENT_ID"), os.Getenv("AZURE_TENANT_ID")
-	secret, file := os.Getenv("AZURE_CLIENT_SECRET"), os.Getenv("AZURE_FEDERATED_TOKEN_FILE")
-	var err error
-	if tenant != "" && (secret != "" || file != "") {
-		q := url.Values{"grant_type": {"client_credentials"}, "client_id": {id}, "scope": {"https://storage.azure.com/.default"}}
-		if q.Set("client_secret", secret); secret == "" {
-			text, _ := os.ReadFile(file) // without it the server says no
-			q.Del("client_secret")
-			q.Set("client_assertion", string(text))
-			q.Set("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer")
-		}
-		host := strings.TrimSuffix(cmp.Or(os.Getenv("AZURE_AUTHORITY_HOST"), "https://login.microsoftonline.com"), "/")
-		err = fetchJSON(ctx, "Azure's token service", "POST", host+"/"+tenant+"/oauth2/v2.0/token?"+q.Encode(), nil, &t)
-	} else {
-		q := url.Values{"resource": {"https://storage.azure.com/"}, "api-version": {"2018-02-01"}}
-		if id != "" {
-			q.Set("client_id", id)
-		}
-		address, header := "http://169.254.169.254/metadata/identity/oauth2/token", map[string]string{"Metadata": "true"}
-		if service := os.Getenv("IDENTITY_ENDPOINT"); service != "" { // of an app or function
-			address, header["X-Identity-Header"] = service, os.Getenv("IDENTITY_HEADER")
-			q.Set("api-version", "2019-08-01")
-		}
-		err = fetchJSON(ctx, "Azure's metadata server", "GET", address+"?"+q.Encode(), header, &t)
-	}
+// azureToken asks the library's chain. It builds a new one each time, so that a replaced certificate is read.
+func azureToken(ctx context.Context) (token string, expiry time.Time, err error) {
+	// Discovery would ask Microsoft about AZURE_AUTHORITY_HOST, which a private cloud cannot do.
+	options := azidentity.DefaultAzureCredentialOptions{DisableInstanceDiscovery: true}
+	options.Transport = &http.Client{Transport: loginTransport}
+	options.Retry.MaxRetries = -1 // the caller retries, and sooner
+
+	chain, err := azidentity.NewDefaultAzureCredential(&options)
 	if err != nil {
-		return nil, time.Time{}, &backends.Error{Err: fmt.Errorf("there is no key for the storage account, and %w", err),
-			Remedy: "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, or give the machine an identity"}
+		return "", expiry, err
 	}
-	seconds, _ := t.Seconds.Int64()
-	return map[string]string{"Authorization": "Bearer " + t.Token, "X-Ms-Version": azureVersion}, now.Add(time.Duration(seconds) * time.Second), nil
+
+	got, err := chain.GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{"https://storage.azure.com/.default"}})
+	return got.Token, got.ExpiresOn, err
+}
+
+// azureFailure shortens the library's report, which has a paragraph for each link of the chain.
+func azureFailure(err error, skipped string) error {
+	remedy := "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, give the machine an identity, or run az login"
+	if skipped != "" {
+		remedy += " (the storage variables here are for the account " + skipped + ")"
+	}
+
+	failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err)
+	if !ok || failed.RawResponse == nil {
+		reasons := slices.DeleteFunc(strings.Split(err.Error(), "\n\t"), func(link string) bool {
+			unused := []string{"Attempted credentials", "missing environment variable", "ID specified", "not found on path"}
+			return slices.ContainsFunc(unused, func(words string) bool { return strings.Contains(link, words) })
+		})
+
+		return failure("the Azure login failed: "+cmp.Or(strings.Join(reasons, ", "), "there is none"), remedy, false)
+	}
+
+	var said struct {
+		Description string `json:"error_description"`
+		Message     string
+	}
+	body, _ := runtime.Payload(failed.RawResponse)
+	_ = json.Unmarshal(body, &said) // else the status is all that is known
+
+	cause := "the Azure login failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
+	return failure(cause, remedy, isRefusal(failed.RawResponse.StatusCode))
 }

@@ -1,60 +1,75 @@
 package cloudauth
 
 import (
+	"crypto/rand"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
-
-	"github.com/lockrun/lockrun/backends"
+	"time"
 )
 
-func TestAzureCredentials(t *testing.T) {
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/tenant/oauth2/v2.0/token" && r.FormValue("client_assertion") == "jwt" && r.FormValue("client_id") == "id":
-			_, _ = w.Write([]byte(`{"access_token":"pod","expires_in":3599}`))
-		case r.URL.Path == "/app" && r.Header.Get("X-Identity-Header") == "h" && r.FormValue("resource") != "":
-			_, _ = w.Write([]byte(`{"access_token":"app","expires_in":"3599"}`))
-		default:
-			w.WriteHeader(http.StatusUnauthorized)
-		}
-	}))
-	defer s.Close()
-	for name, c := range map[string]struct {
-		env            map[string]string
-		want, endpoint string
-	}{
-		"a connection string":        {map[string]string{"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=c2VjcmV0;EndpointSuffix=core.example"}, "SharedKey a:", "https://a.blob.core.example"},
-		"a key":                      {map[string]string{"AZURE_STORAGE_KEY": "c2VjcmV0"}, "02 Jan 2020 03:04:05 GMT", ""},
-		"a SAS token":                {map[string]string{"AZURE_STORAGE_SAS_TOKEN": "?sv=1&sig=2"}, "https://example.com/x?sv=1&sig=2", ""},
-		"a pod's token":              {map[string]string{"AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "id", "AZURE_FEDERATED_TOKEN_FILE": file(t, "jwt"), "AZURE_AUTHORITY_HOST": s.URL}, "Bearer pod", ""},
-		"an app's identity":          {map[string]string{"IDENTITY_ENDPOINT": s.URL + "/app", "IDENTITY_HEADER": "h"}, "Bearer app", ""},
-		"an identity it may not use": {map[string]string{"IDENTITY_ENDPOINT": s.URL + "/app"}, "set AZURE_STORAGE_CONNECTION_STRING", ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for name, value := range c.env {
-				t.Setenv(name, value)
-			}
-			sign, endpoint, err := Azure("a")
-			if err != nil || endpoint != c.endpoint {
-				t.Fatal(endpoint, err)
-			}
-			r, err := signed(t, sign, false)
-			got := r.Header.Get("Authorization") + " " + r.URL.String() + " " + r.Header.Get("X-Ms-Date")
-			if e, ok := err.(*backends.Error); ok {
-				got = e.Remedy
-			}
-			if !strings.Contains(got, c.want) {
-				t.Errorf("%s, %v; want %s", got, err, c.want)
-			}
-		})
+// serveAzure answers as the token service, and as App Service's identity endpoint.
+func serveAzure(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+
+	switch {
+	case strings.HasSuffix(r.URL.Path, "/openid-configuration"):
+		fmt.Fprintf(w, `{"token_endpoint":"%[1]s/token","authorization_endpoint":"%[1]s/authorize","issuer":"%[1]s/v2.0"}`,
+			"https://"+r.Host+"/tenant")
+	case r.FormValue("client_assertion") == "jwt" || r.FormValue("client_secret") == "right":
+		fmt.Fprint(w, `{"access_token":"client","expires_in":3599}`)
+	case r.Header.Get("X-Identity-Header") == "right":
+		fmt.Fprintf(w, `{"access_token":"app","expires_on":"%d"}`, time.Now().Add(time.Hour).Unix())
+	default:
+		w.WriteHeader(http.StatusUnauthorized)
+		fmt.Fprint(w, `{"error":"invalid_client","error_description":"Not known.\r\nTrace ID: 1"}`)
 	}
 }
 
-func TestAzureKeyMustBeBase64(t *testing.T) {
-	t.Setenv("AZURE_STORAGE_KEY", "%")
-	if _, _, err := Azure("a"); err == nil || !strings.Contains(err.Error(), "not base64") {
-		t.Error(err)
+func TestAzureCredentials(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(serveAzure))
+	defer server.Close()
+	defer func(was *http.Transport) { loginTransport = was }(loginTransport)
+	loginTransport = server.Client().Transport.(*http.Transport)
+	setenv(t, "AZURE_AUTHORITY_HOST="+server.URL+" IDENTITY_ENDPOINT="+server.URL)
+
+	loggedIn, loggedOut := t.TempDir(), t.TempDir()
+	put(t, loggedIn+"/az", "#!/bin/sh\necho '{\"accessToken\":\"cli\",\"expires_on\":4000000000}'")
+	put(t, loggedOut+"/az", "#!/bin/sh\necho the login has expired >&2; exit 1")
+	const connection, tenant = "AZURE_STORAGE_CONNECTION_STRING=", "AZURE_TENANT_ID=tenant "
+	const sas = connection + "SharedAccessSignature=sig=2;BlobEndpoint="
+
+	for _, c := range []struct{ env, want, endpoint string }{
+		{env: connection + "AccountName=a;AccountKey=a2V5;EndpointSuffix=x", want: "SharedKey a:", endpoint: "https://a.blob.x"},
+		{env: "AZURE_STORAGE_KEY=a2V5", want: "02 Jan 2020 03:04:05 GMT"},
+		{env: "AZURE_STORAGE_KEY=%", want: "not base64"},
+		{env: "AZURE_STORAGE_SAS_TOKEN=?sv=1&sig=2", want: `/x\?sv=1&sig=2`},
+		{env: sas + "https://own.example", want: "sig=2", endpoint: "https://own.example"},
+
+		{env: sas + "https://other.blob.core.windows.net", want: "are for the account other"},
+		{env: connection + "AccountName=other;AccountKey=a2V5 IDENTITY_HEADER=right", want: "Bearer app"},
+		{env: "AZURE_STORAGE_ACCOUNT=other AZURE_STORAGE_KEY=a2V5 IDENTITY_HEADER=right", want: "Bearer app"},
+
+		{env: tenant + "AZURE_FEDERATED_TOKEN_FILE=" + file(t, "jwt"), want: "Bearer client.*X-Ms-Version"},
+		{env: tenant + "AZURE_CLIENT_SECRET=right", want: "Bearer client"},
+		{env: tenant + "AZURE_CLIENT_SECRET=s3cret", want: "401 Unauthorized Not known"},
+		{env: "AZURE_TOKEN_CREDENTIALS=dev PATH=" + loggedIn, want: "Bearer cli"},
+		{env: "AZURE_TOKEN_CREDENTIALS=dev PATH=" + loggedOut, want: "the login has expired.*run az login"},
+	} {
+		t.Run(c.env, func(t *testing.T) {
+			setenv(t, c.env+" AZURE_CLIENT_ID="+rand.Text()) // the library keeps a client's token for the whole process
+
+			l, endpoint := Azure("a")
+			signs(t, l, c.want)
+
+			if endpoint != c.endpoint {
+				t.Errorf("the endpoint is %q", endpoint)
+			}
+			if expiry := l.(*login).expiry; strings.HasPrefix(c.want, "Bearer") && expiry.Sub(serverTime) < renewEarly {
+				t.Errorf("the token expires at %v", expiry)
+			}
+		})
 	}
 }

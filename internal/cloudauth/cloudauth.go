@@ -1,126 +1,69 @@
-// Package cloudauth adds credentials to HTTP requests. It finds them where the clouds' own programs do, and renews them before
-// they expire. It looks for them when the first request is sent.
+// Package cloudauth adds credentials to HTTP requests. It finds them where the clouds' own programs do, and renews them
+// before they expire. It looks for them when the first request is sent.
 package cloudauth
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
+	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// early is how long before they expire credentials are renewed.
-const early = 225 * time.Second
+// loginTransport reaches token services and metadata servers.
+var loginTransport = &http.Transport{Proxy: loginProxy, DisableKeepAlives: true}
 
-// source fetches credentials. Both times are by the server's clock, and until is zero if they never expire.
-type source[T any] func(ctx context.Context, now time.Time) (value T, until time.Time, err error)
+// loginProxy keeps plain HTTP away from proxies. Only metadata servers speak it, and a proxy would ask its own.
+func loginProxy(r *http.Request) (*url.URL, error) {
+	if r.URL.Scheme == "http" {
+		return nil, nil
+	}
 
-// cache keeps credentials until they expire.
-type cache[T any] struct {
-	fetch        source[T]
-	turn         chan struct{} // a lock that callers can stop waiting for
-	value        T
-	since, until time.Time
+	return http.ProxyFromEnvironment(r)
 }
 
-func cached[T any](fetch source[T]) *cache[T] {
-	return &cache[T]{fetch: fetch, turn: make(chan struct{}, 1)}
+// runProgram returns what a credential program prints. The program gets none of the job's streams. It stays in
+// lockrun's process group, or it would count as a part of the job.
+func runProgram(ctx context.Context, env []string, name string, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env = append(cmd.Environ(), env...)
+	cmd.WaitDelay = time.Second // a child of it may keep the pipes open
+
+	out, err := cmd.Output()
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return out, nil
+	}
+
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
+		said := bytes.TrimSpace(exit.Stderr)
+		err = fmt.Errorf("%w: %s", err, said[max(0, len(said)-300):]) // the reason comes last
+	}
+
+	return nil, err
 }
 
-func (c *cache[T]) get(ctx context.Context, now time.Time) (value T, err error) {
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-ctx.Done():
-		return value, ctx.Err()
-	}
-	have := !c.since.IsZero() && c.since.Sub(now) < time.Minute // not if the clock has turned out to be ahead
-	if have && (c.until.IsZero() || c.until.Sub(now) > early) {
-		return c.value, nil
-	}
-	value, until, err := c.fetch(ctx, now)
-	switch {
-	case err == nil:
-		c.value, c.since, c.until = value, now, until
-	case have && c.until.After(now):
-		return c.value, nil
-	}
-	return value, err
+// failure returns an error of one line, whatever a library or a program has put into cause.
+func failure(cause, remedy string, permanent bool) error {
+	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
+	return &backends.Error{Err: backends.InWords(cause, nil), Remedy: remedy, Permanent: permanent}
 }
 
-// headers signs requests with the headers that fetch returns.
-func headers(fetch source[map[string]string]) backends.Sign {
-	c := cached(fetch)
-	return func(r *http.Request, _ []byte, now time.Time) error {
-		all, err := c.get(r.Context(), now)
-		for name, value := range all {
-			r.Header.Set(name, value)
-		}
-		return err
-	}
+// isRefusal reports whether a token service that answers with this status will do so again.
+func isRefusal(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden
 }
 
-// local asks servers on this machine or near it, which are never behind a proxy.
-var local = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+// cannotOpen adds the store to an error from failure.
+func cannotOpen(u *backends.URL, err error) error {
+	if known, ok := errors.AsType[*backends.Error](err); ok {
+		known.Op, known.Backend = "open the store", u.String()
+	}
 
-// fetch returns the body of an answer with status 200. what names the server in errors. A POST sends the query as a form.
-func fetch(ctx context.Context, c *http.Client, what, method, address string, header map[string]string) ([]byte, error) {
-	form := ""
-	if method == "POST" {
-		address, form, _ = strings.Cut(address, "?")
-	}
-	r, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(form))
-	if err != nil {
-		return nil, err
-	}
-	if method == "POST" {
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	}
-	for name, value := range header {
-		r.Header.Set(name, value)
-	}
-	a, err := c.Do(r)
-	if err != nil {
-		return nil, unanswered(ctx, what, err)
-	}
-	defer a.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(a.Body, 1<<20))
-	if err != nil {
-		return nil, unanswered(ctx, what, err)
-	}
-	if a.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s answered %s", what, a.Status)
-	}
-	return text, nil
-}
-
-func unanswered(ctx context.Context, what string, err error) error {
-	var u *url.Error
-	if errors.As(err, &u) { // its text has the address, and that may have a secret
-		err = u.Err
-	}
-	if ctx.Err() != nil {
-		return fmt.Errorf("%s does not answer in time: %w", what, ctx.Err())
-	}
-	return fmt.Errorf("%s does not answer: %w", what, err)
-}
-
-// fetchJSON is fetch for JSON. A GET goes to a metadata server, so it bypasses proxies.
-func fetchJSON(ctx context.Context, what, method, address string, header map[string]string, into any) error {
-	c := local
-	if method == "POST" {
-		c = http.DefaultClient
-	}
-	text, err := fetch(ctx, c, what, method, address, header)
-	if err == nil && json.Unmarshal(text, into) != nil {
-		err = fmt.Errorf("cannot parse the answer of %s", what)
-	}
 	return err
 }

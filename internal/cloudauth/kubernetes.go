@@ -3,210 +3,203 @@ package cloudauth
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/base64"
-	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
 // Cluster is a Kubernetes cluster, and the login to it.
 type Cluster struct {
-	Server string // "https://host:port"
-	TLS    *tls.Config
-	Sign   backends.Sign
-	From   string // where these came from, for messages
+	Server    string // "https://host:port"
+	Authority string // the start of its CA's SHA-256 fingerprint, or "". From a pod, most clusters have the same address
+	Proxy     *url.URL
+	TLS       *tls.Config
+	Login     backends.Login
+	From      string // where these came from, for messages
+	Warning   string // if another cluster may have been meant
 }
 
 // podAccount is where a pod finds the token of its service account.
 var podAccount = "/var/run/secrets/kubernetes.io/serviceaccount/"
 
-// Kubernetes finds the cluster of this pod, or else that of the current context of kubectl.
-func Kubernetes() (c Cluster, err error) {
+// Kubernetes finds the cluster of the URL's context, else that of this pod, else that of kubectl's current context.
+func Kubernetes(u *backends.URL) (c Cluster, err error) {
 	var l kubeLogin
-	remedy := "set automountServiceAccountToken: true for the pod"
-	if host := os.Getenv("KUBERNETES_SERVICE_HOST"); host != "" {
+	remedy := "set KUBECONFIG to a file that works with kubectl"
+
+	if host := os.Getenv("KUBERNETES_SERVICE_HOST"); host != "" && u.Param("context") == "" {
+		l.entry.Cluster.Server = "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
+		l.entry.Cluster.CAFile = podAccount + "ca.crt"
+		l.entry.User.TokenFile = podAccount + "token"
+
 		c.From = "the pod's account"
-		l.Server = "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
-		l.CAFile, l.TokenFile = podAccount+"ca.crt", podAccount+"token"
+		remedy = "set automountServiceAccountToken: true for the pod, or add ?context=NAME to use a kubeconfig"
+		if os.Getenv("KUBECONFIG") != "" {
+			c.Warning = "KUBECONFIG is set, but the lock is in this pod's own cluster; " +
+				"add ?context=NAME to the URL to use the file, or set KUBECONFIG only for the command"
+		}
 	} else {
 		home, _ := os.UserHomeDir()
-		c.From = cmp.Or(os.Getenv("KUBECONFIG"), filepath.Join(home, ".kube/config"))
-		remedy = "this is not a pod, so set KUBECONFIG to a file that works with kubectl"
-		err = l.read(c.From)
+		l.files = cmp.Or(os.Getenv("KUBECONFIG"), filepath.Join(home, ".kube/config"))
+		l.entry, err = readContext(l.files, u.Param("context"))
+		c.From = l.files + " (context " + l.entry.Name + ")"
 	}
+
 	if err == nil {
-		c.TLS, err = l.certificates()
+		err = c.configure(l.entry.Cluster)
 	}
 	if err != nil {
-		return c, fmt.Errorf("%s; %s", strings.Join(strings.Fields(err.Error()), " "), remedy)
+		return c, cannotOpen(u, failure(err.Error(), remedy, true))
 	}
-	c.Server, c.Sign = strings.TrimSuffix(l.Server, "/"), l.sign
-	if l.Exec.Command != "" {
-		c.Sign = headers(l.run)
-	}
+
+	c.TLS.GetClientCertificate = l.clientCertificate
+	c.Login = &login{name: "the login with " + cmp.Or(l.entry.User.Exec.Command, c.From), source: l.fetch}
+
 	return c, nil
 }
 
-// kubeLogin has the fields of a kubeconfig's cluster and user that lockrun supports.
-type kubeLogin struct {
-	Server    string
-	CAFile    string `yaml:"certificate-authority"`
-	CA        string `yaml:"certificate-authority-data"`
-	Token     string
-	TokenFile string `yaml:"tokenFile"`
-	CertFile  string `yaml:"client-certificate"`
-	Cert      string `yaml:"client-certificate-data"`
-	KeyFile   string `yaml:"client-key"`
-	Key       string `yaml:"client-key-data"`
-	Exec      struct {
-		APIVersion string `yaml:"apiVersion"`
-		Command    string
-		Args       []string
-		Env        []struct{ Name, Value string }
-	}
-}
-
-// kubeconfig is one file of kubectl, or several that were merged.
-type kubeconfig struct {
-	Current                   string `yaml:"current-context"`
-	Contexts, Clusters, Users []kubeEntry
-}
-
-type kubeEntry struct {
-	Name          string
-	Context       struct{ Cluster, User string }
-	Cluster, User kubeLogin
-}
-
-// add appends the entries of a file. Paths in it are relative to its folder.
-func (k *kubeconfig) add(file string) error {
-	text, err := os.ReadFile(file)
+// configure sets how the server is reached and verified.
+func (c *Cluster) configure(from kubeCluster) error {
+	ca, err := pemOf(from.CA, from.CAFile)
 	if err != nil {
-		return err
+		return fmt.Errorf("certificate-authority: %w", err)
 	}
-	var more kubeconfig
-	if err := yaml.Unmarshal(text, &more); err != nil {
-		return fmt.Errorf("%s: %w", file, err)
-	}
-	k.Current, k.Contexts = cmp.Or(k.Current, more.Current), append(k.Contexts, more.Contexts...)
-	for _, e := range more.Clusters {
-		beside(file, &e.Cluster.CAFile)
-		k.Clusters = append(k.Clusters, e)
-	}
-	for _, e := range more.Users {
-		beside(file, &e.User.TokenFile, &e.User.CertFile, &e.User.KeyFile)
-		k.Users = append(k.Users, e)
-	}
-	return nil
-}
 
-func beside(file string, paths ...*string) {
-	for _, p := range paths {
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(filepath.Dir(file), *p)
-		}
-	}
-}
-
-func first(all []kubeEntry, name string) kubeEntry {
-	for _, e := range all {
-		if e.Name == name {
-			return e
-		}
-	}
-	return kubeEntry{}
-}
-
-// read takes the current context of a list of files. As in kubectl, some of them may be missing.
-func (l *kubeLogin) read(list string) error {
-	var k kubeconfig
-	for _, file := range filepath.SplitList(list) {
-		if err := k.add(file); err != nil && (file == list || !errors.Is(err, os.ErrNotExist)) {
-			return err
-		}
-	}
-	in := first(k.Contexts, k.Current).Context
-	cluster := first(k.Clusters, in.Cluster).Cluster
-	if cluster.Server == "" {
-		return fmt.Errorf("%s has no server for its current context %q", list, k.Current)
-	}
-	*l = first(k.Users, in.User).User
-	l.Server, l.CA, l.CAFile = cluster.Server, cluster.CA, cluster.CAFile
-	return nil
-}
-
-func (l *kubeLogin) certificates() (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
-	ca, err := pemOf(l.CA, l.CAFile)
-	cert, err2 := pemOf(l.Cert, l.CertFile)
-	key, err3 := pemOf(l.Key, l.KeyFile)
-	if err = errors.Join(err, err2, err3); err != nil {
-		return nil, err
+	c.Server = strings.TrimSuffix(from.Server, "/")
+	c.TLS = &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		ServerName:         from.ServerName,
+		InsecureSkipVerify: from.Insecure && len(ca) == 0,
 	}
 	if len(ca) > 0 {
-		c.RootCAs = x509.NewCertPool()
-		c.RootCAs.AppendCertsFromPEM(ca)
+		c.TLS.RootCAs = x509.NewCertPool()
+		c.TLS.RootCAs.AppendCertsFromPEM(ca)
 	}
-	if len(cert) > 0 {
-		c.Certificates = make([]tls.Certificate, 1)
-		c.Certificates[0], err = tls.X509KeyPair(cert, key)
+	if block, _ := pem.Decode(ca); block != nil {
+		c.Authority = fmt.Sprintf("%.6x", sha256.Sum256(block.Bytes))
 	}
-	return c, err
-}
 
-func pemOf(data, file string) ([]byte, error) {
-	if data != "" || file == "" {
-		return base64.StdEncoding.DecodeString(data)
-	}
-	return os.ReadFile(file)
-}
-
-// sign reads the file of a token each time, since Kubernetes replaces it every hour.
-func (l *kubeLogin) sign(r *http.Request, _ []byte, _ time.Time) error {
-	token := l.Token
-	if l.TokenFile != "" {
-		text, err := os.ReadFile(l.TokenFile)
-		if err != nil {
-			return err
+	if from.Proxy != "" {
+		c.Proxy, err = url.Parse(from.Proxy)
+		if err != nil || c.Proxy.Host == "" {
+			return errors.New("proxy-url is not a URL") // err would show its password
 		}
-		token = strings.TrimSpace(string(text))
 	}
-	if token != "" {
-		r.Header.Set("Authorization", "Bearer "+token)
-	}
+
 	return nil
 }
 
-// run gets a token from a credential plugin, as managed clusters use.
-func (l *kubeLogin) run(ctx context.Context, _ time.Time) (map[string]string, time.Time, error) {
-	c := exec.CommandContext(ctx, l.Exec.Command, l.Exec.Args...)
-	c.Env = append(os.Environ(), `KUBERNETES_EXEC_INFO={"kind":"ExecCredential","apiVersion":"`+l.Exec.APIVersion+`","spec":{"interactive":false}}`)
-	for _, v := range l.Exec.Env {
-		c.Env = append(c.Env, v.Name+"="+v.Value)
+// kubeLogin is the source of a context's credentials.
+type kubeLogin struct {
+	files       string    // "" in a pod
+	entry       kubeEntry // as it was at the start
+	certificate atomic.Pointer[tls.Certificate]
+}
+
+// user reads the kubeconfig again, since tools replace its tokens. Credentials for another server are never taken.
+func (l *kubeLogin) user() kubeUser {
+	now, err := readContext(l.files, l.entry.Name)
+	if err != nil || now.Cluster.Server != l.entry.Cluster.Server {
+		return l.entry.User
 	}
-	text, err := c.Output()
-	var got struct {
-		Status struct {
-			Token   string
-			Expires time.Time `json:"expirationTimestamp"`
+
+	return now.User
+}
+
+func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time.Time, error) {
+	user := l.user()
+	got, err := user.credentials(ctx, l.entry.Cluster)
+	if err != nil {
+		return nil, time.Time{}, err
+	}
+
+	if got.Cert != "" {
+		pair, err := tls.X509KeyPair([]byte(got.Cert), []byte(got.Key))
+		if err != nil {
+			return nil, time.Time{}, failure("the client certificate cannot be used: "+err.Error(), "get a new one", true)
 		}
+		l.certificate.Store(&pair)
 	}
-	if err != nil || json.Unmarshal(text, &got) != nil || got.Status.Token == "" {
-		cause := fmt.Sprintf("the credential plugin %s failed: %v", l.Exec.Command, cmp.Or(err, errors.New("it printed no token")))
-		return nil, time.Time{}, backends.Permanent(cause, "run it by hand, or use a token")
+
+	sign := func(r *http.Request, _ []byte, _ time.Time) error {
+		if got.Token != "" {
+			r.Header.Set("Authorization", "Bearer "+got.Token)
+		} else if user.Username != "" {
+			r.SetBasicAuth(user.Username, user.Password)
+		}
+		user.impersonate(r.Header)
+
+		return nil
 	}
-	return map[string]string{"Authorization": "Bearer " + got.Status.Token}, got.Status.Expires, nil
+
+	return sign, got.Expiry, nil
+}
+
+func (l *kubeLogin) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	if pair := l.certificate.Load(); pair != nil && request.SupportsCertificate(pair) == nil {
+		return pair, nil
+	}
+
+	return &tls.Certificate{}, nil
+}
+
+func (u *kubeUser) credentials(ctx context.Context, cluster kubeCluster) (got kubeCredentials, err error) {
+	const remedy = "check that kubectl works for this user"
+
+	switch {
+	case u.Exec.Command != "":
+		got, err = u.Exec.run(ctx, cluster)
+		if err != nil || got.Cert != "" {
+			return got, err
+		}
+	case u.TokenFile != "":
+		got.Token, err = tokenFile(u.TokenFile).GetToken()
+		got.Expiry = time.Now().Add(renewEarly + time.Minute) // Kubernetes replaces the file every hour
+	default:
+		got.Token = u.Token
+	}
+
+	cert, certErr := pemOf(u.Cert, u.CertFile)
+	key, keyErr := pemOf(u.Key, u.KeyFile)
+	if err := cmp.Or(err, certErr, keyErr); err != nil {
+		return got, failure("the credentials cannot be read: "+err.Error(), remedy, true)
+	}
+	got.Cert, got.Key = string(cert), string(key)
+
+	if u.Provider.Name != "" && got.Token+got.Cert == "" {
+		return got, failure("the kubeconfig has auth-provider "+u.Provider.Name+", which lockrun does not support",
+			"use an exec plugin, like kubelogin or gke-gcloud-auth-plugin", true)
+	}
+
+	return got, nil
+}
+
+func (u *kubeUser) impersonate(h http.Header) {
+	if u.As != "" {
+		h.Set("Impersonate-User", u.As)
+	}
+	if u.AsUID != "" {
+		h.Set("Impersonate-Uid", u.AsUID)
+	}
+	for _, group := range u.AsGroups {
+		h.Add("Impersonate-Group", group)
+	}
+
+	for name, values := range u.AsExtra {
+		escaped := strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
+		h[http.CanonicalHeaderKey("Impersonate-Extra-"+escaped)] = values
+	}
 }

@@ -3,21 +3,19 @@ package cloudauth
 import (
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
 func token(t *testing.T, c Cluster) string {
 	t.Helper()
-	r, err := http.NewRequest("GET", c.Server, nil)
-	if err == nil {
-		err = c.Sign(r, nil, serverTime)
-	}
+	r, err := signed(t, c.Login, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,20 +35,43 @@ func TestPodAccount(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_PORT", "443")
 	defer func(was string) { podAccount = was }(podAccount)
 	podAccount = t.TempDir() + "/"
-	if _, err := Kubernetes(); err == nil || !strings.Contains(err.Error(), "automountServiceAccountToken") {
+	if _, err := Kubernetes(&backends.URL{}); err == nil || !strings.Contains(err.Error(), "automountServiceAccountToken") {
 		t.Errorf("without an account: %v", err)
 	}
 	put(t, podAccount+"ca.crt", "")
-	c, err := Kubernetes()
+	c, err := Kubernetes(&backends.URL{})
 	if err != nil || c.Server != "https://"+net.JoinHostPort("fd00::1", "443") {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	for _, text := range []string{"first\n", "second"} { // Kubernetes replaces it every hour
-		put(t, podAccount+"token", text)
-		if got := token(t, c); got != "Bearer "+strings.TrimSpace(text) {
-			t.Errorf("with the token %q: %q", text, got)
+
+	synctest.Test(t, func(t *testing.T) {
+		for _, text := range []string{"first\n", "second"} { // Kubernetes replaces it every hour
+			put(t, podAccount+"token", text)
+			if got := sendNow(t, c.Login); got != "Bearer "+strings.TrimSpace(text) {
+				t.Errorf("with the token %q: %q", text, got)
+			}
+			time.Sleep(5 * time.Minute)
+		}
+	})
+
+	for kubeconfig, warns := range map[string]bool{"": false, "/other": true} {
+		t.Setenv("KUBECONFIG", kubeconfig)
+		c, err = Kubernetes(&backends.URL{})
+		if err != nil || c.From != "the pod's account" || strings.Contains(c.Warning, "?context=") != warns {
+			t.Errorf("with KUBECONFIG=%s: %+v, %v", kubeconfig, c, err)
 		}
 	}
+
+	t.Setenv("KUBECONFIG", file(t, oneContext("{server: other}", "{}")))
+	c, err = Kubernetes(&backends.URL{Query: map[string][]string{"context": {"it"}}})
+	if err != nil || c.Server != "https://other" || c.Warning != "" {
+		t.Errorf("with a context: %+v, %v", c, err)
+	}
+}
+
+func oneContext(cluster, user string) string {
+	return `{current-context: it, contexts: [{name: it, context: {cluster: it, user: it}}],
+  clusters: [{name: it, cluster: ` + cluster + `}], users: [{name: it, user: ` + user + `}]}`
 }
 
 func TestKubeconfig(t *testing.T) {
@@ -82,7 +103,7 @@ users:
 		fmt.Sprintf("{exec: {apiVersion: client.authentication.k8s.io/v1, command: %s, args: [made], env: [{name: COUNT, value: %s}]}}", plugin, count): "Bearer made",
 	} {
 		t.Setenv("KUBECONFIG", config(user))
-		c, err := Kubernetes()
+		c, err := Kubernetes(&backends.URL{})
 		if err != nil || c.Server != "https://kube.example:6443" {
 			t.Fatalf("%s: %+v, %v", user, c, err)
 		}
@@ -96,13 +117,12 @@ users:
 		t.Errorf("the program was not run once, but wrote %q", text)
 	}
 	for file, want := range map[string]string{
-		filepath.Join(dir, "none"):                               "no such file or directory; this is not a pod, so set KUBECONFIG",
-		put(t, filepath.Join(dir, "empty"), "{}"):                "has no server",
-		put(t, filepath.Join(dir, "wrong"), "contexts: 7"):       "cannot unmarshal",
-		config("{client-certificate: /none, client-key: /none}"): "open /none",
+		filepath.Join(dir, "none"):                         "no such file or directory; set KUBECONFIG",
+		put(t, filepath.Join(dir, "empty"), "{}"):          "has no server",
+		put(t, filepath.Join(dir, "wrong"), "contexts: 7"): "cannot unmarshal",
 	} {
 		t.Setenv("KUBECONFIG", file)
-		if _, err := Kubernetes(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+		if _, err := Kubernetes(&backends.URL{}); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", file, err)
 		}
 	}
@@ -117,17 +137,49 @@ func TestSeveralKubeconfigs(t *testing.T) {
   clusters: [{name: one, cluster: {server: 'https://second'}}], users: [{name: me, user: {tokenFile: token}}]}`)
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("KUBECONFIG", ":/none:"+a+"/config:"+b+"/config")
-	if c, err := Kubernetes(); err != nil || c.Server != "https://first" || token(t, c) != "Bearer secret" {
+	if c, err := Kubernetes(&backends.URL{}); err != nil || c.Server != "https://first" || token(t, c) != "Bearer secret" {
 		t.Errorf("%+v, %v", c, err)
 	}
 }
 
-func TestCredentialPluginFails(t *testing.T) {
-	for command, want := range map[string]string{"false": "plugin false failed: exit status 1", "true": "it printed no token; run it by hand"} {
-		var l kubeLogin
-		l.Exec.Command = command
-		if _, _, err := l.run(t.Context(), serverTime); !backends.IsPermanent(err) || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", command, err)
+func TestKubeconfigUsers(t *testing.T) {
+	const cluster = "{server: there, extensions: [{name: client.authentication.k8s.io/exec, extension: {a: b}}]}"
+	const showInfo = "command: sh, args: [-c, 'echo $KUBERNETES_EXEC_INFO >&2; false']"
+
+	for user, want := range map[string]string{
+		"{exec: {command: 'false'}}":                                    "plugin false failed: exit status 1",
+		"{exec: {command: 'true'}}":                                     "it printed no token or certificate; run it by hand",
+		"{exec: {command: no-such, installHint: get it}}":               "not found.*; get it",
+		"{exec: {provideClusterInfo: true, " + showInfo + "}}":          `"config":{"a":"b"}.*"server":"https://there"`,
+		"{client-certificate: /none, client-key: /none}":                "open /none",
+		"{auth-provider: {name: gcp}}":                                  "auth-provider gcp.*exec plugin",
+		"{username: u, password: p}":                                    "Basic dTpw",
+		"{as: u, as-uid: i, as-groups: [g], as-user-extra: {a/b: [c]}}": `Extra-A%2fb:.c.*Group:.g.*Uid:.i.*User:.u`,
+	} {
+		t.Setenv("KUBECONFIG", file(t, oneContext(cluster, user)))
+		c, err := Kubernetes(&backends.URL{})
+		if err != nil {
+			t.Fatal(err)
 		}
+
+		signs(t, c.Login, want)
+	}
+}
+
+func TestReplacedKubeconfig(t *testing.T) {
+	for server, want := range map[string]string{"same": "Bearer new", "another": "Bearer old"} {
+		config := file(t, oneContext("{server: same}", "{token: old}"))
+		t.Setenv("KUBECONFIG", config)
+		c, err := Kubernetes(&backends.URL{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		signs(t, c.Login, "Bearer old")
+
+		put(t, config, oneContext("{server: "+server+"}", "{token: new}"))
+		if err := c.Login.Refresh(t.Context(), serverTime); err != nil {
+			t.Fatal(err)
+		}
+		signs(t, c.Login, want)
 	}
 }

@@ -1,0 +1,114 @@
+package dynamo_test
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+)
+
+const (
+	arn    = "arn:aws:dynamodb:eu-west-1:123456789012:table/locks"
+	denied = `{"__type":"com.amazon.coral.service#AccessDeniedException","Message":"not authorized on resource: ` + arn + `"}`
+)
+
+// service returns the URL of a table with states that the emulator lacks. Actions without an answer succeed.
+func service(t *testing.T, answers map[string]string, seen func(body string)) string {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); seen != nil {
+			seen(string(body))
+		}
+
+		_, action, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
+		if answers[action] == denied {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		fmt.Fprint(w, cmp.Or(answers[action], "{}"))
+	}))
+	t.Cleanup(server.Close)
+
+	return "dynamodb://locks?region=eu-west-1&endpoint=" + server.URL
+}
+
+func TestInitTakesATableThatIsBeingUpdated(t *testing.T) {
+	table := `{"Table":{"TableStatus":"UPDATING",
+		"KeySchema":[{"AttributeName":"kind","KeyType":"HASH"},{"AttributeName":"name","KeyType":"RANGE"}]}}`
+
+	driver.Init(t, service(t, map[string]string{"CreateTable": denied, "DescribeTable": table}, nil))
+}
+
+func TestDoctor(t *testing.T) {
+	for want, answers := range map[string]map[string]string{
+		"^$":                           {"DescribeTable": denied},
+		"^failed rights: .*Query":      {"Query": denied},
+		"^failed rights: .*DeleteItem": {"DeleteItem": denied},
+		"^advice table: .*global":      {"DescribeTable": `{"Table":{"Replicas":[{"RegionName":"us-east-1"}]}}`},
+		"^advice table: .*5 write":     {"DescribeTable": `{"Table":{"ProvisionedThroughput":{"WriteCapacityUnits":5}}}`},
+	} {
+		backendtest.Findings(t, driver.Open(t, service(t, answers, nil)), want)
+	}
+}
+
+func TestAccountNamesTheTableByItsARN(t *testing.T) {
+	found := `{"Responses":{"` + arn + `":[{"kind":{"S":"k"},"name":{"S":"a"},"version":{"S":"1"}}]}}`
+	url := service(t, map[string]string{"BatchGetItem": found}, func(body string) {
+		if !strings.Contains(body, arn) {
+			t.Errorf("it sent %s", body)
+		}
+	})
+	s := driver.Open(t, url+"&account=123456789012")
+
+	backendtest.Findings(t, s, "^$")
+	if items, _, err := s.Load(t.Context(), "k/a"); err != nil || items[0].Version != "1" {
+		t.Errorf("Load = %v, %v", items, err)
+	}
+}
+
+func TestUnprocessedKeysAreAskedForWithPauses(t *testing.T) {
+	var asked atomic.Int32
+	answers := map[string]string{"BatchGetItem": `{"UnprocessedKeys":{"locks":{"Keys":[{}]}}}`}
+	s := driver.Open(t, service(t, answers, func(string) { asked.Add(1) }))
+
+	_, _, err := s.Load(backendtest.Within(t, 100*time.Millisecond), "k/a")
+	if err == nil || asked.Load() > 3 {
+		t.Errorf("%v after %d requests", err, asked.Load())
+	}
+}
+
+func TestScope(t *testing.T) {
+	for answer, account := range map[string]string{
+		`{"Table":{"TableArn":"` + arn + `"}}`: "123456789012",
+		denied:                                 "123456789012",
+		"{}":                                   "not checked",
+	} {
+		var s backends.Store = driver.Open(t, service(t, map[string]string{"DescribeTable": answer}, nil))
+
+		scope, err := s.(backends.Scoped).Scope(t.Context())
+		if err != nil || !strings.HasPrefix(scope, "table locks in eu-west-1, account "+account+", at 127.0.0.1:") {
+			t.Errorf("Scope = %s, %v", scope, err)
+		}
+	}
+}
+
+func TestRemoveNeedsAProof(t *testing.T) {
+	var s backends.Store = driver.Open(t, service(t, nil, func(body string) {
+		if strings.Contains(body, "precious") {
+			t.Errorf("a server that ignores conditions got %s", body)
+		}
+	}))
+
+	if err := s.(backends.Remover).Remove(t.Context(), "k/precious", "1"); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("Remove = %v", err)
+	}
+}

@@ -1,0 +1,116 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+const (
+	leaseQuota = "count/leases.coordination.k8s.io"
+	makeRoom   = "raise the namespace's quota on Leases, or lower history_keep and run lockrun prune"
+
+	// manyLeases take about 100 MB of an API server's memory.
+	manyLeases = 10_000
+)
+
+// Doctor implements backends.Doctor.
+func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	// Only a creation meets the namespace, the quota and the admission rules.
+	trial := object{"metadata": pack("k/~", "", nil).Metadata}
+	_, err := s.ask(ctx, "POST", "?dryRun=All", trial, new(any))
+
+	checks := []backends.Check{
+		backends.Checked(s, "write", "leases can be taken", err),
+		backends.Checked(s, "rights", "the account may do all that lockrun needs", s.checkRights(ctx)),
+		s.checkQuota(ctx),
+		s.checkSize(ctx),
+	}
+
+	if cause, remedy, found := strings.Cut(s.Warning(), "; "); found {
+		checks = append(checks, s.passed("cluster", cause, remedy))
+	}
+	if s.TLS.InsecureSkipVerify {
+		checks = append(checks, s.passed("tls", "the server's certificate is not checked",
+			"replace insecure-skip-tls-verify with certificate-authority in "+s.cluster.From))
+	}
+
+	return checks
+}
+
+func (s *Store) passed(what, cause, remedy string) backends.Check {
+	return backends.Check{Backend: s.name, Check: what, OK: true, Cause: cause, Remedy: remedy}
+}
+
+func (s *Store) checkRights(ctx context.Context) error {
+	reviews := s.cluster.Server + "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+
+	return backends.Each(len(verbs), func(i int) error {
+		var may struct{ Status struct{ Allowed bool } }
+		what := object{"namespace": s.namespace, "verb": verbs[i], "group": "coordination.k8s.io", "resource": "leases"}
+
+		_, err := s.Ask(ctx, "POST", reviews, nil, object{"spec": object{"resourceAttributes": what}}, &may)
+		if err == nil && !may.Status.Allowed {
+			return &backends.Error{Err: errors.New("the account may not " + verbs[i] + " leases"), Remedy: s.help(403, "")}
+		}
+
+		return err
+	})
+}
+
+func (s *Store) checkQuota(ctx context.Context) backends.Check {
+	var quotas struct {
+		Items []struct {
+			Metadata struct{ Name string }
+			Status   struct{ Hard, Used map[string]string }
+		}
+	}
+	_, err := s.Ask(ctx, "GET", s.cluster.Server+"/api/v1/namespaces/"+s.namespace+"/resourcequotas", nil, nil, &quotas)
+	if err != nil {
+		return s.passed("quota", "not checked: lockrun cannot list resourcequotas", "")
+	}
+
+	cause := "the namespace has no quota on Leases"
+	for _, q := range quotas.Items {
+		if q.Status.Hard[leaseQuota] == "" {
+			continue
+		}
+
+		used, hard := quantity(q.Status.Used[leaseQuota]), quantity(q.Status.Hard[leaseQuota])
+		cause = fmt.Sprintf("%.0f of the %.0f Leases of the quota %s are in use", used, hard, q.Metadata.Name)
+		if used >= 0.8*hard {
+			return s.passed("quota", cause, makeRoom)
+		}
+	}
+
+	return s.passed("quota", cause, "")
+}
+
+// quantity parses a count. Kubernetes writes 2000 as 2k.
+func quantity(text string) float64 {
+	units := map[string]float64{"": 1, "k": 1e3, "M": 1e6, "G": 1e9, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30}
+	digits := strings.TrimRight(text, "kKMGi")
+	n, _ := strconv.ParseFloat(digits, 64)
+
+	return n * units[text[len(digits):]]
+}
+
+func (s *Store) checkSize(ctx context.Context) backends.Check {
+	var first list
+	_, err := s.ask(ctx, "GET", "?limit=1", nil, &first)
+	if err != nil || first.Metadata.Continue != "" && first.Metadata.RemainingItemCount == 0 {
+		return s.passed("size", "not checked: lockrun cannot count the Leases", "")
+	}
+
+	n := len(first.Items) + first.Metadata.RemainingItemCount
+	check := s.passed("size", fmt.Sprintf("Leases in the namespace: %d", n), "")
+	if n >= manyLeases {
+		check.Remedy = "run lockrun prune, or use another store; each one takes room in the cluster's etcd"
+	}
+
+	return check
+}

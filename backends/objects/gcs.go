@@ -1,0 +1,100 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cloudauth"
+)
+
+var gcs = dialect{
+	example:    "gs://bucket/prefix",
+	parameters: []string{"credentials", "location"},
+	rights:     "read and write objects (roles/storage.objectUser, and on a VM the scope storage-rw or cloud-platform)",
+	never:      "1",
+	open:       openGCS,
+	get:        getGCS,
+	put:        putGCS,
+	remove:     removeGCS,
+	list:       listGCS,
+	version:    generation,
+	create:     createGCS,
+	plan:       planGCS,
+}
+
+func openGCS(s *Store, u *backends.URL) error {
+	if host := os.Getenv("STORAGE_EMULATOR_HOST"); s.base == "" && host != "" {
+		s.base = "http://" + strings.TrimPrefix(host, "http://")
+	}
+	s.base = cmp.Or(s.base, "https://storage.googleapis.com")
+	s.bucketURL = s.base + "/storage/v1/b/" + s.bucket
+	s.location = cmp.Or(u.Param("location"), "US") // Google's default
+
+	if strings.HasPrefix(s.base, "https:") { // else it is an emulator
+		s.Login = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/devstorage.read_write", "")
+	}
+
+	return nil
+}
+
+func getGCS(s *Store, name string) request {
+	return request{method: "GET", url: s.bucketURL + "/o/" + url.PathEscape(name) + "?alt=media"}
+}
+
+func putGCS(s *Store, name, version string, body []byte) request {
+	q := url.Values{"uploadType": {"media"}, "name": {name}, "ifGenerationMatch": {cmp.Or(version, "0")}}
+	return request{method: "POST", url: s.base + "/upload/storage/v1/b/" + s.bucket + "/o?" + q.Encode(), body: body}
+}
+
+func removeGCS(s *Store, name, version string) request {
+	r := request{method: "DELETE", url: s.bucketURL + "/o/" + url.PathEscape(name)}
+	if version != "" {
+		r.url += "?ifGenerationMatch=" + url.QueryEscape(version)
+	}
+
+	return r
+}
+
+func listGCS(s *Store, p page) request {
+	q := url.Values{"fields": {"nextPageToken,items(name)"}, "prefix": {p.prefix}, "maxResults": {strconv.Itoa(p.size)}}
+	if p.token != "" {
+		q.Set("pageToken", p.token)
+	}
+	if p.start != "" {
+		q.Set("startOffset", p.start)
+	}
+
+	return request{method: "GET", url: s.bucketURL + "/o?" + q.Encode()}
+}
+
+func generation(a *backends.Answer) string {
+	if v := a.Header.Get("X-Goog-Generation"); v != "" {
+		return v
+	}
+
+	var object struct{ Generation string }
+	_ = json.Unmarshal(a.Body, &object) // without a generation the next write fails
+
+	return object.Generation
+}
+
+func createGCS(s *Store) request {
+	body, _ := json.Marshal(map[string]string{"name": s.bucket, "location": s.location})
+
+	return request{
+		method: "POST",
+		url:    s.base + "/storage/v1/b?project=" + url.QueryEscape(os.Getenv("GOOGLE_CLOUD_PROJECT")),
+		header: map[string]string{"Content-Type": "application/json"},
+		body:   body,
+	}
+}
+
+func planGCS(s *Store) string {
+	project := cmp.Or(os.Getenv("GOOGLE_CLOUD_PROJECT"), "PROJECT")
+	return "gcloud storage buckets create " + shellLine("gs://"+s.bucket, "--project", project, "--location", s.location)
+}

@@ -1,0 +1,252 @@
+package objects_test
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/backends/objects"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// quirk makes the emulator behave like another server. It may change a request, or refuse it with a status and a code.
+type quirk func(answer http.Header, r *http.Request) (status int, code string)
+
+// withQuirk returns the URL of an empty store.
+type withQuirk func(quirk) string
+
+func TestQuirksOfServers(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	server := testserver.StartCloud(t, "s3")
+	driver.Init(t, "s3://jobs?endpoint=http://"+server.Addr())
+	emulator := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.Addr()})
+
+	with := func(q quirk) string {
+		front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			status, code := q(w.Header(), r)
+			if status == 0 {
+				emulator.ServeHTTP(w, r)
+				return
+			}
+			http.Error(w, "<Error><Code>"+code+"</Code></Error>", status)
+		}))
+		t.Cleanup(front.Close)
+
+		return "s3://jobs/" + rand.Text() + "?endpoint=" + front.URL
+	}
+
+	for name, test := range map[string]func(*testing.T, withQuirk){
+		"init leaves a bucket alone": testExistingBucket,
+		"bare ETags":                 testBareETags,
+		"versioning turned on later": testLaterVersioning,
+		"requests of a start":        testRequests,
+		"immutable objects":          testImmutable,
+		"checksum and encryption":    testDemandedHeaders,
+		"If-Match creates an object": testRecreates,
+		"deletes":                    testDeletes,
+		"no start in listings":       testNoStart,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, with) })
+	}
+}
+
+func testExistingBucket(t *testing.T, with withQuirk) {
+	driver.Init(t, with(func(_ http.Header, r *http.Request) (int, string) {
+		if r.Method != "GET" {
+			t.Errorf("init sent %s %s", r.Method, r.URL)
+		}
+		return 0, ""
+	}))
+}
+
+// likeCeph refuses an ETag in quotes.
+func likeCeph(_ http.Header, r *http.Request) (int, string) {
+	tag := r.Header.Get("If-Match")
+	if strings.HasPrefix(tag, `"`) {
+		return 412, "PreconditionFailed"
+	}
+	if tag != "" {
+		r.Header.Set("If-Match", `"`+tag+`"`)
+	}
+
+	return 0, ""
+}
+
+func testBareETags(t *testing.T, with withQuirk) {
+	open := driver.Opener(t, with(likeCeph))
+
+	for range 2 {
+		held := backendtest.Acquire(t, open(), "k")
+		backendtest.Renew(t, held)
+		if err := backendtest.Try(t.Context(), open(), "k"); !errors.As(err, new(*backends.HeldError)) {
+			t.Errorf("a second run got %v", err)
+		}
+		backendtest.Release(t, held)
+	}
+
+	backendtest.Findings(t, open(), "^$")
+}
+
+func testLaterVersioning(t *testing.T, with withQuirk) {
+	var versioned atomic.Bool
+	open := driver.Opener(t, with(func(answer http.Header, r *http.Request) (int, string) {
+		if versioned.Load() {
+			r.Header.Del("If-Match")
+			r.Header.Del("If-None-Match")
+			answer.Set("X-Amz-Version-Id", rand.Text())
+		}
+		return 0, ""
+	}))
+	mark := "x\nThe server refuses a write whose condition does not hold.\n"
+	check(t, objects.Put(t.Context(), open(), "conditions", mark))
+	backendtest.Release(t, backendtest.Acquire(t, open(), "old"))
+
+	versioned.Store(true)
+	for _, key := range []string{"new", "old"} {
+		backendtest.Fails(t, backendtest.Try(t.Context(), open(), key), backendtest.Permanent, "one lease to many")
+	}
+
+	if names, err := open().List(t.Context(), ""); err != nil || !slices.Equal(names, []string{"k/old"}) {
+		t.Errorf("the mark that older releases trust, or a trial, is left: %v, %v", names, err)
+	}
+}
+
+// A key in use costs no proof, even with versioning. At a vendor, a new key only reads the mark.
+func testRequests(t *testing.T, with withQuirk) {
+	var writes atomic.Int32
+	open := driver.Opener(t, with(func(answer http.Header, r *http.Request) (int, string) {
+		if r.Method == "PUT" {
+			writes.Add(1)
+		}
+		answer.Set("X-Amz-Version-Id", rand.Text())
+		return 0, ""
+	}))
+	vendor := func() backends.Store {
+		s := open()
+		objects.AsVendor(s)
+		return s
+	}
+	backendtest.Release(t, backendtest.Acquire(t, open(), "used"))
+	backendtest.Acquire(t, vendor(), "first")
+
+	writes.Store(0)
+	backendtest.Acquire(t, open(), "used")
+	backendtest.Acquire(t, vendor(), "second")
+	if writes.Load() != 2 {
+		t.Errorf("two starts wrote %d times", writes.Load())
+	}
+}
+
+func testImmutable(t *testing.T, with withQuirk) {
+	for status, code := range map[int]string{409: "BlobImmutableDueToPolicy", 412: "LeaseIdMissing"} {
+		s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
+			if r.Header.Get("If-Match") != "" {
+				return status, code
+			}
+			return 0, ""
+		}))
+
+		backendtest.Refuses(t, s, backendtest.Permanent, code)
+		backendtest.Findings(t, s, "^failed conditional writes: .*"+code)
+	}
+}
+
+func testDemandedHeaders(t *testing.T, with withQuirk) {
+	raw := with(func(_ http.Header, r *http.Request) (int, string) {
+		const sse = "X-Amz-Server-Side-Encryption"
+		encrypted := r.Header.Get(sse) == "aws:kms" && r.Header.Get(sse+"-Aws-Kms-Key-Id") == "alias/a"
+		if r.Method == "PUT" && (!encrypted || r.Header.Get("Content-MD5") == "") {
+			return 403, "AccessDenied"
+		}
+		return 0, ""
+	})
+
+	backendtest.Acquire(t, driver.Open(t, raw+"&sse=aws:kms&sse_kms_key_id=alias/a"), "k")
+}
+
+func testRecreates(t *testing.T, with withQuirk) {
+	s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
+		if r.Method != "PUT" {
+			return 0, ""
+		}
+
+		found, err := http.Head("http://" + r.Host + r.URL.Path)
+		if err == nil && found.StatusCode == 404 {
+			r.Header.Del("If-Match")
+		}
+		return 0, ""
+	}))
+
+	backendtest.Findings(t, s, "^advice lost data: .*upgrade it")
+}
+
+// The emulator itself ignores the condition of a delete.
+func testDeletes(t *testing.T, with withQuirk) {
+	answering := func(status int) backends.Store {
+		return driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
+			if r.Method == "DELETE" {
+				return status, ""
+			}
+			return 0, ""
+		}))
+	}
+
+	backendtest.Findings(t, answering(403), "^failed rights: .*delete")
+
+	for _, status := range []int{0, 412, 501} {
+		err := answering(status).(backends.Remover).Remove(t.Context(), "k/k", `"1"`)
+		if !errors.Is(err, errors.ErrUnsupported) {
+			t.Errorf("with status %d: %v", status, err)
+		}
+	}
+}
+
+func testNoStart(t *testing.T, with withQuirk) {
+	s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
+		if r.URL.Query().Has("start-after") {
+			return 400, "InvalidHeaderValue"
+		}
+		return 0, ""
+	}))
+	for i := range 6 {
+		check(t, objects.Put(t.Context(), s, fmt.Sprint("k/", i), "x"))
+	}
+
+	names, err := backends.ListFrom(t.Context(), s, "k/", "k/3", 1)
+	if err != nil || !slices.Equal(names, []string{"k/4"}) {
+		t.Errorf("ListFrom = %v, %v", names, err)
+	}
+}
+
+// Names of buckets are global, and a stranger may take one at any moment.
+func TestInitLosesTheName(t *testing.T) {
+	var taken atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch body, _ := io.ReadAll(r.Body); {
+		case strings.Contains(string(body), `"location":"EU"`):
+			taken.Store(true)
+			w.WriteHeader(http.StatusConflict)
+		case taken.Load():
+			w.WriteHeader(http.StatusForbidden)
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer server.Close()
+
+	s := driver.Open(t, "gs://jobs?location=EU&endpoint="+server.URL)
+	for range 2 {
+		backendtest.Fails(t, s.(backends.Initer).Init(t.Context()), backendtest.Permanent, "403")
+	}
+}

@@ -1,0 +1,181 @@
+package cloudauth
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+const (
+	renewEarly = 225 * time.Second // how long before their expiry credentials are renewed
+	renewPause = 15 * time.Second  // between renewals, since a source may return the same credentials again
+	retryPause = time.Second       // after a fetch that failed, or that followed a refusal
+	fetchLimit = 30 * time.Second  // for one fetch, unless the request that started it has more time
+)
+
+// source fetches credentials, and returns what signs with them. Both times are by the server's clock. The expiry is
+// zero if none is known.
+type source func(ctx context.Context, now time.Time) (sign backends.Sign, expiry time.Time, err error)
+
+// login is a backends.Login. It renews in the background, so that a slow token service delays no heartbeat.
+type login struct {
+	name   string // for messages: "the AWS login"
+	source source
+
+	mu     sync.Mutex
+	sign   backends.Sign // nil until a fetch has succeeded
+	expiry time.Time
+	last   *fetch
+}
+
+// fetch is one call of a source. All requests that need it share it.
+type fetch struct {
+	afterRefusal bool
+	cancel       context.CancelFunc
+	done         chan struct{}
+	ended        time.Time // zero while it runs
+	err          error
+}
+
+// recent reports whether f still runs, or has ended within d.
+func (f *fetch) recent(d time.Duration) bool {
+	return f != nil && (f.ended.IsZero() || time.Since(f.ended) < d)
+}
+
+func (l *login) Sign(r *http.Request, body []byte, now time.Time) error {
+	needed := l.renewIfDue(r.Context(), now)
+	if needed != nil {
+		if err := l.await(r.Context(), needed); err != nil {
+			return err
+		}
+	}
+
+	l.mu.Lock()
+	sign := l.sign
+	l.mu.Unlock()
+
+	return sign(r, body, now)
+}
+
+// renewIfDue returns the fetch to wait for, or nil while the credentials at hand are good.
+func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	expires := !l.expiry.IsZero()
+	if l.sign == nil || expires && !l.expiry.After(now) {
+		if !l.last.recent(retryPause) {
+			l.start(ctx, now)
+		}
+		return l.last
+	}
+
+	if expires && l.expiry.Sub(now) < renewEarly && !l.last.recent(renewPause) {
+		l.start(ctx, now)
+	}
+
+	return nil
+}
+
+func (l *login) Refresh(ctx context.Context, now time.Time) error {
+	l.mu.Lock()
+	pause := time.Duration(0)
+	if l.last != nil && l.last.afterRefusal {
+		pause = retryPause
+	}
+	if !l.last.recent(pause) {
+		l.start(ctx, now)
+		l.last.afterRefusal = true
+	}
+	f := l.last
+	l.mu.Unlock()
+
+	return l.await(ctx, f)
+}
+
+// start begins a fetch that outlives the request, so that the next try finds its result. The caller holds mu.
+func (l *login) start(request context.Context, now time.Time) {
+	limit := fetchLimit
+	if deadline, ok := request.Deadline(); ok {
+		limit = max(limit, time.Until(deadline))
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	f := &fetch{cancel: cancel, done: make(chan struct{})}
+	l.last = f
+
+	go func() {
+		defer close(f.done)
+		defer cancel()
+
+		sign, expiry, err := l.source(ctx, now)
+		if err != nil && ctx.Err() != nil {
+			err = l.tooSlow(ctx)
+		}
+
+		l.mu.Lock()
+		defer l.mu.Unlock()
+
+		f.ended, f.err = time.Now(), err
+		if err == nil {
+			l.sign, l.expiry = sign, expiry
+		}
+	}()
+}
+
+func (l *login) await(ctx context.Context, f *fetch) error {
+	select {
+	case <-f.done:
+		return f.err
+	case <-ctx.Done():
+		return l.tooSlow(ctx)
+	}
+}
+
+func (l *login) tooSlow(ctx context.Context) error {
+	return &backends.Error{
+		Err:    backends.InWords(l.name+" did not finish in time", ctx.Err()),
+		Remedy: "check that this host has credentials and can fetch them, or raise --backend-timeout",
+	}
+}
+
+// Close waits a moment, so that a stuck credential program is killed before lockrun exits.
+func (l *login) Close() {
+	l.mu.Lock()
+	f := l.last
+	l.mu.Unlock()
+	if f == nil {
+		return
+	}
+
+	f.cancel()
+	select {
+	case <-f.done:
+	case <-time.After(100 * time.Millisecond):
+	}
+}
+
+// withHeaders signs requests with those of the headers that have a value.
+func withHeaders(headers map[string]string) backends.Sign {
+	return func(r *http.Request, _ []byte, _ time.Time) error {
+		for name, value := range headers {
+			if value != "" {
+				r.Header.Set(name, value)
+			}
+		}
+
+		return nil
+	}
+}
+
+// byServerClock converts an expiry that a library has dated by this host's clock.
+func byServerClock(expiry, now time.Time) time.Time {
+	if expiry.IsZero() {
+		return expiry
+	}
+
+	return now.Add(time.Until(expiry))
+}

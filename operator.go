@@ -228,24 +228,29 @@ const createTime = 2 * time.Minute
 
 // create gives a store that answers the time it needs. One that does not gets only the backend timeout.
 func (c *call) create(b backends.Backend, in backends.Initer) error {
-	first, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
-	defer cancel()
-
-	_, err := b.Now(first)
-	if err != nil && !backends.IsPermanent(err) { // "no such table" is an answer
-		if backends.Ended(first) != nil {
-			return err
-		}
-		return in.Init(first)
-	}
-
 	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.cfg.BackendTimeout))
 	defer cancel()
 
-	slow := time.AfterFunc(backends.DefaultTimeout, func() {
-		c.ui.Notice("%s is still being created; this may take two minutes", b.Name())
-	})
-	defer slow.Stop()
+	created := make(chan error, 1)
+	go func() { created <- in.Init(ctx) }()
 
-	return in.Init(ctx)
+	half, timeout := c.cfg.BackendTimeout/2, time.After(c.cfg.BackendTimeout)
+	select {
+	case err := <-created:
+		return err
+	case <-time.After(half):
+	}
+
+	_, unanswered := backends.Within(ctx, half, b.Now)
+	if unanswered == nil || backends.IsPermanent(unanswered) { // "no such table" is an answer
+		c.ui.Notice("%s is still being created; this may take two minutes", b.Name())
+		return <-created
+	}
+
+	select {
+	case err := <-created:
+		return err
+	case <-timeout:
+		return unanswered
+	}
 }

@@ -3,6 +3,7 @@ package backends
 import (
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -192,8 +193,16 @@ func FuzzParseURL(f *testing.F) {
 	for _, raw := range []string{"a://[::1]:2", "x://%00", "mysql://u@tcp(h:1)/db", "postgres://%2Frun:1/db", "redis://:p@/?socket=/s"} {
 		f.Add(raw)
 	}
+
+	random := rand.New(rand.NewPCG(1, 2))
+	pieces := strings.Fields("@ : / ? & = , + [ ] % %40 %2F %3A :// tcp( user= password=")
 	for _, raw := range slices.Sorted(maps.Keys(withoutSecrets)) {
 		f.Add(raw)
+
+		for range 100 {
+			at := random.IntN(len(raw))
+			f.Add(raw[:at] + pieces[random.IntN(len(pieces))] + raw[min(at+random.IntN(4), len(raw)):])
+		}
 	}
 
 	f.Fuzz(func(t *testing.T, raw string) {

@@ -266,7 +266,7 @@ func TestRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "\\\n", "")) {
-		if strings.Contains(line, "ACL SETUSER") {
+		if strings.HasPrefix(line, "    ACL SETUSER") {
 			server.Must(strings.Fields(line)...)
 		}
 	}

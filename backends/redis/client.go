@@ -18,6 +18,8 @@ type client struct {
 	goredis.Options
 	mu  sync.Mutex
 	all map[string]*goredis.Client // by address
+
+	idle sync.Map // by address: a *goredis.PubSub without channels, which is closed with its client
 }
 
 // silence the library once, since stderr belongs to the job.
@@ -145,23 +147,64 @@ func within(ctx context.Context, f func() error) error {
 
 // changed waits for a message about a document. It calls look once it has subscribed, to ask whether to wait at all.
 func (c *client) changed(ctx context.Context, addr, channel string, look func() (wait bool, err error)) error {
-	sub := c.at(addr).Subscribe(ctx)
-	defer func() { go sub.Close() }() // it waits for a server that does not answer
-	err := within(ctx, func() error {
-		if err := sub.Subscribe(ctx, channel); err != nil {
-			return err
-		}
-		_, err := sub.ReceiveTimeout(ctx, time.Minute)
-		return err
-	})
-	if rejected, ok := errors.AsType[*rejection](err); ok {
-		return rejected.cause
-	}
+	sub, err := c.subscribe(ctx, addr, channel)
 	if err != nil {
 		return err
 	}
-	if wait, err := look(); err != nil || !wait {
+
+	wait, err := look()
+	if err == nil && wait {
+		err = within(ctx, func() error { _, err := sub.ReceiveMessage(ctx); return err })
+	}
+	if err != nil {
+		go sub.Close() // it waits for a server that does not answer
 		return err
 	}
-	return within(ctx, func() error { _, err := sub.ReceiveMessage(ctx); return err })
+
+	_ = within(ctx, func() error { return sub.Unsubscribe(ctx, channel) }) // the next subscribe notices a failure
+	if other, found := c.idle.Swap(addr, sub); found {
+		go other.(*goredis.PubSub).Close()
+	}
+
+	return nil
+}
+
+// subscribe uses the connection of the last subscription if that still works.
+func (c *client) subscribe(ctx context.Context, addr, channel string) (*goredis.PubSub, error) {
+	if idle, found := c.idle.LoadAndDelete(addr); found {
+		sub := idle.(*goredis.PubSub)
+
+		err := subscribeOn(ctx, sub, channel)
+		if err == nil || ctx.Err() != nil {
+			return sub, err
+		}
+	}
+
+	sub := c.at(addr).Subscribe(ctx)
+	return sub, subscribeOn(ctx, sub, channel)
+}
+
+// subscribeOn waits for the server's confirmation, and skips what is left of an earlier subscription. On failure it closes sub.
+func subscribeOn(ctx context.Context, sub *goredis.PubSub, channel string) error {
+	err := within(ctx, func() error {
+		err := sub.Subscribe(ctx, channel)
+		for err == nil {
+			var answer any
+			answer, err = sub.ReceiveTimeout(ctx, time.Minute)
+			if s, ok := answer.(*goredis.Subscription); ok && s.Kind == "subscribe" && s.Channel == channel {
+				return nil
+			}
+		}
+
+		return err
+	})
+	if err != nil {
+		go sub.Close()
+	}
+
+	if rejected, ok := errors.AsType[*rejection](err); ok {
+		return rejected.cause
+	}
+
+	return err
 }

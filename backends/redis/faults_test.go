@@ -305,3 +305,32 @@ func TestDeletedEntries(t *testing.T) {
 
 	backendtest.LosesData(t, open, func() { server.Must("DEL", "lockrun:k/lost") })
 }
+
+// One connection serves one watch after another, is replaced when it breaks, and ends with the store.
+func TestWatchesShareAConnection(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	proxy := testserver.StartProxy(t, server.Addr())
+	s := driver.Open(t, "redis://"+proxy.Addr())
+	watch := func() {
+		if err := s.(backends.Watcher).Watch(t.Context(), "k/k", "outdated"); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for range 5 {
+		watch()
+	}
+	if n := proxy.Accepted(); n != 2 {
+		t.Errorf("%d connections, want one to listen and one to ask", n)
+	}
+
+	proxy.HangUp()
+	watch()
+
+	s.Close()
+	backendtest.Await(t, "the connections to end", func() bool {
+		info, _ := server.Info("clients")
+		return info["connected_clients"] == "1"
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -43,21 +44,25 @@ func (r *reporter) history(ctx context.Context, q backends.Query, emit func(back
 	}
 }
 
-// historyMerge merges the trails of all keys by time. If there are many keys, it first notes only when each was last
-// used, and reads it again when the merge has come back to that time.
+// historyMerge merges the trails of all keys by time. If there are many, it keeps only a bookmark of each, and reads
+// the key again when the merge has come back to that time.
 type historyMerge struct {
 	*reporter
-	query   backends.Query
-	trails  trailHeap
-	later   []lastUse // newest first
-	emitted int
+	query        backends.Query
+	open, closed bookmarks
+	emitted      int
 }
 
-// lastUse is a key whose trails are not open.
-type lastUse struct {
-	key     string
-	at      time.Time // none of its records is later
-	refused bool      // it has refusals
+// mostOpen is how many trails stay open while they wait for their turn.
+const mostOpen = 16 * keysAtOnce
+
+// bookmark is where the merge stands in a trail.
+type bookmark struct {
+	key      string
+	refusals bool
+	begun    bool      // the records after at were emitted
+	at       time.Time // none of the remaining records is later
+	trail    *trail    // nil while it is closed
 }
 
 func (m *historyMerge) start(ctx context.Context) error {
@@ -67,41 +72,25 @@ func (m *historyMerge) start(ctx context.Context) error {
 	}
 
 	for batch := range slices.Chunk(keys, keysAtOnce) {
-		trails, err := m.open(ctx, batch, nil)
-		if err != nil {
-			return err
-		}
-
-		for _, t := range trails {
-			if len(keys) > keysAtOnce {
-				m.postpone(t)
-			} else {
-				m.trails.add(t)
+		var marks []bookmark
+		for _, key := range batch {
+			if m.asksFor(backends.Runs) {
+				marks = append(marks, bookmark{key: key})
+			}
+			if m.asksFor(backends.Refusals) {
+				marks = append(marks, bookmark{key: key, refusals: true})
 			}
 		}
+
+		if _, err := m.openTrails(ctx, marks); err != nil {
+			return err
+		}
+		for _, mark := range marks {
+			m.put(mark, len(keys) <= keysAtOnce)
+		}
 	}
-	slices.SortStableFunc(m.later, func(a, b lastUse) int { return b.at.Compare(a.at) })
 
 	return nil
-}
-
-// open returns the trails of these keys. It does not look for refusals of the keys in unrefused.
-func (m *historyMerge) open(ctx context.Context, keys []string, unrefused map[string]bool) (all []*trail, err error) {
-	snapshots, err := m.snapshots(ctx, keys)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, s := range snapshots {
-		if m.asksFor(backends.Runs) {
-			all = append(all, m.runsOf(s, m.query))
-		}
-		if m.asksFor(backends.Refusals) && !unrefused[s.Key] {
-			all = append(all, m.refusalsOf(s, m.query))
-		}
-	}
-
-	return all, m.listRefusals(ctx, all)
 }
 
 func (m *historyMerge) asksFor(kind []backends.Outcome) bool {
@@ -109,49 +98,67 @@ func (m *historyMerge) asksFor(kind []backends.Outcome) bool {
 	return m.query.Outcomes == nil || slices.ContainsFunc(m.query.Outcomes, ofKind)
 }
 
-// postpone notes when a trail will be needed. The trails of a key must come one after the other.
-func (m *historyMerge) postpone(t *trail) {
-	at, ok := t.next()
-	if !ok {
-		return
+// openTrails gives each bookmark its trail, unless the key is gone. It returns the trails.
+func (m *historyMerge) openTrails(ctx context.Context, marks []bookmark) (all []*trail, err error) {
+	byKey := map[string][]*bookmark{}
+	for i := range marks {
+		byKey[marks[i].key] = append(byKey[marks[i].key], &marks[i])
 	}
 
-	if len(m.later) == 0 || m.later[len(m.later)-1].key != t.key {
-		m.later = append(m.later, lastUse{key: t.key})
+	snapshots, err := m.snapshots(ctx, slices.Sorted(maps.Keys(byKey)))
+	if err != nil {
+		return nil, err
 	}
 
-	use := &m.later[len(m.later)-1]
-	use.refused = use.refused || t.ofRefusals()
-	if at.After(use.at) {
-		use.at = at
+	for _, s := range snapshots {
+		for _, mark := range byKey[s.Key] {
+			trailOf := m.runsOf
+			if mark.refusals {
+				trailOf = m.refusalsOf
+			}
+
+			mark.trail = trailOf(s, m.query)
+			if mark.begun {
+				mark.trail.skipTo(mark.at)
+			}
+			all = append(all, mark.trail)
+		}
+	}
+
+	return all, m.listRefusals(ctx, all)
+}
+
+// put lets a trail wait for its turn, unless it has ended.
+func (m *historyMerge) put(mark bookmark, open bool) {
+	more := false
+	if mark.trail != nil {
+		mark.at, more = mark.trail.next()
+	}
+
+	switch {
+	case more && open:
+		heap.Push(&m.open, mark)
+	case more:
+		mark.trail = nil
+		heap.Push(&m.closed, mark)
 	}
 }
 
-// due reports whether the next record may belong to a postponed key.
-func (m *historyMerge) due() bool {
-	return len(m.later) > 0 && (len(m.trails) == 0 || m.later[0].at.After(m.trails[0].at))
-}
-
-// resume opens the next postponed keys.
-func (m *historyMerge) resume(ctx context.Context) error {
-	n := min(len(m.later), keysAtOnce, cmp.Or(m.query.Limit, keysAtOnce))
-
-	var keys []string
-	unrefused := map[string]bool{}
-	for _, use := range m.later[:n] {
-		keys = append(keys, use.key)
-		unrefused[use.key] = !use.refused
+// reopen opens the closed trails that come next.
+func (m *historyMerge) reopen(ctx context.Context) error {
+	marks := make([]bookmark, min(len(m.closed), keysAtOnce, cmp.Or(m.query.Limit, keysAtOnce)))
+	for i := range marks {
+		marks[i] = heap.Pop(&m.closed).(bookmark)
 	}
-	m.later = m.later[n:]
 
-	trails, err := m.open(ctx, keys, unrefused)
+	trails, err := m.openTrails(ctx, marks)
 	if err != nil {
 		return err
 	}
 
 	err = m.advance(ctx, trails...)
-	for _, t := range trails {
-		m.trails.add(t)
+	for _, mark := range marks {
+		m.put(mark, true)
 	}
 
 	return err
@@ -163,56 +170,56 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		n = min(n, m.query.Limit-m.emitted)
 	}
 
-	for err == nil && len(all) < n && len(m.trails)+len(m.later) > 0 {
-		if m.due() {
-			err = m.resume(ctx)
+	for err == nil && len(all) < n && len(m.open)+len(m.closed) > 0 {
+		if m.closedComesFirst() {
+			err = m.reopen(ctx)
 			continue
 		}
 
-		t := heap.Pop(&m.trails).(rankedTrail).trail
+		mark := heap.Pop(&m.open).(bookmark)
+		t := mark.trail
 		if t.blocked() {
-			t.stride = min(t.stride, 1+4*longestStride/(1+len(m.trails))) // the trails share the memory
+			t.stride = min(t.stride, 1+4*longestStride/(1+len(m.open))) // the trails share the memory
 			err = m.advance(ctx, t)
-		} else {
-			all = append(all, t.pop())
+			m.put(mark, true)
+			continue
 		}
-		m.trails.add(t)
+
+		all = append(all, t.pop())
+		mark.begun = true
+
+		following, _ := t.next()
+		m.put(mark, len(m.open) < mostOpen || !following.Before(mark.at)) // a bookmark cannot part records of one time
 	}
 	m.emitted += len(all)
 
 	return all, err
 }
 
-func (t *trail) ofRefusals() bool {
-	_, ok := t.shelf.(*refusalShelf)
-	return ok
-}
-
-// trailHeap has the trail with the newest record first.
-type trailHeap []rankedTrail
-
-type rankedTrail struct {
-	*trail
-	at time.Time
-}
-
-// add leaves out a trail that has ended.
-func (h *trailHeap) add(t *trail) {
-	if at, ok := t.next(); ok {
-		heap.Push(h, rankedTrail{trail: t, at: at})
+// closedComesFirst reports whether the next record may belong to a closed trail. Names tell the time of a refusal only
+// to the millisecond, so that is as exact as the order gets with too many trails open.
+func (m *historyMerge) closedComesFirst() bool {
+	if len(m.open) == 0 || len(m.closed) == 0 {
+		return len(m.open) == 0
 	}
+
+	ahead := m.closed[0].at.Sub(m.open[0].at)
+	return ahead > time.Millisecond || ahead > 0 && len(m.open) < 2*mostOpen
 }
 
-func (h trailHeap) Len() int      { return len(h) }
-func (h trailHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *trailHeap) Push(t any)   { *h = append(*h, t.(rankedTrail)) }
+// bookmarks is a heap with the latest first.
+type bookmarks []bookmark
 
-func (h trailHeap) Less(i, j int) bool {
+func (h bookmarks) Len() int       { return len(h) }
+func (h bookmarks) Swap(i, j int)  { h[i], h[j] = h[j], h[i] }
+func (h *bookmarks) Push(mark any) { *h = append(*h, mark.(bookmark)) }
+
+func (h bookmarks) Less(i, j int) bool {
 	order := cmp.Or(h[j].at.Compare(h[i].at), strings.Compare(h[i].key, h[j].key))
-	return order < 0 || order == 0 && h[j].ofRefusals()
+	return order < 0 || order == 0 && h[j].refusals
 }
 
-func (h *trailHeap) Pop() any {
+func (h *bookmarks) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 

@@ -177,6 +177,31 @@ func TestHistoryIsWhatHappened(t *testing.T) {
 	}
 }
 
+// If all keys run each day, the merge cannot keep their trails open from one day to the next.
+func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		const keys, days = mostOpen + 200, 3
+		s := memory.New(nil)
+		for range days {
+			contested(t, s, "original", 0)
+			time.Sleep(day)
+		}
+		copyKey(t, s, keys-1)
+
+		records := wantHistory(t, host(s), backends.Query{}, days*keys)
+		distinct := map[string]bool{}
+		for _, r := range records {
+			distinct[sketch(r)] = true
+		}
+
+		if len(distinct) != len(records) || !slices.IsSortedFunc(records, backends.NewestFirst) {
+			t.Errorf("the records are out of order, or only %d differ", len(distinct))
+		}
+	})
+}
+
 // Between the list of refusals and their load, other hosts may pack them.
 func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -15,6 +15,7 @@ type trail struct {
 	store  string
 	query  backends.Query
 	oldest time.Time         // older records are past their retention, or not asked for
+	until  time.Time         // if not zero, newer records were shown already
 	left   int               // how many more records are within the retention
 	ready  []backends.Record // loaded and asked for, newest first
 	shelf  shelf
@@ -56,6 +57,15 @@ func (t *trail) offer(records ...backends.Record) {
 	}
 
 	slices.SortStableFunc(t.ready, backends.NewestFirst)
+	t.skipTo(t.until)
+}
+
+// skipTo leaves out the records that ended after until, unless that is zero.
+func (t *trail) skipTo(until time.Time) {
+	t.until = until
+	for !until.IsZero() && len(t.ready) > 0 && t.ready[0].EndedAt.After(until) {
+		t.pop()
+	}
 }
 
 // retained returns those of the next records that are within the retention.

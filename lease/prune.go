@@ -30,6 +30,10 @@ type pruner struct {
 
 // Prune implements backends.Cleaner.
 func (b *backend) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
+	if _, err := backends.Within(ctx, b.timeout, b.Now); err != nil {
+		return backends.Pruned{}, b.fail("prune", err)
+	}
+
 	p := &pruner{b: b, PruneOptions: o}
 	prefix := escape(o.Prefix)
 
@@ -47,11 +51,7 @@ func (b *backend) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 
 // eachBatch lists names, and calls f with the names of some keys' documents and what was listed for each.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
-	if err := p.b.open(ctx); err != nil {
-		return err
-	}
-
-	for names, err := range backends.Batches(ctx, p.b.store, prefix, listSize, p.b.timeout) {
+	for names, err := range p.b.batches(ctx, prefix, listSize) {
 		if err != nil {
 			return err
 		}
@@ -249,7 +249,7 @@ func (d *document) lastUse() time.Time {
 // anyArchivedDone reports whether the archives have a done-mark that counts.
 func (s *sweeper) anyArchivedDone(ctx context.Context) (bool, error) {
 	for _, folder := range []string{"t/", "r/"} {
-		for names, err := range backends.Batches(ctx, s.b.store, folder+escape(s.d.Key)+"/", most, s.b.timeout) {
+		for names, err := range s.b.batches(ctx, folder+escape(s.d.Key)+"/", most) {
 			if err != nil {
 				return false, err
 			}

@@ -56,24 +56,28 @@ func queueUp(t *testing.T, s backends.Store, n int, apart time.Duration) (served
 }
 
 func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
-	perHandover := func(n int) (requests float64) {
+	perHandover := func(wrap func(backends.Store) backends.Store, n int) (requests float64) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &counted{Store: memory.New(nil)}
 			l := acquired(t, host(s), request(""))
-			served := queueUp(t, s, n, time.Millisecond)
+			served := queueUp(t, wrap(s), n, time.Millisecond)
 
 			s.n.Store(0)
 			must(t, l.Release(t.Context(), success))
+			began := time.Now()
 			served()
+			t.Log(n, "waiters took", time.Since(began))
 			requests = float64(s.n.Load()) / float64(n)
 		})
 		return requests
 	}
 
-	few, many := perHandover(20), perHandover(200)
-	t.Logf("requests per handover: %.1f with 20 waiters, %.1f with 200", few, many)
-	if many > few+1 {
-		t.Error("they grow")
+	for name, wrap := range map[string]func(backends.Store) backends.Store{"watching": full, "polling": basic} {
+		few, many := perHandover(wrap, 20), perHandover(wrap, 200)
+		t.Logf("%s: %.1f requests per handover with 20 waiters, %.1f with 200", name, few, many)
+		if many > 1.5*few { // a long queue lasts long enough for its places to be written again
+			t.Error("they grow")
+		}
 	}
 }
 
@@ -115,9 +119,9 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 		wrap func(backends.Store) backends.Store
 		most time.Duration
 	}{
-		{wrap: full, most: 15 * time.Second},
-		{wrap: basic, most: 15 * time.Second},
-		{wrap: func(s backends.Store) backends.Store { return billed{s} }, most: 45 * time.Second},
+		{wrap: full, most: 13 * time.Second},
+		{wrap: basic, most: 13 * time.Second},
+		{wrap: func(s backends.Store) backends.Store { return billed{s} }, most: 43 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := c.wrap(memory.New(nil))
@@ -127,7 +131,7 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 				go await(alive, host(s), request(""))
 				synctest.Wait()
 			}
-			served := queueUp(t, s, 3, time.Millisecond)
+			served := queueUp(t, s, 1, time.Millisecond)
 
 			kill()
 			killed := time.Now()

@@ -73,7 +73,8 @@ var verbs = map[string]func(*call) int{
 	"logs":    doLogs, "doctor": doDoctor, "serve": doServe, "metrics": doMetrics,
 	"acquire": doAcquire, "renew": doRenew, "release": doRelease,
 	"unlock": doUnlock, "pause": doPause, "resume": doResume, "init": doInit,
-	"stop": doStop,
+	"stop":   doStop,
+	"forget": doForget, "prune": doPrune,
 	"help": doHelp, "completion": doCompletion, "version": doVersion,
 }
 

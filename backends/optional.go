@@ -36,8 +36,8 @@ type BulkResumer interface {
 // requests, each bounded by Options.Timeout, and may be repeated after an error.
 type Cleaner interface {
 	// Forget removes a key with its history, done-marks and pause. It returns *HeldError if a run holds the key or waits
-	// for it, and ErrNotHeld if the store does not know the key.
-	Forget(ctx context.Context, key string) error
+	// for it, and ErrNotHeld if the store does not know the key. progress may be nil.
+	Forget(ctx context.Context, key string, progress func(Pruned)) error
 
 	// ForgetRun removes one done-mark. It returns *HeldError while that run id runs, and ErrNotHeld if it is not done.
 	ForgetRun(ctx context.Context, key, runID string) error

@@ -57,14 +57,15 @@ func (d *document) untilRemovable(at moment) time.Duration {
 }
 
 // Forget implements backends.Cleaner.
-func (b *backend) Forget(ctx context.Context, key string) error {
+func (b *backend) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
 	if err := backends.CheckKey(key); err != nil {
 		return err
 	}
 
 	known, err := b.void(ctx, key)
 	if err == nil { // an unknown key may be left from a Forget that was interrupted
-		err = (&pruner{b: b}).cleanFolders(ctx, escape(key)+"/")
+		p := &pruner{b: b, PruneOptions: backends.PruneOptions{Progress: progress}}
+		err = p.cleanFolders(ctx, escape(key)+"/")
 	}
 	if err == nil {
 		err = b.removeForgotten(ctx, []string{KeyName(key)})

@@ -170,7 +170,7 @@ func (w *world) operate(rarely int) {
 
 	switch n := w.pick(3); {
 	case w.pick(rarely) == 0:
-		w.forgetting("", func() error { return b.Forget(ctx, "k") })
+		w.forgetting("", func() error { return b.Forget(ctx, "k", nil) })
 	case n == 0:
 		w.forgetting(id, func() error { return b.ForgetRun(ctx, "k", id) })
 	case n == 1:

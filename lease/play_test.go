@@ -49,7 +49,7 @@ func (p *play) step(words []string) string {
 		if id := options["run"]; id != "" {
 			return said(as[backends.Cleaner](p.b).ForgetRun(ctx, key, id))
 		}
-		return said(as[backends.Cleaner](p.b).Forget(ctx, key))
+		return said(as[backends.Cleaner](p.b).Forget(ctx, key, nil))
 	case "prune":
 		sum, err := as[backends.Cleaner](p.b).Prune(ctx, backends.PruneOptions{Idle: duration(options["idle"])})
 		return fmt.Sprint(sum.Idle, " idle", said(err))

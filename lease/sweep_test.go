@@ -179,7 +179,7 @@ func TestASlowFirstRunGetsNoOldToken(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			other = acquired(t, host(s), request(""))
 			must(t, other.Release(t.Context(), success))
-			must(t, host(s).Forget(t.Context(), "k"))
+			must(t, host(s).Forget(t.Context(), "k", nil))
 		}}
 
 		if token := acquired(t, host(slow), request("")).Grant().Token; token <= other.Grant().Token {

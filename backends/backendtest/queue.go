@@ -120,7 +120,7 @@ func testForget(t *testing.T, open Opener) {
 	}
 
 	b := lease.New(s, backends.Options{Timeout: patience})
-	if err := b.(backends.Cleaner).Forget(t.Context(), "k"); err != nil {
+	if err := b.(backends.Cleaner).Forget(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
 

@@ -84,7 +84,11 @@ func (d *document) evict(n int, k backends.Keep, at moment) (crashed bool) {
 // refusal is why r would get no lease now, apart from the queue. A run that is done is told so even while the key is
 // held: it need not wait.
 func (d *document) refusal(r backends.Request, at moment) error {
-	if err := d.runRefusal(r, at); err != nil {
+	err := d.runRefusal(r, at)
+	if r.Replace && d.paused(at) && !final(err) {
+		return d.pausedError(at) // the holder is not what is in its way
+	}
+	if err != nil {
 		return err
 	}
 

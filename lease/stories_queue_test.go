@@ -75,6 +75,7 @@ func TestStoriesOfOperators(t *testing.T) {
 			B waits replace run=r
 			C takes replace run=q schedule=@daily = never: this tick or run id is already running
 			pause
+			D takes replace = paused by ops
 			D waits replace
 			A hears = nothing
 			resume

@@ -175,6 +175,10 @@ func (t *Tree) givesUp(now time.Duration) bool {
 	}
 
 	forbidden, all := t.countForbidden()
+	if !t.seesProcesses && unix.Kill(-t.pid, 0) == unix.EPERM {
+		forbidden = 1 // macOS says the same of zombies, but those are reaped by now
+	}
+
 	term, _ := t.deadline.get()
 	if forbidden > 0 && now < term && !t.lost.Load() {
 		t.nextRound = now + time.Second

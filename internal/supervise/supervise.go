@@ -10,9 +10,8 @@
 //
 // # Limits
 //
-// On other systems the tree is only the process group; see [Unprotected].
-// A descendant survives a SIGKILL of lockrun if it has
-// left the group, has dropped LOCKRUN_OWNER from its environment, and is newer than the guard's last scan (at most 15 s ago).
+// On other systems the tree is only the process group; see [Unprotected]. On Linux a descendant survives a SIGKILL of
+// lockrun if it has left the group, has dropped LOCKRUN_OWNER, and is newer than the guard's last scan (at most 15 s).
 // An unprivileged lockrun cannot kill a process of another user, such as a setuid program.
 //
 // # One loop

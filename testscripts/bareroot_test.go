@@ -18,24 +18,27 @@ var bareSteps = []struct {
 	output    string
 }{
 	{"", "--key k JOB", 0, jobRan},
-	{"", "--key k -- /lockrun --key k JOB", 75, "^$"},
+	{"", "--key k -- /lockrun --key k JOB", 75, nested},
 	{"", "--key k -- sh", 127, "sh: not found"},
 	{"", "status k", 1, "free"},
 	{"", "history --json k", 0, `"outcome":"succeeded"`},
 	{"", "doctor", 0, "/proc is not mounted"},
 	{"", "--key k --hook succeeded=true JOB", 0, "the hook for succeeded: it cannot be started"},
 	{"", "--key s --schedule @yearly JOB", 0, jobRan},
-	{"", "--key s --schedule @yearly JOB", 76, "^$"},
-	{"TZ=Europe/Berlin", "--key z --schedule @yearly JOB", 64, "^lockrun: .*tzdata"}, // it must not pass for UTC
-	{"LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 1 * * *", "--key z JOB", 64, "^lockrun: .*tzdata"},
-	{"LOCKRUN_SCHEDULE=CRON_TZ=UTC 0 1 * * *", "--key z JOB", 0, jobRan},
+	{"", "--key s --schedule @yearly JOB", 76, "^$|which is done"},
+	{"TZ=Europe/Berlin", "--key z --schedule @yearly JOB", 0, jobRan},
+	{"", "history --json z", 0, `"run_id":"\d+-12-31T23:00:00Z"`}, // it must not pass for UTC
+	{"LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 1 * * *", "--key b JOB", 0, jobRan},
 	{"TZ=UTC", "--key u --schedule @yearly JOB", 0, jobRan},
 	{"", "--key k -b redis://somewhere.invalid --backend-timeout 1s JOB", 69, "look up"},
 	{"", "--key k -b REDIS JOB", 0, jobRan},
-	{"", "--key k -b REDIS -- /lockrun --key k -b REDIS JOB", 75, "^$"},
+	{"", "--key k -b REDIS -- /lockrun --key k -b REDIS JOB", 75, nested},
 }
 
-const jobRan = `^lockrun \S+\n$`
+const (
+	jobRan = `^lockrun \S+\n$`
+	nested = "held by the job that this lockrun is part of"
+)
 
 // lockrun needs nothing but its own file, as in an image built from scratch: no /proc, /tmp, /etc/passwd, time zones, shell or
 // environment.

@@ -44,7 +44,7 @@ func TestDriversDoNotKnowEachOther(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/backends/...") {
 		name, deps, _ := strings.Cut(line, ":")
 		driver, ok := strings.CutPrefix(name, module+"/backends/")
-		if !ok || driver == "backendtest" {
+		if !ok || driver == "backendtest" || driver == "mysql" { // mysql is a deprecated name of sqldb
 			continue
 		}
 		driver, _, _ = strings.Cut(driver, "/")

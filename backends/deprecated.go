@@ -1,0 +1,246 @@
+package backends
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+// These names are for programs that were written against release 73b7790. lockrun itself does not use them.
+
+// Limits in bytes.
+//
+// Deprecated: Use CheckKey, CheckRunID, CheckHolder and CheckReason.
+const (
+	MaxKey    = 255
+	MaxRunID  = 255
+	MaxHolder = 255
+	MaxReason = 1024
+)
+
+// CheckOwner returns a *UsageError unless owner has the form that NewOwner gives it.
+//
+// Deprecated: Use NewOwner.
+func CheckOwner(owner string) error {
+	if len(owner) != 32 || strings.Trim(owner, "0123456789abcdef") != "" {
+		return &UsageError{What: "owner", Why: "it is not 32 hexadecimal digits"}
+	}
+	return nil
+}
+
+// Check returns a *UsageError if a field is out of range.
+//
+// Deprecated: Use package lock, which builds its own requests.
+func (r Request) Check() error {
+	err := cmp.Or(CheckKey(r.Key), CheckOwner(r.Owner), CheckHolder(r.Holder), CheckHolder(r.Host), CheckRunID(r.RunID))
+	switch {
+	case err != nil:
+		return err
+	case r.TTL <= 0:
+		return &UsageError{What: "ttl " + r.TTL.String(), Why: "it is not positive"}
+	case r.Slots < 1:
+		return &UsageError{What: fmt.Sprint("slots ", r.Slots), Why: "there has to be at least one"}
+	case r.Token < 0 || r.Token >= 1<<53:
+		return &UsageError{What: fmt.Sprint("token ", r.Token), Why: "it is not from 0 to 2^53-1"}
+	case r.HoldAtLeast < 0:
+		return &UsageError{What: "hold-at-least " + r.HoldAtLeast.String(), Why: "it is negative"}
+	}
+	return nil
+}
+
+// Check returns an error if the grant does not fit the request.
+//
+// Deprecated: Package lease makes the grants of all stores, and they always fit.
+func (g Grant) Check(r Request) error {
+	switch {
+	case g.Token <= 0 || g.Token >= 1<<53:
+		return fmt.Errorf("the store granted the token %d, which is not from 1 to 2^53-1", g.Token)
+	case g.Slot < 0 || g.Slot >= r.Slots:
+		return fmt.Errorf("the store granted slot %d of %d", g.Slot, r.Slots)
+	case g.Attempt < 1:
+		return fmt.Errorf("the store counted this as attempt %d", g.Attempt)
+	case g.TTL <= 0 || g.TTL > r.TTL+time.Millisecond || g.Drift < 0:
+		return fmt.Errorf("the store granted %v instead of %v", g.TTL, r.TTL)
+	}
+	return nil
+}
+
+// Waiter can wait for a key.
+//
+// Deprecated: Every Backend can.
+type Waiter interface {
+	Wait(ctx context.Context, r Request) error
+}
+
+// ErrNoWaiter says that a backend cannot wait.
+//
+// Deprecated: Every Backend can.
+var ErrNoWaiter = errors.New("the store that refused cannot tell when it would grant")
+
+// WaitOn waits until it is worth repeating r.
+//
+// Deprecated: Use Backend.Wait.
+func WaitOn(ctx context.Context, b Backend, r Request) error { return b.Wait(ctx, r) }
+
+// Liveness has the files that keep a lease alive.
+//
+// Deprecated: Use Lease.Files.
+type Liveness interface {
+	Files() []*os.File
+}
+
+// FilesOf returns the files of all leases that are not nil.
+//
+// Deprecated: Use Lease.Files.
+func FilesOf(leases ...Lease) (all []*os.File) {
+	for _, l := range leases {
+		if l != nil {
+			all = append(all, l.Files()...)
+		}
+	}
+	return all
+}
+
+// Limiter is a backend that shortens long leases.
+//
+// Deprecated: None of lockrun's does.
+type Limiter interface {
+	LongestTTL(ctx context.Context) (time.Duration, error)
+}
+
+// Fixed is a lease that cannot be renewed for another TTL.
+//
+// Deprecated: All of lockrun's can.
+type Fixed interface {
+	FixedTTL() bool
+}
+
+// AnyFixed reports whether one of the leases has a fixed TTL.
+//
+// Deprecated: None of lockrun's has.
+func AnyFixed(leases ...Lease) bool {
+	return slices.ContainsFunc(leases, func(l Lease) bool {
+		f, ok := l.(Fixed)
+		return ok && f.FixedTTL()
+	})
+}
+
+// Historian returns the innermost backend of those that have a method Historian.
+//
+// Deprecated: Use b.History.
+func Historian(b Backend) Backend {
+	for {
+		outer, ok := b.(interface{ Historian() Backend })
+		if !ok {
+			return b
+		}
+
+		inner := outer.Historian()
+		if inner == nil || inner == b {
+			return b
+		}
+		b = inner
+	}
+}
+
+// HasToken reports whether one of the states has the token.
+//
+// Deprecated: Use slices.ContainsFunc.
+func HasToken(states []State, token int64) bool {
+	return slices.ContainsFunc(states, func(s State) bool { return s.Token == token })
+}
+
+// OfSameRun returns the lease with the key and token of like, or else the only one of its process, or nil.
+//
+// Deprecated: Use slices.IndexFunc.
+func OfSameRun(states []State, like State) *State {
+	var ofProcess []*State
+	for i, s := range states {
+		switch {
+		case s.State != Held || s.Key != like.Key:
+		case s.Token == like.Token:
+			return &states[i]
+		case s.Holder == like.Holder && s.Host == like.Host && s.PID == like.PID:
+			ofProcess = append(ofProcess, &states[i])
+		}
+	}
+
+	if len(ofProcess) != 1 {
+		return nil
+	}
+	return ofProcess[0]
+}
+
+// GivingBack returns a short context that outlasts ctx.
+//
+// Deprecated: Use context.WithoutCancel.
+func GivingBack(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), min(700*time.Millisecond, timeout))
+}
+
+// Aside runs one function at a time in the background.
+//
+// Deprecated: Use a goroutine and sync.Mutex.TryLock.
+type Aside chan struct{}
+
+// NewAside returns an idle Aside.
+//
+// Deprecated: See Aside.
+func NewAside() Aside { return make(Aside, 1) }
+
+// Do starts f with a context that outlasts ctx, unless an earlier function still runs.
+func (a Aside) Do(ctx context.Context, timeout time.Duration, f func(context.Context)) {
+	select {
+	case a <- struct{}{}:
+	default:
+		return
+	}
+
+	go func() {
+		defer func() { <-a }()
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+		defer cancel()
+		f(ctx)
+	}()
+}
+
+// IsCertificate reports whether the server's certificate was refused.
+//
+// Deprecated: Use Unreachable, which also says what to do.
+func IsCertificate(err error) bool {
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.HostnameError)) ||
+		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError))
+}
+
+// NoTLS returns a *UsageError if the URL has a parameter that only makes sense with TLS.
+//
+// Deprecated: Use OptionalTLS.
+func (u *URL) NoTLS(remedy string) error {
+	for _, name := range []string{"ca", "cert", "key", "server_name"} {
+		if u.Param(name) != "" {
+			return u.wrong(name+" is given without TLS", remedy)
+		}
+	}
+	return nil
+}
+
+// Follower is a backend that reports records as they are written.
+//
+// Deprecated: None of lockrun's does. Call Backend.History with Query.Since.
+type Follower interface {
+	Follow(ctx context.Context, q Query, emit func(Record) error) error
+}
+
+// Walker is a backend that passes its history to f, one record at a time.
+//
+// Deprecated: None of lockrun's does. Call Backend.History for each key.
+type Walker interface {
+	Walk(ctx context.Context, q Query, f func(r *Record) error) error
+}

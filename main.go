@@ -67,6 +67,7 @@ type call struct {
 var verbs = map[string]func(*call) int{
 	"run":     doRun,
 	"crontab": doCrontab,
+	"migrate": doMigrate,
 	"status":  doStatus,
 	"history": doHistory,
 	"check":   doCheck,

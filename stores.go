@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -120,7 +121,12 @@ func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err err
 	if err != nil {
 		return nil, err
 	}
-	return lease.New(store, o), nil
+
+	b := lease.New(store, o)
+	if cfg.Verb != "migrate" && !cfg.Print { // a large old file takes longer than the timeout of the first request
+		lease.Upgrade(context.Background(), b)
+	}
+	return b, nil
 }
 
 // urlOf returns the store's URL, by default that of the embedded store.
@@ -137,7 +143,7 @@ func readOnlyVerb(cfg *config.Config) bool {
 	switch cfg.Verb {
 	case "status", "history", "logs", "check", "doctor", "serve", "metrics":
 		return true
-	case "init":
+	case "init", "migrate", "prune":
 		return cfg.Print
 	}
 	return false

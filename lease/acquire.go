@@ -122,7 +122,12 @@ func (a *acquisition) decide(ctx context.Context, d *document, at moment) error 
 		return err
 	}
 
-	warnings := []string{warning}
+	unmigrated, err := b.admit(ctx, d, r)
+	if err != nil {
+		return err
+	}
+
+	warnings := []string{warning, unmigrated}
 	if s, ok := b.store.(interface{ Warning() string }); ok {
 		warnings = append(warnings, s.Warning())
 	}
@@ -204,6 +209,9 @@ func (b *backend) Probe(ctx context.Context, r backends.Request) error {
 	return b.fail("look at the lease", b.change(ctx, r.Key, r.RunID, false, func(d *document, at moment) error {
 		if d.of(r.Owner, at) != nil {
 			return errSame
+		}
+		if err := cmp.Or(b.requireMigrated(ctx, d), d.Layout.doneEarly(r)); err != nil {
+			return err
 		}
 		if err := b.restoreCopied(ctx, d, r, at); err != nil {
 			return err

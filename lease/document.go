@@ -36,6 +36,7 @@ type document struct {
 	Swept   int64         `json:"swept,omitempty"`    // when all of the key's folders were last cleaned, in Unix time
 	Cursor  string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
 	Forgot  forgetting    `json:"forgot,omitzero"`
+	Layout  layoutNote    `json:"layout,omitzero"`
 	unknown unknown
 }
 

@@ -36,6 +36,7 @@ func (d *document) forget(at moment) {
 		Key:    d.Key,
 		Rev:    d.Rev,
 		Token:  d.Token,
+		Layout: layoutNote{Checked: d.Layout.Checked},
 		Log:    runLog{First: d.Log.Next + 1, Next: d.Log.Next + 1},
 		Forgot: forgetting{Rev: d.nextRev(at), At: at.early},
 	}
@@ -82,7 +83,7 @@ func (b *backend) void(ctx context.Context, key string) (known bool, err error) 
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 
-	err = b.change(ctx, key, "", false, func(d *document, at moment) error {
+	err = b.operate(ctx, key, func(d *document, at moment) error {
 		if d.gone() {
 			return errSame
 		}

@@ -33,6 +33,7 @@ type backend struct {
 	keep     backends.Keep    // the same with the defaults
 	timeout  time.Duration    // of an exchange while a run waits or cleans up
 	closed   atomic.Bool
+	layout   layoutState
 
 	mu      sync.Mutex
 	written map[string]view    // documents as this process wrote them last
@@ -80,7 +81,7 @@ func (b *backend) Name() string { return b.store.Name() }
 // Doctor runs the store's own checks, if it has any.
 func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	if d, ok := b.store.(backends.Doctor); ok {
-		return d.Doctor(ctx)
+		return append(d.Doctor(ctx), b.layoutChecks(ctx)...)
 	}
 	return nil
 }
@@ -112,7 +113,7 @@ func (b *backend) fail(op string, err error) error {
 
 func (b *backend) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
 	var got slot
-	err := b.change(ctx, key, "", false, func(d *document, at moment) error {
+	err := b.operate(ctx, key, func(d *document, at moment) error {
 		l, err := d.attach(token, at)
 		if err == nil {
 			got, err = *l, errSame
@@ -128,7 +129,7 @@ func (b *backend) Attach(ctx context.Context, key string, token int64) (backends
 }
 
 func (b *backend) Break(ctx context.Context, key string, token int64, by string) (broken []backends.State, err error) {
-	err = b.change(ctx, key, "", false, func(d *document, at moment) (err error) {
+	err = b.operate(ctx, key, func(d *document, at moment) (err error) {
 		broken, err = d.unlock(token, by, b.keep, at)
 		return err
 	})
@@ -139,7 +140,7 @@ func (b *backend) Pause(ctx context.Context, key string, p backends.Pause) error
 	if err := backends.CheckKey(key); err != nil {
 		return err
 	}
-	return b.fail("pause a key", b.change(ctx, key, "", false, func(d *document, at moment) error {
+	return b.fail("pause a key", b.operate(ctx, key, func(d *document, at moment) error {
 		if err := b.checkPauseRetention(p); err != nil {
 			return err
 		}
@@ -153,7 +154,7 @@ func (b *backend) Pause(ctx context.Context, key string, p backends.Pause) error
 }
 
 func (b *backend) Resume(ctx context.Context, key string) error {
-	return b.fail("resume a key", b.change(ctx, key, "", false, func(d *document, at moment) error { return d.resume(at) }))
+	return b.fail("resume a key", b.operate(ctx, key, func(d *document, at moment) error { return d.resume(at) }))
 }
 
 // ResumeBulk implements backends.BulkResumer.

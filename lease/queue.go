@@ -214,6 +214,10 @@ func (b *backend) position(ctx context.Context, d *document, w *waiter, at momen
 
 // queues returns the waiting runs by key, the next one first. It covers the keys whose escaped names begin with prefix.
 func (b *backend) queues(ctx context.Context, prefix string) (map[string][]backends.Queued, error) {
+	if err := b.open(ctx); err != nil {
+		return nil, err
+	}
+
 	all := map[string][]backends.Queued{}
 
 	for _, folder := range []string{"q/", "w/"} {

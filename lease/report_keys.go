@@ -93,6 +93,10 @@ func (r *reporter) keys(ctx context.Context) (keys []string, err error) {
 	}
 
 	names, err := r.names(ctx, KeyName(r.Prefix), "")
+	if err == nil && len(names) == 0 {
+		return nil, r.requireMigrated(ctx, &document{})
+	}
+
 	for _, name := range names {
 		key := keyIn(name)
 		if key != "" && KeyName(key) == name { // object stores also list folder markers
@@ -102,6 +106,13 @@ func (r *reporter) keys(ctx context.Context) (keys []string, err error) {
 	slices.Sort(keys) // escaping changes the order
 
 	return keys, err
+}
+
+// requireMigrated keeps a store that has only old data from looking empty.
+func (r *reporter) requireMigrated(ctx context.Context, d *document) error {
+	ctx, cancel := r.bound(ctx)
+	defer cancel()
+	return r.b.requireMigrated(ctx, d)
 }
 
 // snapshot is a key's document at one moment.
@@ -132,6 +143,13 @@ func sameRecord(a, b *backends.Record) bool {
 // still in a document that was read after its end.
 func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, error) {
 	all, err := r.documents(ctx, keys)
+	if len(r.Keys) > 0 {
+		for _, s := range all {
+			if err := r.requireMigrated(ctx, s.document); err != nil {
+				return nil, err
+			}
+		}
+	}
 
 	dead := map[string]bool{}
 	for _, s := range all {

@@ -24,7 +24,7 @@ func stopName(key string, token int64) string { return fmt.Sprintf("c/%s/%d", es
 // RequestStop implements backends.Stopper. It also asks holders that do not seem to obey: see terms.
 func (b *backend) RequestStop(ctx context.Context, key string, token int64, reason string) ([]backends.State, error) {
 	var holders []backends.State
-	err := b.change(ctx, key, "", false, func(d *document, at moment) error {
+	err := b.operate(ctx, key, func(d *document, at moment) error {
 		holders = slices.DeleteFunc(d.states(at), func(s backends.State) bool {
 			return s.State != backends.Held || s.Ended || token != 0 && s.Token != token
 		})

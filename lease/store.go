@@ -19,6 +19,7 @@ import (
 //
 //	c/KEY/TOKEN         a request to stop
 //	h/KEY/N             a page of its log
+//	m/...               what a migration has done
 //	o/KEY/TIME-TOKEN    what a run printed
 //	q/KEY/TICKET-OWNER  a place in the queue
 //	r/KEY/PERIOD/HASH   an archived run id
@@ -90,7 +91,15 @@ func (b *backend) blur() time.Duration {
 	return 0
 }
 
+// open comes before each read.
 func (b *backend) open(ctx context.Context) error {
+	if err := b.usable(ctx); err != nil {
+		return err
+	}
+	return b.upgrade(ctx)
+}
+
+func (b *backend) usable(ctx context.Context) error {
 	if b.closed.Load() {
 		return errors.New("it is closed")
 	}
@@ -237,7 +246,7 @@ func (b *backend) start(ctx context.Context, key, runID string, remember bool) (
 	v, ok := b.written[KeyName(key)]
 	b.mu.Unlock()
 	if ok && remember {
-		return v, b.open(ctx)
+		return v, b.usable(ctx)
 	}
 	return b.read(ctx, key, runID)
 }

@@ -30,6 +30,7 @@ func (d *document) visit(tree object, f visitor) {
 	f(reflect.TypeFor[runLog](), &d.Log.unknown, member(tree, "log"))
 	f(reflect.TypeFor[queueNote](), &d.Queue.unknown, member(tree, "queue"))
 	f(reflect.TypeFor[forgetting](), &d.Forgot.unknown, member(tree, "forgot"))
+	f(reflect.TypeFor[layoutNote](), &d.Layout.unknown, member(tree, "layout"))
 
 	if d.Pause != nil {
 		f(reflect.TypeFor[pause](), &d.Pause.unknown, member(tree, "pause"))

@@ -93,7 +93,7 @@ type fetchAnswer struct {
 		Aborted            []struct {
 			Producer, Offset int64 `kafka:"min=v10,max=v10"`
 		} `kafka:"min=v10,max=v10"`
-		Records protocol.RecordSet `kafka:"min=v10,max=v10"`
+		Records []byte `kafka:"min=v10,max=v10"`
 	}] `kafka:"min=v10,max=v10"`
 }
 

@@ -16,6 +16,7 @@ type record struct {
 	name string // "": it changes nothing
 	data []byte // nil: the document was deleted
 	mark
+	oldFields
 
 	settled bool  // Index is as of the record itself, and
 	doc     int64 // this is the last change of this name that counts
@@ -56,6 +57,9 @@ type view struct {
 	start, end int64 // of the log
 	have       map[int64]*record
 	missing    []int64
+
+	gap    span // a migration has found no change from there up to, and not including, its end
+	buried bool // root has given up under the records of layout 0
 }
 
 // keep adds the records of an answer.
@@ -142,10 +146,24 @@ func (v *view) dead(index map[fork]branch, level int) bool {
 
 // root returns the last valid record. Its index leads to all others.
 func (v *view) root() *record {
-	for at := v.end - 1; at >= v.start; at-- {
-		if r := v.get(at); r != nil && v.valid(r) {
+	for at, old := v.end-1, 0; at >= v.start; at-- {
+		if v.gap.from <= at && at < v.gap.to {
+			at = v.gap.from
+			continue
+		}
+
+		r := v.get(at)
+		if r != nil && v.valid(r) {
 			return v.settle(at)
 		}
+		if r != nil && r.old {
+			old++
+		}
+		if old > mostOldRecords {
+			v.buried = true
+			break
+		}
+
 		if len(v.missing) > 0 {
 			for i := at - 1; i > at-32; i-- { // which will be asked for next
 				v.get(i)

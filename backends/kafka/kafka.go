@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/layout0"
 )
 
 // Store is a backends.Store. It remembers what it has read.
@@ -98,7 +99,7 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 		return now, err
 	}
 	if last != nil && !slices.ContainsFunc(a.found, func(r *record) bool { return r.at == last.at && r.ID == last.ID }) {
-		v.have = map[int64]*record{}
+		v.have, v.gap = map[int64]*record{}, span{}
 	}
 	if write != nil {
 		s.clock, s.wrote = a.now, time.Now()
@@ -111,8 +112,12 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 // find calls f, and fetches the records that f missed, until it misses none.
 func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	for v := &s.view; ; {
-		v.missing = nil
-		if f(v); len(v.missing) == 0 {
+		v.missing, v.buried = nil, false
+		f(v)
+		if v.buried {
+			return layout0.ErrUnmigrated
+		}
+		if len(v.missing) == 0 {
 			return nil
 		}
 		slices.Sort(v.missing)

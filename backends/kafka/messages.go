@@ -1,7 +1,9 @@
 package kafka
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -13,6 +15,7 @@ import (
 	"github.com/segmentio/kafka-go/protocol"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/layout0/ledger"
 )
 
 // read keeps what an answer says, or returns the refusal in it.
@@ -33,7 +36,7 @@ func (l *link) read(a protocol.Message) (err error) {
 		}
 	case *fetchAnswer:
 		p := a.Topics[0].Partitions[0]
-		c, l.start, l.end, l.found = p.Code, p.Start, p.End, append(l.found, unpack(p.Records)...)
+		c, l.start, l.end, l.found = p.Code, p.Start, p.End, append(l.found, unpackBatches(p.Records)...)
 	case *offsetsAnswer:
 		l.edges = append(l.edges, a.Topics[0].Partitions[0].Offset)
 	case *metadataAnswer:
@@ -43,7 +46,7 @@ func (l *link) read(a protocol.Message) (err error) {
 		}
 		l.cluster, l.partitions = a.Cluster, a.Topics[0].Partitions
 		for _, p := range l.partitions {
-			if p.Index == 0 {
+			if p.Index == l.number {
 				l.partition = p
 			}
 		}
@@ -72,7 +75,7 @@ func (l *link) read(a protocol.Message) (err error) {
 // about returns the requests for the topic's brokers, offsets and settings.
 func (l *link) about() []protocol.Message {
 	edgeAt := func(which int64) protocol.Message {
-		return &offsetsRequest{Replica: -1, Topics: inTopic(l.topic, edge{Time: which})}
+		return &offsetsRequest{Replica: -1, Topics: inTopic(l.topic, edge{Partition: l.number, Time: which})}
 	}
 	s := resource{Type: 2, Name: l.topic, Names: []string{"max.message.bytes"}}
 	for _, c := range settings(0, 0) {
@@ -95,7 +98,7 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	var fetches []protocol.Message
 	for _, s := range read {
 		most := int32(min(s.to-s.from, 32))<<11 + 1 // not more, since kafka-go takes 64 KB of memory for each record
-		fetch := l.fetch(0, s.from, most)
+		fetch := l.fetch(l.number, s.from, most)
 		fetch.MaxWait = int32(s.wait.Milliseconds())
 		fetches = append(fetches, fetch)
 	}
@@ -118,7 +121,7 @@ func (l *link) fetch(partition int32, offset int64, maxBytes int32) *fetchReques
 // one round trip. Redpanda may serve a fetch before the record is replicated.
 func (l *link) produce(ctx context.Context, write *record, fetches []protocol.Message) (answer, error) {
 	set := protocol.RecordSet{Version: 2, Attributes: protocol.Gzip, Records: &packer{record: write}}
-	request := &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Records: set})}
+	request := &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Partition: l.number, Records: set})}
 
 	err := l.ask(ctx, append([]protocol.Message{request}, fetches...)...)
 	now, offset := l.now, l.appended
@@ -154,6 +157,39 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 	return p, err
 }
 
+// batchHeader begins a batch of records. kafka-go does not pass on the time that the broker has put there.
+type batchHeader struct {
+	Offset int64
+	Length int32 // of all that follows
+	Epoch  int32 // of the leader
+	_      [19]byte
+	Time   int64 // in milliseconds
+}
+
+// unpackBatches reads whole batches. The last one of an answer may be cut off.
+func unpackBatches(data []byte) (all []*record) {
+	for {
+		var header batchHeader
+		_, err := binary.Decode(data, binary.BigEndian, &header)
+		size := 12 + int(header.Length)
+		if err != nil || size <= 12 || size > len(data) {
+			return all
+		}
+
+		var set protocol.RecordSet
+		sized := append(binary.BigEndian.AppendUint32(nil, uint32(size)), data[:size]...)
+		if _, err := set.ReadFrom(bytes.NewBuffer(sized)); err != nil {
+			return all
+		}
+
+		for _, r := range unpack(set) {
+			r.appended, r.epoch = header.Time, header.Epoch
+			all = append(all, r)
+		}
+		data = data[size:]
+	}
+}
+
 func unpack(set protocol.RecordSet) (all []*record) {
 	for set.Records != nil {
 		p, err := set.Records.ReadRecord()
@@ -161,8 +197,13 @@ func unpack(set protocol.RecordSet) (all []*record) {
 			break
 		}
 		r, key := &record{at: p.Offset, time: p.Time, data: bytesOf(p.Value)}, bytesOf(p.Key)
+		r.old = ledger.IsRequest(key, r.data)
 		for _, h := range p.Headers {
-			if h.Key == "lockrun" && json.Unmarshal(h.Value, &r.mark) == nil {
+			switch {
+			case h.Key != "lockrun":
+			case r.old:
+				r.oldHeader = h.Value
+			case json.Unmarshal(h.Value, &r.mark) == nil:
 				r.name = string(key)
 			}
 		}

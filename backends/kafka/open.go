@@ -16,6 +16,7 @@ import (
 // target is what the URL and the options say. All links of a store share what its pointers point to.
 type target struct {
 	name, topic string
+	number      int32 // of the partition; only a migration reads another than 0
 	clientID    string
 	brokers     []string
 	account     *account // nil: no login

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/layout0"
 )
 
 // The result codes of SQLite that we handle.
@@ -48,6 +49,9 @@ func (s *Store) explain(err error) error {
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if there is enough, see the kernel's log for the disk", false
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
+			if version, _ := oldVersion(s.c); version == unmigrated {
+				return layout0.ErrUnmigrated
+			}
 			e.Err = whyNoTable(s.c)
 		}
 		e.Remedy = "name another file; if this one was lockrun's, " + restore

@@ -36,20 +36,26 @@ func DefaultPath(getenv func(string) string, uid int) (string, error) {
 // answer is what an operation finds.
 type answer struct {
 	items []backends.Item
+	rows  [][]string
 	now   time.Time
 }
 
 type operation func(c *conn, a *answer) error
 
-// do runs f in its turn. f gets its own goroutine, because a hanging disk ignores contexts. In that case do returns, and f keeps
-// the turn until it finishes.
+// do runs f on the open file.
 func (s *Store) do(ctx context.Context, f operation) (answer, error) {
+	return s.inTurn(ctx, func(a *answer) error { return s.attempt(ctx, f, a) })
+}
+
+// inTurn gives f its own goroutine, because a hanging disk ignores contexts. In that case inTurn returns, and f keeps
+// the turn until it finishes.
+func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, error) {
 	var a answer
 	done := make(chan error, 1)
 	select {
 	case s.turn <- struct{}{}:
 		go func() {
-			err := s.attempt(ctx, f, &a)
+			err := f(&a)
 			<-s.turn
 			done <- err
 		}()
@@ -83,7 +89,7 @@ func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 		}
 		err = nil
 	}
-	if s.frozen {
+	if s.frozen && s.preview == "" {
 		s.disconnect()
 	}
 	return err
@@ -174,7 +180,7 @@ func (s *Store) disconnect() {
 		}
 		_ = s.c.Close()
 	}
-	s.c = nil
+	s.c, s.preview = nil, ""
 }
 
 // create makes the database under another name first, so that nobody ever sees half of it. What group and others may do in its folder

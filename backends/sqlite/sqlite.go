@@ -28,8 +28,9 @@ import (
 
 // The name of the table has its version, so nobody has to ask for it. A table with another one belongs to another lockrun.
 const (
-	table  = "lockrun1"
-	schema = "CREATE TABLE IF NOT EXISTS " + table + " (name TEXT PRIMARY KEY, version TEXT NOT NULL, data BLOB NOT NULL) STRICT"
+	table   = "lockrun1"
+	columns = " (name TEXT PRIMARY KEY, version TEXT NOT NULL, data BLOB NOT NULL) STRICT"
+	schema  = "CREATE TABLE IF NOT EXISTS " + table + columns
 )
 
 // longLog is how long the write-ahead log may be when a run ends.
@@ -43,6 +44,7 @@ type Store struct {
 	c        *conn         // nil: there is no file, or it has not been opened
 	ino      uint64        // of the file that c has open
 	frozen   bool          // this user may not make the missing -wal, so c reads a file that nobody changes, for one operation
+	preview  string        // the data_version that c's temporary table was copied at, if it has one; see layout0.go
 }
 
 var (
@@ -211,29 +213,50 @@ func (s *Store) Close() error {
 // conn is one connection. The drivers are used below database/sql, because its pool would double the cost of a run.
 type conn struct{ driver.Conn }
 
-// query runs a statement that returns documents, or nothing. Without a file there are none. The drivers get no context: they
-// would start a goroutine for it, and no statement here waits for a lock.
+// query runs a statement that returns documents, or nothing.
 func (c *conn) query(text string, args ...any) (all []backends.Item, err error) {
+	rows, err := c.rows(text, args...)
+	for _, row := range rows {
+		var is [3]string
+		copy(is[:], row)
+		all = append(all, backends.Item{Name: is[0], Version: is[1], Data: []byte(is[2])})
+	}
+	return all, err
+}
+
+// rows runs a statement. Without a file it returns nothing. The drivers get no context: they would start a goroutine for
+// it, and no statement here waits for a lock.
+func (c *conn) rows(text string, args ...any) (all [][]string, err error) {
 	if c == nil {
 		return nil, nil
 	}
-	values := make([]driver.NamedValue, len(args))
+
+	named := make([]driver.NamedValue, len(args))
 	for i, a := range args {
-		values[i] = driver.NamedValue{Ordinal: i + 1, Value: a}
+		named[i] = driver.NamedValue{Ordinal: i + 1, Value: a}
 	}
-	rows, err := c.Conn.(driver.QueryerContext).QueryContext(context.Background(), text, values)
+	rows, err := c.Conn.(driver.QueryerContext).QueryContext(context.Background(), text, named)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
-	row := make([]driver.Value, 3)
-	for err = rows.Next(row[:len(rows.Columns())]); err == nil; err = rows.Next(row[:len(rows.Columns())]) {
-		all = append(all, backends.Item{Name: asText(row[0]), Version: asText(row[1]), Data: []byte(asText(row[2]))})
+
+	values := make([]driver.Value, len(rows.Columns()))
+	for {
+		err := rows.Next(values)
+		if err == io.EOF {
+			return all, nil
+		}
+		if err != nil {
+			return all, err
+		}
+
+		row := make([]string, len(values))
+		for i, v := range values {
+			row[i] = asText(v)
+		}
+		all = append(all, row)
 	}
-	if err == io.EOF {
-		err = nil
-	}
-	return all, err
 }
 
 func asText(v driver.Value) string {

@@ -36,7 +36,7 @@ func Of(s backends.Store, timeout time.Duration) Source {
 	return nil
 }
 
-// Source is the old data of one store, for one goroutine. Only Fence writes.
+// Source is the old data of one store, for one goroutine. It never removes any of it.
 type Source interface {
 	// Found reports whether the old release has used the store. It is quick, and needs no more rights than a run.
 	Found(ctx context.Context) (bool, error)
@@ -65,19 +65,23 @@ type Embedded interface {
 	Preview() bool
 }
 
-// Staged is a Source that occupies the place of today's documents. Until Publish, its store answers [ErrUnmigrated].
+// Staged is a Source that occupies the place of today's documents. Until Finish, its store answers [ErrUnmigrated].
 type Staged interface {
+	Finisher
+
 	// Stage returns the store to merge into. The caller does not close it.
 	Stage(ctx context.Context) (backends.Store, error)
+}
 
-	// Publish puts that store in its place.
-	Publish(ctx context.Context) error
+// Finisher is a Source with a last step, after all of it was merged into its own store. The step may be repeated.
+type Finisher interface {
+	Finish(ctx context.Context) error
 }
 
 // KeyFencer is a Source whose Fence covers only the keys that exist.
 type KeyFencer interface {
-	// FenceKey covers one more. It returns ErrUnmigrated if the old release has begun to use that key.
-	FenceKey(ctx context.Context, key string) error
+	// FenceKey covers one more, unless the old release has used it. It returns the key's state after that.
+	FenceKey(ctx context.Context, key string) (Key, error)
 }
 
 // Key is the state of one key.
@@ -124,6 +128,9 @@ type Mark struct {
 	At       time.Time // of the last change
 	Done     time.Time // zero unless it has succeeded
 }
+
+// Used reports whether the key has ever been granted, or is paused.
+func (k Key) Used() bool { return k.Token > 0 || k.Pause != nil }
 
 // Held names a job of the old release that has the key. It returns nil if there is none.
 func (k Key) Held() *backends.HeldError {

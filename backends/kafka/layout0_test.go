@@ -1,0 +1,20 @@
+package kafka
+
+import "testing"
+
+func TestAChangeUnderManyOldRecords(t *testing.T) {
+	change := &record{name: "k/a", data: []byte("{}"), mark: mark{ID: "id", Was: -1}}
+	v := view{end: mostOldRecords + 2, have: map[int64]*record{0: change}}
+	for at := int64(1); at < v.end; at++ {
+		v.have[at] = &record{at: at, oldFields: oldFields{old: true}}
+	}
+
+	if v.root() != nil || !v.buried {
+		t.Error("a run searches through all old records")
+	}
+
+	v.gap, v.buried = span{from: 1, to: v.end}, false
+	if v.root() != change || v.buried {
+		t.Error("a migration does not find the change before them")
+	}
+}

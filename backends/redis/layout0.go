@@ -1,0 +1,223 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/layout0"
+)
+
+// oldKeys is layout 0. It spreads the keys over 256 tags. After PREFIX{xx}: come
+//
+//	keys        a set of the tag's keys
+//	lease:KEY   a hash with token, starts, pause and slots
+//	runs:KEY    a sorted set of records; skips:KEY is a list of them
+//	done:KEY    a sorted set of run ids by the time of success; tries:KEY has their attempts
+type oldKeys struct {
+	store   *Store
+	timeout time.Duration
+}
+
+const oldTags = 256
+
+// fenceScript moves a set of keys aside, and puts a string in its place. Each grant and pause of the old release adds
+// to that set first, and now fails. Renewals and releases do not. It needs only rights that one of the releases needs.
+const fenceScript = `if type(redis.pcall('GET', KEYS[1])) == 'string' then return 0 end
+for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do redis.call('SADD', KEYS[2], key) end
+redis.call('SET', KEYS[1], 'migrated: upgrade lockrun')
+return 1`
+
+// Layout0 is for lockrun migrate.
+func (s *Store) Layout0(timeout time.Duration) layout0.Source {
+	if strings.ContainsAny(s.prefix, "{}") { // which the old release refused
+		return nil
+	}
+	return &oldKeys{store: s, timeout: timeout}
+}
+
+func oldTag(key string) int {
+	h := fnv.New32a()
+	h.Write([]byte(key))
+	sum := h.Sum32()
+	return int((sum ^ sum>>8 ^ sum>>16 ^ sum>>24) % oldTags)
+}
+
+func (o *oldKeys) at(tag int, name string) string {
+	return fmt.Sprintf("%s{%02x}:%s", o.store.prefix, tag, name)
+}
+
+func (o *oldKeys) do(ctx context.Context, tag int, commands ...[]any) ([]any, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+
+	if o.store.kind == "cluster" {
+		return o.store.do(ctx, fmt.Sprintf("{%02x}", tag), commands...)
+	}
+	return o.store.do(ctx, "", commands...)
+}
+
+// onAllTags sends a command about this name of each tag. A refusal is an error in the place of its answer.
+func (o *oldKeys) onAllTags(ctx context.Context, command, name string) ([]any, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+
+	commands := make([][]any, oldTags)
+	for tag := range commands {
+		commands[tag] = []any{command, o.at(tag, name)}
+	}
+	return o.store.doSpread(ctx, commands...)
+}
+
+// Found asks with one EXISTS if it can. A cluster cannot, and elsewhere a run needs no right to that command.
+func (o *oldKeys) Found(ctx context.Context) (bool, error) {
+	if o.store.kind != "cluster" {
+		exists := []any{"EXISTS"}
+		for tag := range oldTags {
+			exists = append(exists, o.at(tag, "keys"))
+		}
+
+		got, err := o.do(ctx, 0, exists)
+		if !refused(err, "NOPERM") && !refused(err, "CROSSSLOT") {
+			return err == nil && got[0] != int64(0), err
+		}
+	}
+
+	got, err := o.onAllTags(ctx, "GET", "keys")
+	for _, answer := range got {
+		switch no, failed := answer.(error); {
+		case answer == nil, refused(no, "NOPERM"): // a user who is confined to some keys
+		case !failed, refused(no, "WRONGTYPE"):
+			return true, nil
+		default:
+			err = no
+		}
+	}
+	return false, err
+}
+
+func (o *oldKeys) Fence(ctx context.Context) error {
+	return backends.Each(oldTags, func(tag int) error {
+		_, err := o.do(ctx, tag, []any{"EVAL", fenceScript, "2", o.at(tag, "keys"), o.at(tag, "keys-fenced")})
+		return err
+	})
+}
+
+func (o *oldKeys) Keys(ctx context.Context) ([]layout0.Key, error) {
+	found, err := o.Found(ctx)
+	if !found {
+		return nil, err
+	}
+
+	byTag := make([][]layout0.Key, oldTags)
+	err = backends.Each(oldTags, func(tag int) (err error) {
+		byTag[tag], err = o.keysOf(ctx, tag)
+		return err
+	})
+	return slices.Concat(byTag...), err
+}
+
+func (o *oldKeys) keysOf(ctx context.Context, tag int) (all []layout0.Key, err error) {
+	got, err := o.do(ctx, tag, []any{"SMEMBERS", o.at(tag, "keys")})
+	if refused(err, "WRONGTYPE") {
+		got, err = o.do(ctx, tag, []any{"SMEMBERS", o.at(tag, "keys-fenced")})
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	for names := range slices.Chunk(oldTexts(got[0]), layout0.Batch) {
+		commands := [][]any{{"TIME"}}
+		for _, name := range names {
+			commands = append(commands, []any{"HGETALL", o.at(tag, "lease:"+name)})
+		}
+		got, err := o.do(ctx, tag, commands...)
+		if err != nil {
+			return nil, err
+		}
+		now, err := clock(got[0])
+		if err != nil {
+			return nil, err
+		}
+
+		for i, name := range names {
+			k, ok := oldKey(name, oldTexts(got[i+1]), now)
+			if !ok {
+				return nil, layout0.Damaged(fmt.Sprintf("the hash %q", o.at(tag, "lease:"+name)))
+			}
+			all = append(all, k)
+		}
+	}
+	return all, nil
+}
+
+func oldTexts(answer any) (all []string) {
+	list, _ := answer.([]any)
+	for _, text := range list {
+		all = append(all, fmt.Sprint(text))
+	}
+	return all
+}
+
+// walk passes a list or sorted set of a key to each, page by page.
+func (o *oldKeys) walk(ctx context.Context, command, kind, key string, each func([]string) error, options ...any) error {
+	tag := oldTag(key)
+	for first := 0; ; first += layout0.Batch {
+		words := []any{command, o.at(tag, kind+key), first, first + layout0.Batch - 1}
+		got, err := o.do(ctx, tag, append(words, options...))
+		if err != nil {
+			return err
+		}
+
+		page := oldTexts(got[0])
+		err = each(page)
+		if err != nil || len(page) < layout0.Batch {
+			return err
+		}
+	}
+}
+
+func (o *oldKeys) Records(ctx context.Context, key string) (all []layout0.Record, err error) {
+	add := func(page []string) error {
+		for _, text := range page {
+			r, ok := oldRecord(key, text)
+			if !ok {
+				return layout0.Damaged(fmt.Sprintf("the record %.40q of %q", text, key))
+			}
+			all = append(all, r)
+		}
+		return nil
+	}
+
+	if err := o.walk(ctx, "ZRANGE", "runs:", key, add); err != nil {
+		return nil, err
+	}
+	err = o.walk(ctx, "LRANGE", "skips:", key, add)
+	return all, err
+}
+
+func (o *oldKeys) Marks(ctx context.Context, key string, each func([]layout0.Mark) error) error {
+	read := func(kind string, mark func(id string, score int64) layout0.Mark) error {
+		return o.walk(ctx, "ZRANGE", kind, key, func(page []string) error {
+			var marks []layout0.Mark
+			for i := 0; i+1 < len(page); i += 2 {
+				marks = append(marks, mark(page[i], oldScore(page[i+1])))
+			}
+			return each(marks)
+		}, "WITHSCORES")
+	}
+
+	err := read("done:", func(id string, at int64) layout0.Mark {
+		return layout0.Mark{RunID: id, Attempts: 1, At: layout0.Micros(at), Done: layout0.Micros(at)}
+	})
+	if err != nil {
+		return err
+	}
+	return read("tries:", func(id string, score int64) layout0.Mark { // seconds, and 20 bits of attempts
+		return layout0.Mark{RunID: id, Attempts: int(score % (1 << 20)), At: time.Unix(score>>20, 0).UTC()}
+	})
+}

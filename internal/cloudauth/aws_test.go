@@ -133,6 +133,16 @@ func TestAWSCredentials(t *testing.T) {
 	}
 }
 
+// Only a child of lockrun itself is killed when its time is up.
+func TestCredentialProcessReplacesTheShell(t *testing.T) {
+	line := credentialProcess("sh " + file(t, `echo '{"AccessKeyId":"'$PPID'"}'`))
+
+	keys, err := line.Retrieve(t.Context())
+	if err != nil || keys.AccessKeyID != fmt.Sprint(os.Getpid()) {
+		t.Errorf("its parent is %s, %v", keys.AccessKeyID, err)
+	}
+}
+
 func TestAWSEndpoints(t *testing.T) {
 	setenv(t, "AWS_REGION=r AWS_CONFIG_FILE="+file(t, profiles))
 

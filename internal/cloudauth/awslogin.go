@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"time"
 
@@ -157,10 +158,20 @@ func processChain(base aws.Config, profile *config.SharedConfig) aws.Credentials
 // credentialProcess is a shell line that prints credentials.
 type credentialProcess string
 
+// script lets a single program replace the shell. Killing only the shell would leave a stuck program behind.
+func (line credentialProcess) script() string {
+	program, _, _ := strings.Cut(string(line), " ")
+	if _, err := exec.LookPath(program); err != nil || strings.ContainsAny(string(line), ";&|\n") {
+		return string(line)
+	}
+
+	return "exec " + string(line)
+}
+
 func (line credentialProcess) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	const what = "the credential_process of the AWS profile"
 
-	out, err := runProgram(ctx, nil, "sh", "-c", string(line))
+	out, err := runProgram(ctx, nil, "sh", "-c", line.script())
 	if err != nil {
 		return aws.Credentials{}, failure(what+" failed: "+err.Error(), "run it by hand", true)
 	}

@@ -32,6 +32,8 @@ func TestStore(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 	t.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)
+	weed := testserver.StartSeaweedFS(t)
+
 	for scheme, c := range clouds {
 		t.Run(scheme, func(t *testing.T) {
 			server := testserver.StartCloud(t, scheme)
@@ -51,9 +53,12 @@ func TestStore(t *testing.T) {
 			testFaults(t, server, at(server.Addr(), "faults"))
 		})
 	}
+
+	t.Run("SeaweedFS", func(t *testing.T) { testSeaweedFS(t, weed) })
 }
 
-func TestSeaweedFS(t *testing.T) {
+func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	profile := filepath.Join(t.TempDir(), "credentials")
 	setSecret := func(secret string) {
 		check(t, os.WriteFile(profile, []byte("[default]\naws_access_key_id=id\naws_secret_access_key="+secret), 0o600))
@@ -61,7 +66,6 @@ func TestSeaweedFS(t *testing.T) {
 	setSecret("secret")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", profile)
 
-	server := testserver.StartSeaweedFS(t)
 	at := func(prefix string) string { return "s3://jobs/" + prefix + "?endpoint=http://" + server.Addr() }
 	s := driver.Init(t, at("a%20b+%C3%BC=c"))
 	held := backendtest.Acquire(t, s, "ü +x")

@@ -42,6 +42,7 @@ func StartCloud(t TB, scheme string) *Cloud {
 const AzureKey = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 
 // StartSeaweedFS starts a real S3 server, which checks signatures. Its access key is "id", and the secret "secret".
+// It delays writes for its first 15 seconds, so start it early.
 func StartSeaweedFS(t TB) *Cloud {
 	t.Helper()
 	weed := fetched(t, "weed") + "/env/bin/weed"
@@ -53,7 +54,6 @@ func StartSeaweedFS(t TB) *Cloud {
 		"-master.peers=none", "-master.telemetry=false", "-master.volumeSizeLimitMB=16", "-volume.max=100",
 		"-filer.localSocket=" + c.dir + "/filer.sock", "-s3.localSocket=" + c.dir + "/s3.sock",
 		"-s3", "-s3.config=" + users, "-s3.port.iceberg=0", fmt.Sprint("-s3.port=", c.port)}
-	c.env = []string{"WEED_MASTER_VOLUME_GROWTH_COPY_1=1"} // a new master delays each further volume by 10 s
 
 	for _, part := range []string{"master", "volume", "filer", "s3"} {
 		if part != "s3" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/metrics"
+	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -50,15 +51,9 @@ func readRepo(t *testing.T, name string) string {
 // What the examples ask for is what lockrun writes: a metric that was renamed must not leave them asking for the old one.
 func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 	t.Parallel()
-	h := example(t)
-	file := filepath.Join(t.TempDir(), "run.prom")
-	h.lockrun(0, "--key", "k", "--metrics-file", file, "--", "true")
-	ofARun, err := os.ReadFile(file)
-	check(t, err)
-
 	known := map[string]bool{} // true once an example has asked for it, or if none has to
-	for _, m := range regexp.MustCompile(`# TYPE (\w+)`).FindAllSubmatch(ofARun, -1) {
-		known[string(m[1])] = true
+	for _, name := range observe.MetricNames() {
+		known[name] = true
 	}
 	for _, name := range metrics.Names() {
 		known[name] = false

@@ -96,13 +96,18 @@ func posixZone(rule string) *time.Location {
 func hostZone() (*time.Location, error) {
 	tz := strings.TrimPrefix(os.Getenv("TZ"), ":")
 
-	_, err := time.LoadLocation(tz)
+	if tz == "" {
+		return time.Local, nil
+	}
+
+	// time.Local will not do: a library may have loaded it before the embedded zone database was there.
+	loc, err := time.LoadLocation(tz)
 	if filepath.IsAbs(tz) {
 		data, _ := os.ReadFile(tz) // no data is rejected too
-		_, err = time.LoadLocationFromTZData(tz, data)
+		loc, err = time.LoadLocationFromTZData(tz, data)
 	}
 	if err == nil {
-		return time.Local, nil
+		return loc, nil
 	}
 
 	if loc := posixZone(tz); loc != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/caught"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -32,15 +33,9 @@ type claim struct {
 	outage  error            // why the run has the fallback's lease, or none
 }
 
-// withClaim catches signals before it calls do, so that none is missed while the store is asked.
-func (c *call) withClaim(do func(*claim) int) int {
-	signals, err := catchSignals()
-	if err != nil {
-		c.ui.Err("%v", err)
-		return exitAs(c.cfg, codeInternal)
-	}
-
-	return do(&claim{call: *c, signals: signals, req: newRequest(c.cfg)})
+// newClaim catches signals from now on, so that none is missed while the store is asked.
+func newClaim(c *call) *claim {
+	return &claim{call: *c, signals: &signals{Signals: supervise.Listen()}, req: newRequest(c.cfg)}
 }
 
 // newRequest returns a request with a new owner.

@@ -90,7 +90,7 @@ func minderMain(std IO) error {
 	_ = os.Chdir("/") // so that it keeps no file system busy
 
 	c := &call{cfg: &o.Config, io: std, ui: newUI(&o.Config, std.Err), open: openBackend}
-	code := c.withClaim(func(c *claim) int { return mind(c, orders, o.ScriptStart) })
+	code := mind(newClaim(c), orders, o.ScriptStart)
 
 	c.ui.Flush()
 	process.Answer(minderAnswer{Code: code}) // only read if there was no token

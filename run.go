@@ -28,18 +28,16 @@ func doRun(c *call) int {
 	starter := new(supervise.Starter)
 	starter.PrepareIfIdle() // the guard starts while the store is asked
 
-	return c.withClaim(func(claim *claim) int {
-		r := &runner{claim: claim, starter: starter}
-		r.onWait = r.prepare
-		r.observers = observe.New(r.cfg, r.ui, r.environment)
-		logUnprotected(r.ui)
+	r := &runner{claim: newClaim(c), starter: starter}
+	r.onWait = r.prepare
+	r.observers = observe.New(r.cfg, r.ui, r.environment)
+	logUnprotected(r.ui)
 
-		e := r.run()
+	e := r.run()
 
-		r.report(e, r.observers)
-		r.output.Flush(r.signals.Signals, e.cutShort)
-		return e.exitCode(r.cfg)
-	})
+	r.report(e, r.observers)
+	r.output.Flush(r.signals.Signals, e.cutShort)
+	return e.exitCode(r.cfg)
 }
 
 // run goes through the steps of a run: find the command, take the lease, keep it, run the job, release the lease.

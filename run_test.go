@@ -162,7 +162,7 @@ func holding(t *testing.T, open opener, options string) *claim {
 	t.Helper()
 
 	cfg, problems := config.Read(strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
-	c := &claim{call: call{cfg: cfg, ui: newUI(cfg, nil), open: open}, signals: must(catchSignals()), req: newRequest(cfg)}
+	c := newClaim(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
 	if err := c.acquire(); err != nil || len(problems) > 0 {
 		t.Fatal(err, problems)
 	}

@@ -13,24 +13,22 @@ import (
 )
 
 // doAcquire takes a lease for a shell script and prints its token.
-func doAcquire(c *call) int {
+func doAcquire(invocation *call) int {
+	c := newClaim(invocation)
 	if c.cfg.WhilePID != 0 {
-		return c.withClaim(startMinder)
+		return startMinder(c)
+	}
+	defer c.close()
+
+	if err := c.acquire(); err != nil {
+		return refuseScript(c, err)
 	}
 
-	return c.withClaim(func(c *claim) int {
-		defer c.close()
-
-		if err := c.acquire(); err != nil {
-			return refuseScript(c, err)
-		}
-
-		code := c.printToken(c.lease.Token)
-		if code != codeOK {
-			_ = c.lease.Abandon() // without the token, nobody could release it
-		}
-		return code
-	})
+	code := c.printToken(c.lease.Token)
+	if code != codeOK {
+		_ = c.lease.Abandon() // without the token, nobody could release it
+	}
+	return code
 }
 
 // refuseScript ends an acquire that did not get the lease.

@@ -15,11 +15,6 @@ type signals struct {
 	hurried bool // one has arrived after the job's end
 }
 
-func catchSignals() (*signals, error) {
-	s, err := supervise.Listen()
-	return &signals{Signals: s}, err
-}
-
 // interrupted is the error of a run that a signal ended before it had the lease.
 type interrupted syscall.Signal
 

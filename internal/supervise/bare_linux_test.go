@@ -55,7 +55,7 @@ func TestPIDOneReaps(t *testing.T) {
 	if delegated(t, unshare(t, `--pid --fork --mount-proc sh -c 'trap "" CHLD; exec "$@"' sh`)) {
 		return
 	}
-	signals, j := must(Listen()), shell(`for i in $(seq 30); do (sleep 0.0$((i % 9)) &); done; exit 5`)
+	signals, j := Listen(), shell(`for i in $(seq 30); do (sleep 0.0$((i % 9)) &); done; exit 5`)
 	j.Descendants = Wait
 	for range 4 {
 		wantExit(t, must(Start(j, signals, nil)), 5)

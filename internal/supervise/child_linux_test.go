@@ -26,7 +26,7 @@ func TestEveryExitCodeAndSignal(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	signals := must(Listen())
+	signals := Listen()
 	for n := range 256 {
 		wantExit(t, must(Start(shell(fmt.Sprint("exit ", n)), signals, nil)), n)
 	}
@@ -105,7 +105,7 @@ func TestStatusOfOthersIsNotStolen(t *testing.T) {
 	}
 	j := shell("until test -e done; do (setsid true &); sleep 0.02; done; sleep 600 & exit 6")
 	j.Descendants = Kill
-	tree := must(Start(j, must(Listen()), nil))
+	tree := must(Start(j, Listen(), nil))
 	go func() {
 		for range 50 {
 			if err := exec.Command("sh", "-c", "exit 3").Run(); fmt.Sprint(err) != "exit status 3" {
@@ -142,7 +142,7 @@ func TestThreadsComeAndGo(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	tree := must(Start(shell("until test -e done; do sleep 0.02; done; exit 3"), must(Listen()), nil))
+	tree := must(Start(shell("until test -e done; do sleep 0.02; done; exit 3"), Listen(), nil))
 	for range 200 {
 		var thread sync.WaitGroup
 		thread.Go(runtime.LockOSThread) // a goroutine that ends on a locked thread takes it along

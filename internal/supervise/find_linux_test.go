@@ -63,7 +63,7 @@ func TestImpossibleArguments(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	s := must(Listen())
+	s := Listen()
 	for arg, want := range map[string]error{strings.Repeat("x", 4<<20): unix.E2BIG, "a\x00b": unix.EINVAL} {
 		_, err := Start(Job{Path: "/bin/true", Argv: []string{"true", arg}}, s, nil)
 		var se *StartError

@@ -153,7 +153,7 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 		return
 	}
 	d := new(Deadline)
-	tree := must(Start(shell("sleep 4; exit 4"), must(Listen()), d))
+	tree := must(Start(shell("sleep 4; exit 4"), Listen(), d))
 	guard := must(os.FindProcess(tree.guard.pid))
 	guard.Signal(unix.SIGSTOP)
 	d.Set(never, boottime.Now()+3*time.Second)

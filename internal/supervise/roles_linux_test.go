@@ -89,7 +89,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	d := new(Deadline)
 	d.Set(never, boottime.Now()+cmp.Or(p.Deadline, time.Hour))
-	t, err := Start(j, must(Listen()), d)
+	t, err := Start(j, Listen(), d)
 	if err != nil {
 		return Result{}, err
 	}

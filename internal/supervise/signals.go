@@ -40,7 +40,7 @@ type Signals struct {
 }
 
 // Listen catches the forwarded signals, except those that lockrun inherited as ignored. Call it once.
-func Listen() (*Signals, error) {
+func Listen() *Signals {
 	idle := make(chan syscall.Signal, queueSize)
 	s := &Signals{caught: make(chan os.Signal, queueSize), idle: idle, to: idle}
 
@@ -60,7 +60,7 @@ func Listen() (*Signals, error) {
 			s.mu.Unlock()
 		}
 	}()
-	return s, nil
+	return s
 }
 
 func (s *Signals) catch(sig syscall.Signal) { signal.Notify(s.caught, sig) }

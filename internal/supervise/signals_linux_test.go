@@ -44,7 +44,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	signals := must(Listen())
+	signals := Listen()
 	for _, where := range []string{"on its way", "in the channel"} {
 		syscall.Kill(os.Getpid(), unix.SIGUSR2)
 		for where == "in the channel" && len(signals.C()) == 0 {

@@ -37,7 +37,7 @@ func TestPreparedGateBecomesTheCommand(t *testing.T) {
 	wantNoChildren(t)
 
 	gate := prepared(&s).gate.pid
-	tree := must(s.Start(shell("exit $(($$ % 100))"), must(Listen()), nil))
+	tree := must(s.Start(shell("exit $(($$ % 100))"), Listen(), nil))
 	s.Prepare() // too late
 	wantExit(t, tree, gate%100)
 	wantNoChildren(t)
@@ -48,7 +48,7 @@ func TestHelpersKilledDuringTheWaitAreReplaced(t *testing.T) {
 		return
 	}
 
-	signals := must(Listen())
+	signals := Listen()
 	j := shell("exit 5")
 	j.Warn = func(text string) { t.Error(text) }
 
@@ -82,7 +82,7 @@ func TestCommandWaitsForASlowGuard(t *testing.T) {
 		guard.Socket(pair[1]).Send(guard.Ready, guard.Version)
 	})
 
-	wantExit(t, must(s.Start(shell("test -e ready"), must(Listen()), nil)), 0)
+	wantExit(t, must(s.Start(shell("test -e ready"), Listen(), nil)), 0)
 }
 
 // lockrun may be frozen between its last look at the clock and opening the gate.

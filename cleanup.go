@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func doPrune(c *call) int { return c.eachCleaner(c.prune) }
 func (c *call) prune(name string, store backends.Cleaner) int {
 	out := bufio.NewWriter(c.io.Out)
 	o := backends.PruneOptions{Prefix: c.cfg.Prefix, Idle: c.cfg.Idle, DryRun: c.cfg.Print}
-	o.Keep = func(key string) backends.Keep { return c.cfg.Keep }
+	o.Keep = func(key string) backends.Keep { return cmp.Or(c.cfg.JobKeep[key], c.cfg.Keep) }
 	o.Progress = everySecond(func(sum backends.Pruned) { c.ui.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
 	if o.DryRun {
 		o.OnIdle = func(key string) { fmt.Fprintf(out, "would remove %q\n", key) }

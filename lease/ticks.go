@@ -102,13 +102,16 @@ func (day *tickDay) encode() string {
 	text := fmt.Appendf(nil, "%d %d %d ", day.newest.Rev, day.newest.At.Unix(), day.step)
 
 	for left := day.states; len(left) > 0; {
-		rest := bytes.TrimLeft(left, string(left[:1]))
-		times := len(left) - len(rest)
+		times := 1
+		for times < len(left) && left[times] == left[0] {
+			times++
+		}
+
 		if times > 1 {
 			text = strconv.AppendInt(text, int64(times), 10)
 		}
 		text = append(text, left[0])
-		left = rest
+		left = left[times:]
 	}
 	return string(text)
 }

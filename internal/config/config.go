@@ -20,6 +20,8 @@ type Config struct {
 	BackendTimeout   time.Duration
 	Keep             backends.Keep // only what the user has set
 
+	JobKeep map[string]backends.Keep // prune: Keep for the keys that have a table of their own
+
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
 
 	TTL, Heartbeat, Grace time.Duration // for renew, a TTL of 0 keeps the granted length

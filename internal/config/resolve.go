@@ -61,6 +61,10 @@ func (s *resolver) resolve() {
 		}
 	}
 	s.resolveStores()
+
+	if s.verb.is(vPrune) {
+		s.resolveJobKeep()
+	}
 }
 
 func (s *resolver) reject(exit, format string, a ...any) {

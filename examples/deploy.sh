@@ -3,14 +3,19 @@
 # that it still holds the lease.
 #
 #     deploy.sh VERSION      with the steps as programs: $STEPS/fetch, $STEPS/migrate, $STEPS/switch
+#
+# It uses no run id, so you can deploy a version again, or go back to an older one.
 set -eu
 version=${1:?usage: deploy.sh VERSION}
 steps=${STEPS:-/etc/deploy.d}
 key=deploy-production
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
 # --while-pid: a background process renews the lease until this script exits, for any reason.
 token=$(lockrun acquire --key "$key" --ttl 5m --wait 20m --while-pid $$)
-trap 'lockrun release --key "$key" --token "$token" || echo "deploy: the lease was not ours any more" >&2' EXIT
+
+# --status records the script's exit code. Without it, a failed deployment would count as a success.
+trap 'lockrun release --key "$key" --token "$token" --status $? || exit $?' EXIT
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 143' TERM

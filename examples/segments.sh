@@ -5,21 +5,23 @@
 #     segments.sh COMMAND [ARG...]      run as: COMMAND ARG... SEGMENT
 #
 # The run id combines day and segment. Finished segments are skipped (76), and failed ones are retried on the next start.
-# Slots only limit concurrency; slot numbers are unrelated to segments.
+# Slots only limit concurrency; slot numbers are unrelated to segments. COMMAND itself must not exit 76.
+# To repeat a finished day, start it on one host with DAY=2026-11-30 LOCKRUN_RERUN=true.
 set -u
 segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 [ $# -gt 0 ] || { echo "usage: segments.sh COMMAND [ARG...]" >&2; exit 64; }
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
 pids=
 n=0
 while [ "$n" -lt "$segments" ]; do
-	# A segment that is done or running elsewhere is fine. If all slots are busy, wait.
-	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 2m --exit-code done=0 -- "$@" "$n" &
+	# It waits while all slots are busy, or while another host has this segment.
+	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 2m -- "$@" "$n" &
 	pids="$pids $!"
 	n=$((n + 1))
 done
 failed=0
 for pid in $pids; do
-	wait "$pid" || failed=$((failed + 1))
+	wait "$pid" || [ $? -eq 76 ] || failed=$((failed + 1))
 done
 [ "$failed" -eq 0 ] || { echo "segments: $failed of $segments failed; start it again for these" >&2; exit 1; }

@@ -3,9 +3,13 @@
 # the lease, so a second request for the same order is refused meanwhile. The worker renews and releases it.
 #
 #     handler.sh ORDER        prints the answer; the worker is started by $SUBMIT TOKEN ORDER (a queue, systemd-run, at)
+#
+# Each order leaves a key in the store. Remove old ones daily with "lockrun prune --prefix order- --idle 30d", and show
+# them as one job with "lockrun serve --group order-".
 set -eu
 order=${1:?usage: handler.sh ORDER}
 submit=${SUBMIT:-"systemd-run --user $(dirname "$0")/worker.sh"}
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
 # No --while-pid, because this process exits before the work is done. The TTL must last until the worker's first renewal.
 token=$(lockrun acquire --key "order-$order" --ttl "${TTL:-10m}") || {
@@ -16,6 +20,6 @@ token=$(lockrun acquire --key "order-$order" --ttl "${TTL:-10m}") || {
 if $submit "$token" "$order"; then
 	echo "202 order $order is accepted"
 else
-	lockrun release --key "order-$order" --token "$token"
+	lockrun release --key "order-$order" --token "$token" --status $? || true
 	echo "503 try again later"
 fi

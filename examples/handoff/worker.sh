@@ -1,25 +1,53 @@
 #!/bin/sh
-# Does the work that handler.sh accepted: worker.sh TOKEN ORDER. Any process with a token from "lockrun acquire" can renew and
-# release that lease.
+# Does the work that handler.sh accepted: worker.sh TOKEN ORDER. Any process with a token from "lockrun acquire" can
+# renew and release that lease.
 set -u
-token=${1:?usage: worker.sh TOKEN ORDER} order=${2:?usage: worker.sh TOKEN ORDER}
-key=order-$order work=${WORK:-/usr/local/bin/process-order}
+token=${1:?usage: worker.sh TOKEN ORDER}
+order=${2:?usage: worker.sh TOKEN ORDER}
+key=order-$order
+work=${WORK:-/usr/local/bin/process-order}
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}"
+
+# keep_lease sends TERM to this script if the lease is lost, or if the store is down (69) for about half of the TTL.
+keep_lease() {
+	failures=0
+	while [ "$failures" -lt 5 ]; do
+		sleep "${EVERY:-60}"
+		kill -0 "$job" 2>/dev/null || return
+
+		lockrun renew --key "$key" --token "$token"
+		case $? in
+		0) failures=0 ;;
+		69) failures=$((failures + 1)) ;;
+		*) break ;;
+		esac
+	done
+	kill $$
+}
+
+# stop_work gives what is left of the work ten seconds to exit.
+stop_work() {
+	kill -TERM "-$job" || return
+	for _ in $(seq 100); do
+		sleep 0.1
+		kill -0 "-$job" || return
+	done
+	kill -KILL "-$job"
+}
 
 # 79: the lease expired before the work began, and another request may have been accepted since.
-lockrun renew --key "$key" --token "$token" || exit $?
-"$work" "$order" "$token" &
+lockrun renew --key "$key" --token "$token" || exit
+
+setsid "$work" "$order" "$token" & # in a process group of its own, so that its children can be stopped too
 job=$!
-# Renew until the work finishes, and stop it if the lease is definitely lost. If the store is unavailable (69), the work
-# continues, but is protected only until the lease expires, so choose --ttl accordingly.
-while kill -0 "$job" 2>/dev/null; do
-	sleep "${EVERY:-60}"
-	kill -0 "$job" 2>/dev/null || break
-	lockrun renew --key "$key" --token "$token"
-	case $? in
-	79) kill "$job"; wait "$job"; exit 79 ;;
-	esac
-done
+trap : HUP INT TERM # a signal only ends the wait below
+keep_lease &
+keeper=$!
+
 wait "$job"
 code=$?
-lockrun release --key "$key" --token "$token" || exit $?
+stop_work 2>/dev/null
+kill "$keeper" 2>/dev/null
+
+lockrun release --key "$key" --token "$token" --status "$code" || exit
 exit "$code"

@@ -1,6 +1,7 @@
 package testscripts
 
 import (
+	"cmp"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -8,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -23,33 +23,16 @@ type step struct {
 // TestGitHubAction runs examples/ci/github-actions.yml as GitHub's runner would, with a release that this machine serves.
 func TestGitHubAction(t *testing.T) {
 	t.Parallel()
-	need(t, "bash", "curl")
+	need(t, "bash", "curl", "git")
+
 	h := example(t)
-	h.program("deploy.sh", "echo deployed >>deployed; sleep 0.2")
 	release := h.release("1.2.3")
-	var all sync.WaitGroup
-	for _, sha := range []string{"a1", "b2", "a1"} { // two pushes, and one of them started again
-		all.Go(func() {
-			if out, err := h.action(h.backend, sha); err != nil {
-				t.Errorf("%v: %s", err, out)
-			}
-		})
-	}
-	all.Wait()
-	if got := h.read(h.file("deployed")); got != "deployed\ndeployed\n" {
-		t.Errorf("%q for two commits, one of them twice", got)
-	}
-	if out, err := h.action("", "c3"); err == nil || !strings.Contains(out, "backend is empty") {
-		t.Errorf("without a store: %v, %s", err, out)
-	}
+	p := newProject(h, githubJob)
+	p.testDeployments()
+
 	sums := h.read(release + "/checksums.txt")
 	write(t, release+"/checksums.txt", []byte(strings.Repeat("0", 64)+sums[64:]), 0o644)
-	if out, err := h.action(h.backend, "d4"); err == nil || !strings.Contains(out, "is not the file that checksums.txt names") {
-		t.Errorf("a changed archive: %v, %s", err, out)
-	}
-	if got := h.read(h.file("deployed")); strings.Count(got, "\n") != 2 {
-		t.Error("a step that was refused ran its command")
-	}
+	p.refuses(p.pipeline(p.push("changed-archive"), ""), "is not the file that checksums.txt names")
 }
 
 // release serves this lockrun as GitHub does, and returns the release's folder. The host's curl asks here instead of there.
@@ -70,7 +53,10 @@ func (h *host) release(version string) string {
 	readYAML(h.t, "goreleaser.yaml", &releaser)
 	archive := strings.NewReplacer("{{ .ProjectName }}", "lockrun", "{{ .Version }}", version, "{{ .Os }}", runtime.GOOS,
 		"{{ .Arch }}", runtime.GOARCH).Replace(releaser.Archives[0].Name)
-	pack := exec.Command("sh", "-c", `tar -czf "$1" -C "$2" lockrun && sha256sum "$1" >checksums.txt`, "sh", archive+".tar.gz", binDir)
+
+	// The archive has a link, because each pipeline would take long to unpack the program.
+	check(h.t, os.Symlink(h.binary, filepath.Join(folder, "lockrun")))
+	pack := exec.Command("sh", "-c", `tar -czf "$1" lockrun && sha256sum "$1" >checksums.txt`, "sh", archive+".tar.gz")
 	pack.Dir = folder
 	if out, err := pack.CombinedOutput(); err != nil {
 		h.t.Fatalf("%v: %s", err, out)
@@ -84,10 +70,13 @@ exec `+curl+` "$@"`)
 	return folder
 }
 
-// action runs the example's step, for a secret and a commit.
-func (h *host) action(backend, sha string) (string, error) {
+// githubJob returns the example's steps after the checkout as one script. The host's store is the secret.
+func githubJob(h *host, rollback string) (script string, env []string) {
 	var workflow struct {
-		Jobs map[string]struct{ Steps []step }
+		Jobs map[string]struct {
+			Env   map[string]string
+			Steps []step
+		}
 	}
 	var action struct {
 		Inputs map[string]struct{ Default string }
@@ -95,26 +84,28 @@ func (h *host) action(backend, sha string) (string, error) {
 	}
 	readYAML(h.t, "examples/ci/github-actions.yml", &workflow)
 	readYAML(h.t, "action.yml", &action)
-	caller, callee := workflow.Jobs["deploy"].Steps[1], action.Runs.Steps[0]
-	values := []string{"${{ secrets.LOCKRUN_BACKEND }}", backend, "${{ github.sha }}", sha, "${{ github.repository }}", "me/app", "${{ github.run_id }}", "1"}
+	job := workflow.Jobs["deploy"]
+	caller, callee := job.Steps[2], action.Runs.Steps[0]
+
+	values := []string{
+		"${{ secrets.LOCKRUN_BACKEND }}", h.backend,
+		"${{ inputs.rollback }}", rollback,
+		"${{ github.repository }}", "me/app",
+		"${{ github.run_id }}", "1",
+	}
 	given := strings.NewReplacer(values...)
 	for name, input := range action.Inputs {
-		value, found := caller.With[name]
-		if !found {
-			value = input.Default
-		}
-		values = append(values, "${{ inputs."+name+" }}", given.Replace(value))
+		values = append(values, "${{ inputs."+name+" }}", given.Replace(cmp.Or(caller.With[name], input.Default)))
 	}
-	cmd := exec.Command("bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", callee.Run)
-	cmd.Dir = h.dir
-	cmd.Env = []string{"PATH=" + h.dir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "RUNNER_TEMP=" + h.dir, "GITHUB_ACTION_PATH=" + h.file("action")}
-	for _, env := range []map[string]string{caller.Env, callee.Env} {
-		for name, value := range env {
-			cmd.Env = append(cmd.Env, name+"="+strings.NewReplacer(values...).Replace(value))
+
+	env = []string{"LOCKRUN_BACKEND=", "RUNNER_TEMP=" + h.dir, "GITHUB_ACTION_PATH=" + h.file("action")}
+	for _, variables := range []map[string]string{job.Env, caller.Env, callee.Env} {
+		for name, value := range variables {
+			env = append(env, name+"="+strings.NewReplacer(values...).Replace(value))
 		}
 	}
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+
+	return job.Steps[1].Run + "\n" + callee.Run, env
 }
 
 func readYAML(t *testing.T, file string, to any) {

@@ -1,25 +1,32 @@
-# .github/workflows/deploy.yml: deployments never overlap, whichever runner, repository or person starts them. GitHub's own
-# "concurrency" covers only one repository, and cancels all but the newest pending run.
+# .github/workflows/deploy.yml: deployments never overlap, whichever runner, repository or person starts them.
+# GitHub's own "concurrency" covers only one repository. Copy newest.sh into your repository too.
+#
+# A run is green only if it has deployed its commit. Do not use the commit as a run id: that would refuse a rollback.
 name: deploy
 on:
   push:
     branches: [main]
+  workflow_dispatch:
+    inputs:
+      rollback:
+        description: ROLLBACK, the tag or full commit hash to go back to
 jobs:
   deploy:
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    env:
+      ROLLBACK: ${{ inputs.rollback }}
     steps:
       - uses: actions/checkout@v4
+      - name: Keep an outdated commit out of the queue
+        run: ./newest.sh main
       - name: Deploy, one at a time
         uses: lockrun/lockrun@v1
         with:
           key: deploy-production
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379
           ttl: 5m
-          run: ./deploy.sh
+          run: ./newest.sh main && ./deploy
         env: # any other lockrun option
           LOCKRUN_WAIT: 20m
           LOCKRUN_TIMEOUT: 30m
-          # The commit is the run id, so rerunning a successful job does nothing (76).
-          LOCKRUN_RUN_ID: ${{ github.sha }}
-          LOCKRUN_EXIT_CODE: done=0

@@ -1,11 +1,16 @@
-# .gitlab-ci.yml: deployments never overlap, whichever project or person starts them. GitLab's resource_group covers only one
-# project. Set LOCKRUN_BACKEND as a masked project or group variable.
+# .gitlab-ci.yml: deployments never overlap, whichever project or person starts them. GitLab's resource_group covers
+# only one project. Set LOCKRUN_BACKEND as a masked project or group variable, and copy newest.sh into your repository.
+#
+# A job is green only if it has deployed its commit. To go back, run a pipeline with the variable ROLLBACK. Do not use
+# the commit as a run id: that would refuse a rollback.
 deploy:
   stage: deploy
   timeout: 1h
   variables:
     LOCKRUN_HOLDER: $CI_PROJECT_PATH#$CI_JOB_ID
   script:
-    - lockrun --key "deploy-production" --run-id "$CI_COMMIT_SHA" --wait 20m --ttl 5m --timeout 30m --exit-code done=0 -- ./deploy.sh
+    - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
+    - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue
+    - lockrun --key deploy-production --wait 20m --ttl 5m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH

@@ -1,0 +1,23 @@
+#!/bin/sh
+# Fails unless the checked-out commit is still the newest of its branch. Call it under the lock, just before you deploy.
+# Then an older commit never overwrites a newer one, in whatever order their pipelines arrive.
+#
+#     newest.sh BRANCH
+#
+# To go back on purpose, set ROLLBACK to a tag or a full commit hash. That commit is then checked out instead.
+set -eu
+branch=${1:?usage: newest.sh BRANCH}
+
+if [ -n "${ROLLBACK:-}" ]; then
+	git fetch --quiet -- origin "$ROLLBACK"
+	exec git checkout --quiet --detach FETCH_HEAD
+fi
+
+git fetch --quiet origin "refs/heads/$branch"
+newest=$(git rev-parse FETCH_HEAD)
+ours=$(git rev-parse HEAD)
+
+if [ "$ours" != "$newest" ]; then
+	echo "not deployed: $branch has moved on to $newest; to go back, start a pipeline with ROLLBACK=$ours" >&2
+	exit 1
+fi

@@ -66,6 +66,7 @@ type Config struct {
 	All       bool          // pause, resume
 	Prefix    string        // selects keys, and is never set together with them; for crontab, the start of each key
 	Groups    []string      // metrics, serve
+	Mine      bool          // status
 	Watch     bool          // status
 	Follow    bool          // history
 	Interval  time.Duration // of Watch and Follow

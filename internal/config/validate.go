@@ -122,6 +122,10 @@ func (s *resolver) validateNeeds() {
 		s.reject(exitUsage, "no token given; write --token and the number that lockrun acquire printed")
 	case v.is(vAcquire) && !s.given("while-pid") && s.flagged("heartbeat"):
 		s.reject(exitUsage, "--heartbeat needs --while-pid, or nothing renews the lease")
+	case v.is(vStatus) && !c.Mine && s.flagged("holder"):
+		s.reject(exitUsage, "--holder needs --mine")
+	case c.Mine && len(c.Keys) == 0:
+		s.reject(exitUsage, "--mine needs a key: lockrun status --mine KEY")
 	case v.is(vStatus) && !c.Watch && s.flagged("interval"):
 		s.reject(exitUsage, "--interval needs --watch")
 	case v.is(vHistory) && !c.Follow && s.flagged("interval"):

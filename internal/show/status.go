@@ -26,7 +26,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 		if err != nil {
 			return false, err
 		}
-		allHeld = allHeld && e.States[0].State == backends.Held
+		allHeld = allHeld && isHeld(e.States, cfg)
 
 		lines := StatusLines(e.States, health.Judge(e))
 		if p.asJSON {
@@ -43,6 +43,17 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	}
 
 	return allHeld || len(cfg.Keys) == 0, nil
+}
+
+// isHeld reports whether a key is held. With --mine, only a job of this holder counts.
+func isHeld(states []backends.State, cfg *config.Config) bool {
+	for _, s := range states {
+		if s.State == backends.Held && (!cfg.Mine || s.Holder == cfg.Holder && !s.Ended) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // StatusLine is one lease of a key, or a key that is not held.

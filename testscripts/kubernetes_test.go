@@ -2,98 +2,194 @@ package testscripts
 
 import (
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// TestKubernetesExample applies the examples, and runs the CronJob's command with its account.
+// TestKubernetesExample applies the examples, unedited, to a namespace that admits only restricted pods. The API server
+// has no nodes, so the test runs each pod's command itself, with that pod's account and variables.
 func TestKubernetesExample(t *testing.T) {
 	t.Parallel()
+
 	k := testserver.StartKubernetes(t)
-	folder := filepath.Join(repo, "examples/kubernetes")
-	k.Kubectl("apply", "-f", filepath.Join(folder, "role.yaml"), "-f", filepath.Join(folder, "cronjob.yaml"), "-f", filepath.Join(folder, "serve.yaml"))
-	var o cronJob
-	check(t, json.Unmarshal([]byte(k.Kubectl("get", "cronjob", "order-reconcile", "-o", "json")), &o))
-	o.check(t)
-	pod := o.Spec.JobTemplate.Spec.Template.Spec
-	c := pod.Containers[0]
-	h := newHost(t, c.Env[0].Value, "").with("KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Config(k.URL(), k.Account(pod.ServiceAccountName)), "LOCKRUN_HOLDER=a-pod")
-	args := append(slices.Clone(c.Args[:len(c.Args)-1]), h.program("order-reconcile", "echo reconciled $LOCKRUN_RUN_ID"))
-	first, second := h.lockrun(0, args...).stdout(), h.lockrun(0, args...).stdout()
-	if !strings.HasPrefix(first, "reconciled 20") || second == first { // the tick is done, but the next one may just have come
-		t.Errorf("it said %q, and then %q", first, second)
+	k.Kubectl("create", "namespace", "shop")
+	k.Kubectl("label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted")
+	k.Kubectl("apply", "-n", "shop", "-f", filepath.Join(repo, "examples/kubernetes"))
+
+	h := example(t).with("KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Admin(), "LOCKRUN_BACKEND_TIMEOUT=30s")
+	h.await("the namespace refuses an unrestricted pod", func() bool {
+		const spec = `{"serviceAccountName": "order-relay", "containers": [{"name": "a", "image": "a"}]}`
+		out, _ := admit(h, spec)
+		return strings.Contains(out, "violates PodSecurity")
+	})
+
+	h.sub("CronJob", func(h *host) { testCronJob(h, k) })
+	h.sub("Deployment", func(h *host) { testStandbyPod(h, k) })
+	h.sub("serve", func(h *host) { testServePod(h, k) })
+}
+
+func testCronJob(h *host, k *testserver.Kubernetes) {
+	p := readPod(h, k, "cronjob/order-reconcile", "{.spec.jobTemplate.spec.template.spec}")
+	args := p.args(h.program("order-reconcile", "echo reconciled $LOCKRUN_RUN_ID; exit ${CODE:-0}"))
+	option := func(name string) string { return args[slices.Index(args, name)+1] }
+
+	starts := k.Kubectl("get", "-n", "shop", "cronjob/order-reconcile", "-o", "jsonpath={.spec.schedule} {.spec.timeZone}")
+	if starts != option("--schedule")+" Etc/UTC" {
+		h.t.Errorf("lockrun names the ticks of %q, and the CronJob starts by %q", option("--schedule"), starts)
 	}
-	if out := h.lockrun(0, "history", "--json", "order-reconcile").stdout(); !strings.Contains(out, "a-pod") {
-		t.Errorf("the history does not name the pod: %s", out)
+
+	grace, err := time.ParseDuration(option("--grace"))
+	if err != nil || p.TerminationGracePeriodSeconds < grace.Seconds()+5 {
+		h.t.Errorf("%v seconds to end, and a grace of %v, %v", p.TerminationGracePeriodSeconds, grace, err)
+	}
+
+	doctor := append([]string{"doctor", "--json"}, args[:slices.Index(args, "--")]...)
+	findings := h.with("KUBERNETES_SERVICE_HOST=127.0.0.1").lockrun(0, doctor...).stdout()
+	if !strings.Contains(findings, `"check":"terminationGracePeriodSeconds"`) {
+		h.t.Errorf("the doctor says nothing of the grace period: %s", findings)
+	}
+
+	// From here on it is the afternoon after the tick.
+	args[slices.Index(args, "--schedule")+1] = time.Now().UTC().Add(-12 * time.Hour).Format("CRON_TZ=UTC 4 15 * * *")
+	p.named("failing").with("CODE=3").lockrun(3, args...)
+	retry := p.named("retry").lockrun(0, args...).stdout()
+	p.named("manual").lockrun(0, args...).says("lockrun: warning: nothing ran", "--rerun")
+
+	rerun := p.named("rerun").with("LOCKRUN_RERUN=true").lockrun(0, args...).stdout()
+	if !strings.HasPrefix(retry, "reconciled 20") || rerun != retry {
+		h.t.Errorf("the retry printed %q, and the rerun %q", retry, rerun)
+	}
+
+	failures := p.named("reader").lockrun(0, "history", "--json", "--outcome", "failed").stdout()
+	if !strings.Contains(failures, `"holder":"failing"`) {
+		h.t.Errorf("the history does not name the pod: %s", failures)
 	}
 }
 
-// cronJob is what is looked at of a CronJob.
-type cronJob struct {
-	Spec struct {
-		Schedule, TimeZone, ConcurrencyPolicy string
-		JobTemplate                           struct {
-			Spec struct {
-				Template struct {
-					Spec struct {
-						ServiceAccountName            string
-						RestartPolicy                 string
-						TerminationGracePeriodSeconds float64
-						Containers                    []struct {
-							Command, Args []string
-							Env           []struct {
-								Name, Value string
-								ValueFrom   struct{ FieldRef struct{ FieldPath string } }
-							}
-						}
-					}
-				}
-			}
+func testStandbyPod(h *host, k *testserver.Kubernetes) {
+	p := readPod(h, k, "deployment/order-relay", "{.spec.template.spec}")
+	probe := p.Containers[0].ReadinessProbe.Exec.Command[1:]
+	args := p.args(h.program("order-relay", `exec 9>alone
+flock -n 9 || exit
+echo relaying
+until rm fail 2>/dev/null; do sleep 0.05; done
+exit 3`))
+
+	standBy := func(name string) *run {
+		r := p.named(name).with("CI=true").start(args...)
+		h.await(name+" waits", func() bool { return strings.Contains(r.stderr(), "waiting") })
+		p.named(name).lockrun(1, probe...)
+		return r
+	}
+	leads := func(name string, r *run) {
+		h.await(name+" runs the command", func() bool { return r.stdout() == "relaying\n" })
+		p.named(name).lockrun(0, probe...)
+	}
+
+	a := p.named("a").start(args...)
+	leads("a", a)
+
+	// The holder's pod is deleted.
+	b := standBy("b")
+	a.signal(syscall.SIGTERM)
+	a.wants(143)
+	leads("b", b)
+
+	// The command fails.
+	a = standBy("a")
+	h.touch("fail")
+	b.wants(3)
+	leads("a", a)
+}
+
+func testServePod(h *host, k *testserver.Kubernetes) {
+	p := readPod(h, k, "deployment/lockrun", "{.spec.template.spec}")
+	address := p.named("page").with("LOCKRUN_VERBOSE=true").start(p.args("127.0.0.1:0")...).address()
+
+	h.await("the page is ready", func() bool {
+		answer, err := http.Get("http://" + address + p.Containers[0].ReadinessProbe.HTTPGet.Path)
+		check(h.t, err)
+		defer answer.Body.Close()
+
+		return answer.StatusCode == http.StatusOK
+	})
+}
+
+// pod is a pod's spec, and a host that is logged in with its account.
+type pod struct {
+	host *host
+
+	ServiceAccountName            string
+	TerminationGracePeriodSeconds float64
+	Containers                    []struct {
+		Command, Args []string
+		Env           []struct {
+			Name, Value string
+			ValueFrom   struct{ FieldRef struct{ FieldPath string } }
+		}
+		ReadinessProbe struct {
+			Exec    struct{ Command []string }
+			HTTPGet struct{ Path string }
 		}
 	}
 }
 
-// check compares Kubernetes' settings with lockrun's own, and has the doctor look at those.
-func (o *cronJob) check(t *testing.T) {
-	t.Helper()
-	pod := o.Spec.JobTemplate.Spec.Template.Spec
-	if !slices.Contains([]string{"Allow", "Forbid", "Replace"}, o.Spec.ConcurrencyPolicy) || !slices.Contains([]string{"Never", "OnFailure"}, pod.RestartPolicy) || len(pod.Containers) != 1 {
-		t.Fatalf("%+v", o)
+// admit asks the API server whether it would create a pod.
+func admit(h *host, spec string) (string, error) {
+	cmd := h.command("kubectl", "create", "--raw", "/api/v1/namespaces/shop/pods?dryRun=All", "-f", "-")
+	cmd.Stdin = strings.NewReader(`{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": ` + spec + "}")
+
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// readPod returns the pod of a workload, which the namespace has to admit.
+func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
+	spec := k.Kubectl("get", "-n", "shop", workload, "-o", "jsonpath="+path)
+	if out, err := admit(h, spec); err != nil {
+		h.t.Fatalf("%v: %s", err, out)
 	}
-	c := pod.Containers[0]
-	if len(c.Command) != 1 || c.Command[0] != "lockrun" {
-		t.Errorf("PID 1 is %q", c.Command)
+
+	var p pod
+	check(h.t, json.Unmarshal([]byte(spec), &p))
+	if command := p.Containers[0].Command; command[0] != "lockrun" {
+		h.t.Errorf("PID 1 is %q", command)
 	}
-	holder := false
-	for _, e := range c.Env {
-		holder = holder || e.Name == "LOCKRUN_HOLDER" && e.ValueFrom.FieldRef.FieldPath == "metadata.name"
+
+	var token struct{ Status json.RawMessage }
+	url := fmt.Sprintf("/api/v1/namespaces/shop/serviceaccounts/%s/token", p.ServiceAccountName)
+	answer := h.bash(`echo {} | kubectl create --raw "$1" -f -`, url).wants(0).stdout()
+	check(h.t, json.Unmarshal([]byte(answer), &token))
+
+	p.host = h.with("KUBECONFIG=" + k.Config(k.URL(), string(token.Status)))
+	return &p
+}
+
+// args returns lockrun's arguments, with another last one.
+func (p *pod) args(last string) []string {
+	all := slices.Concat(p.Containers[0].Command, p.Containers[0].Args)
+	return append(all[1:len(all)-1], last)
+}
+
+// named returns a host with the variables that the kubelet gives a pod of this name.
+func (p *pod) named(name string) *host {
+	fields := map[string]string{"metadata.name": name, "metadata.namespace": "shop"}
+
+	h := p.host
+	var earlier []string
+	for _, e := range p.Containers[0].Env {
+		value := strings.NewReplacer(earlier...).Replace(e.Value) + fields[e.ValueFrom.FieldRef.FieldPath]
+		earlier = append(earlier, "$("+e.Name+")", value)
+		h = h.with(e.Name + "=" + value)
 	}
-	if !holder {
-		t.Errorf("status cannot name the pod: %+v", c.Env)
-	}
-	after := func(flag string) string {
-		i := slices.Index(c.Args, flag)
-		if i < 0 {
-			t.Fatalf("no %s in %q", flag, c.Args)
-		}
-		return c.Args[i+1]
-	}
-	grace, err := time.ParseDuration(after("--grace"))
-	if err != nil || pod.TerminationGracePeriodSeconds < grace.Seconds()+5 {
-		t.Errorf("%v seconds to end, and a grace of %v, %v", pod.TerminationGracePeriodSeconds, grace, err)
-	}
-	if after("--schedule") != o.Spec.Schedule || o.Spec.TimeZone != "Etc/UTC" {
-		t.Errorf("lockrun names the ticks of %q, and the CronJob starts by %q in %q", after("--schedule"), o.Spec.Schedule, o.Spec.TimeZone)
-	}
-	h := example(t)
-	end := slices.Index(c.Args, "--")
-	doctor := h.with("KUBERNETES_SERVICE_HOST=10.0.0.1").lockrun(0, append([]string{"doctor", "--json"}, c.Args[:end]...)...)
-	if !strings.Contains(doctor.stdout(), `"check":"terminationGracePeriodSeconds"`) {
-		t.Errorf("the doctor says nothing of it: %s", doctor.stdout())
-	}
+
+	return h
 }

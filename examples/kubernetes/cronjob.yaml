@@ -8,7 +8,8 @@
 # To adapt this file and role.yaml:
 #   1. Replace order-reconcile with your job's name throughout.
 #   2. Replace both schedules and the image. The Dockerfile here builds an image with the job and lockrun.
-#   3. Replace the namespace "default" if you use another.
+#
+# After the night's success, a manual Job runs nothing. To run it again, give that Job the variable LOCKRUN_RERUN=true.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -47,8 +48,12 @@ spec:
               args: ["--key", "order-reconcile", "--schedule", "30 2 * * *", "--ttl", "5m", "--wait", "10m", "--grace", "30s",
                 "--timeout", "2h", "--exit-code", "done=0", "--", "/usr/local/bin/order-reconcile"]
               env:
+                - name: NAMESPACE
+                  valueFrom:
+                    fieldRef:
+                      fieldPath: metadata.namespace
                 - name: LOCKRUN_BACKEND
-                  value: kubernetes://default
+                  value: kubernetes://$(NAMESPACE)
                 - name: LOCKRUN_HOLDER # the holder shown by lockrun status
                   valueFrom:
                     fieldRef:
@@ -66,3 +71,5 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities:
                   drop: ["ALL"]
+                seccompProfile:
+                  type: RuntimeDefault

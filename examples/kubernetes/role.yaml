@@ -1,5 +1,5 @@
-# The permissions lockrun needs in the namespace that holds its Leases (kubernetes://NAMESPACE). Apply this with the CronJob.
-# Add a subject for each additional job, in any namespace. Replacing a subject revokes its access.
+# The permissions lockrun needs in the namespace that holds its Leases (kubernetes://NAMESPACE). Apply this with the job.
+# Add a subject for each job, with a namespace if it runs in another one. Replacing a subject revokes its access.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -20,4 +20,5 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: order-reconcile
-    namespace: default # the service account's namespace
+  - kind: ServiceAccount
+    name: order-relay

@@ -1,5 +1,5 @@
 # lockrun's web page and Prometheus /metrics. There is no login, so use kubectl port-forward service/lockrun 9170 or an
-# authenticating proxy. It only reads, using the permissions from role.yaml.
+# authenticating proxy. It only reads, with the account of cronjob.yaml and the permissions of role.yaml.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -15,13 +15,26 @@ spec:
       containers:
         - name: lockrun
           image: registry.example/order-reconcile:1.0 # any image that has lockrun
-          command: ["lockrun", "serve", "--backend", "kubernetes://default", "--listen", ":9170"]
+          command: ["lockrun", "serve", "--listen", ":9170"]
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: LOCKRUN_BACKEND
+              value: kubernetes://$(NAMESPACE)
           ports: [{name: http, containerPort: 9170}]
           readinessProbe:
             httpGet: {path: /healthz, port: http}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 128Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: ["ALL"]}
+            seccompProfile: {type: RuntimeDefault}
 ---
 apiVersion: v1
 kind: Service

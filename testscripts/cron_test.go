@@ -1,47 +1,167 @@
 package testscripts
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
+	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// inCron runs cron in a mount namespace that has our crontab, /usr/local/bin and /var/lib, so the example runs unchanged.
-const inCron = `set -e
-mkdir -p spool/crontabs empty lib
-install -m 600 "$1/examples/crontab" spool/crontabs/root
-ln -s "$2/lockrun" .
-mount --bind spool /var/spool/cron
-mount --bind empty /etc/cron.d
-mount --bind /dev/null /etc/crontab
-mount --bind . /usr/local/bin
-mount --bind lib /var/lib
-mount -t tmpfs tmpfs /run
-exec cron -f -L 15`
+// shapes has the kinds of line that crontabs have. Cron starts them together, so each has a file of its own.
+const shapes = `# a comment
+GREETING=hello there
+0 2 * * * /usr/local/bin/nightly
+0 2 * * * echo a >>log 2>&1
+0 2 * * * mkdir -v quiet >/dev/null
+0 2 * * * nice mkdir nice
+0 2 * * * timeout 60 mkdir timeout
+0 2 * * * flock lock mkdir flock
+0 2 * * * echo a >>"$(date -d @0 +\%Y)"
+0 2 * * * echo dump | gzip -n >dump.gz
+0 2 * * * echo "$GREETING" >report
+0 2 * * * echo a | wc -l >>piped
+0 2 * * * echo first >>list; echo second >>list
+0 2 * * * false || echo alert >>alerts
+0 2 * * * mkdir and && echo "$PATH" >>and/then
+0 2 * * * test -d /etc && echo yes >>tested
+0 2 * * * cd /etc && pwd >>~/folder
+0 2 * * * MODE=full printenv MODE >>mode
+0 2 * * * . /etc/settings; echo "$SETTING" >>sourced
+0 2 * * * (echo a; echo "it's b") >>group # a comment
+0 2 * * * cat >>letter%Dear all,%it's 100\% done%
+0 2 * * * echo disk full; exit 3
+@reboot echo up >>/var/lib/booted
+SHELL=/bin/bash
+0 2 * * * [[ -n $BASH ]] && echo bash >>shell
+`
 
-// TestCrontabExample runs examples/crontab under a real cron: two lines, one tick, one run. It waits up to a minute, because only
-// cron can show how it reads the file and what environment it gives a job.
-func TestCrontabExample(t *testing.T) {
+// cronAt moves the README's 02:00 to another time of day.
+func cronAt(when time.Time, text string) string {
+	return strings.ReplaceAll(text, "0 2 * * *", when.Format("4 15 * * *"))
+}
+
+// TestUnderCron runs the README's lines on fleets of three hosts, with Redis and a real cron. Only cron can show how it
+// reads a line, and what it mails. All fleets wait for the same minute.
+func TestUnderCron(t *testing.T) {
 	t.Parallel()
-	need(t, "root", "unshare", "cron")
-	h := example(t)
-	h.backend = "sqlite://" + h.file("lib/lockrun/lockrun.db")
-	h.program("order-reconcile", `echo "$LOCKRUN_KEY $LOCKRUN_RUN_ID" >>`+h.file("ran")+"; sleep 1")
-	log := h.stream()
-	cmd := exec.Command("unshare", "--mount", "--propagation", "private", "sh", "-c", inCron, "sh", repo, binDir)
-	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = h.dir, log, &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	check(t, cmd.Start())
-	defer func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL); _ = cmd.Wait() }()
-	h.touch("ran")
-	if !holdsWithin(3*time.Minute, func() bool { return h.read(h.file("ran")) != "" }) {
-		t.Fatalf("cron did not run the job; it said: %s", h.read(log.Name()))
+	need(t, "root", "unshare", "cron", "bash")
+	redis := testserver.StartRedis(t, testserver.RedisConfig{})
+
+	readme := &document{t: t, name: "README.md"}
+	line := readme.block("crontab")
+	command := strings.SplitN(line, " ", 6)[5]
+	convert := regexp.MustCompile(`(?m)^crontab -l .*`).FindString(readRepo(t, "README.md"))
+
+	var hosts []*cronHost
+	add := func(size int, settings string) fleet {
+		url := fmt.Sprintf("redis://%s?prefix=fleet%d:", redis.Addr(), len(hosts))
+		config := strings.ReplaceAll(readme.block("toml"), "redis://redis.example:6379", url)
+		f := newFleet(t, size, "backend_timeout = '50s'\n"+settings+config)
+		hosts = append(hosts, f.hosts...)
+		return f
 	}
-	for _, outcome := range []string{"succeeded", "skipped,done"} {
-		h.await("one line is "+outcome, func() bool { return h.lockrun(0, "history", "--json", "--outcome", outcome).stdout() != "" })
+
+	healthy := add(3, "")
+	noConfig := add(3, "")
+	otherZone := add(3, "")
+	changedLine := add(3, "")
+	original := add(1, "")
+	converted := add(3, "")
+	dying := add(3, "ttl = '10s'\n")
+	twoLines := add(1, "")
+
+	check(t, os.Remove(noConfig.hosts[2].file("etc/lockrun/config.toml")))
+	otherZone.hosts[2].byHand("ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime")
+	original.byHand("echo SETTING=on >/etc/settings")
+	converted.byHand("echo SETTING=on >/etc/settings")
+
+	// These hosts have run the job six hours ago. Since then, only the line's own time was changed.
+	earlier := cronAt(time.Now().UTC().Add(-6*time.Hour), command)
+	changedLine.hosts[0].byHand(earlier)
+
+	// If this takes so long that the crons might miss the minute, it is done again for the next one.
+	const bootTime = 5 * time.Second
+	var tick time.Time
+	for time.Until(tick) < bootTime {
+		tick = time.Now().UTC().Add(bootTime + time.Minute).Truncate(time.Minute)
+
+		healthy.install(cronAt(tick, line))
+		noConfig.install(cronAt(tick, line))
+		changedLine.install(cronAt(tick, "0 2 * * * ") + earlier)
+		twoLines.install(strings.ReplaceAll(readRepo(t, "examples/crontab"), "* * * * *", tick.Format("4 * * * *")))
+
+		// The line's time comes in Tokyo. The hosts in UTC had it fifteen hours ago.
+		inTokyo := tick.Add(9 * time.Hour)
+		otherZone.install(cronAt(inTokyo, line))
+		otherZone.hosts[0].byHand(cronAt(inTokyo, command) + "rm ~root/ran")
+
+		original.install(cronAt(tick, shapes))
+		converted.install(cronAt(tick, shapes))
+		converted.byHand(convert)
+
+		dying.install(cronAt(tick, "0 2 * * * hostname >>ran; test $LOCKRUN_ATTEMPT = 2 || sleep 600\n"))
+		dying.byHand(convert)
 	}
-	if ran := h.read(h.file("ran")); strings.Count(ran, "\n") != 1 || !strings.HasPrefix(ran, "order-reconcile 20") {
-		t.Errorf("want one run with its key and tick, got %q", ran)
+
+	for _, h := range hosts {
+		h.boot(tick.Minute())
 	}
+	time.Sleep(time.Until(tick))
+
+	t.Run("another host finishes the job of a killed one", func(t *testing.T) {
+		if !holdsWithin(patience, func() bool { return len(dying.ran()) > 0 }) {
+			t.Fatal("cron did not start the job")
+		}
+		for _, h := range dying.hosts {
+			if h.name == dying.ran()[0] {
+				h.powerOff()
+			}
+		}
+
+		dying.wants(t, 2, "")
+	})
+
+	t.Run("once and in silence", func(t *testing.T) {
+		healthy.wants(t, 1, "")
+
+		if got, want := strings.Join(healthy.ran(), " "), tick.Format(time.RFC3339); got != want {
+			t.Errorf("the run id is %q, want %q", got, want)
+		}
+	})
+
+	t.Run("a host without the config says so", func(t *testing.T) {
+		noConfig.wants(t, 1, `lockrun: .*"prod".*no config file.*\n`)
+	})
+
+	t.Run("a host in another zone says so", func(t *testing.T) {
+		otherZone.wants(t, 1, `lockrun: warning: .*UTC.*Asia/Tokyo.*\n`)
+	})
+
+	t.Run("a changed line says that nothing ran", func(t *testing.T) {
+		changedLine.wants(t, 1, `(lockrun: warning: nothing ran: .*make --schedule .*\n){3}`)
+	})
+
+	t.Run("a converted crontab has the effects of the original", func(t *testing.T) {
+		original.wants(t, 1, "disk full\n")
+		converted.wants(t, 1, "disk full\n")
+
+		out, err := exec.Command("diff", "-r", "--exclude=ran", original.home, converted.home).CombinedOutput()
+		if err != nil {
+			t.Errorf("%v: %s", err, out)
+		}
+		for _, h := range converted.hosts {
+			if booted, _ := os.ReadFile(h.file("lib/booted")); string(booted) != "up\n" {
+				t.Errorf("@reboot wrote %q on %s", booted, h.name)
+			}
+		}
+	})
+
+	t.Run("the example runs once", func(t *testing.T) {
+		twoLines.wants(t, 1, "")
+	})
 }

@@ -142,7 +142,7 @@ func (d *document) console(block string) {
 	write(d.t, file, []byte(commands.String()), 0o644)
 	cmd := exec.Command("script", "-qec", "bash "+file, os.DevNull)
 	cmd.Dir = filepath.Join(d.dir, "work")
-	cmd.Env = append(d.env, "LOCKRUN_BACKEND=sqlite://"+filepath.Join(d.dir, "console.db"), "LOCKRUN_HOLDER=web-1", "NO_COLOR=1")
+	cmd.Env = append(d.env, "LOCKRUN_HOLDER=web-1", "NO_COLOR=1")
 	out, err := cmd.Output()
 	got := strings.ReplaceAll(string(out), "\r", "")
 	if err != nil || varies.ReplaceAllString(got, " ") != varies.ReplaceAllString(want.String(), " ") {
@@ -171,6 +171,7 @@ func (d *document) config(block string) {
 }
 
 // readmeEnv returns a new user's environment. In it, make only prints its commands and "go run ." does not compile.
+// crontab installs nothing.
 func readmeEnv(t *testing.T, dir string) []string {
 	shims := filepath.Join(dir, "shims")
 	for _, d := range []string{shims, filepath.Join(dir, "work"), filepath.Join(dir, "home")} {
@@ -178,7 +179,8 @@ func readmeEnv(t *testing.T, dir string) []string {
 	}
 	for file, text := range map[string]string{
 		"shims/make": "PATH=${PATH#*:}\nexec make -n \"$@\"", "shims/sudo": "exec \"$@\"", "shims/go": "test \"$1 $2\" = 'run .' && shift 2 && exec lockrun \"$@\"",
-		"work/job": "echo the job ran", "work/backup.sh": "touch started; exec sleep 600",
+		"shims/crontab": `if test "$1" = -l; then echo '0 2 * * * ./job'; else lockrun crontab --check "$1"; fi`,
+		"work/job":      "echo the job ran", "work/backup.sh": "touch started; exec sleep 600",
 	} {
 		write(t, filepath.Join(dir, file), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
 	}
@@ -201,7 +203,10 @@ func (d *document) password() string {
 }
 
 func (d *document) readme() {
-	d.on("redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "config.db"), "/usr/local/bin/lockrun", "lockrun",
+	redis := testserver.StartRedis(d.t, testserver.RedisConfig{}).URL()
+	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
+
+	d.on("redis://redis.example:6379", redis, "/usr/local/bin/lockrun", "lockrun",
 		"/usr/local/bin/nightly", filepath.Join(d.dir, "work", "job"))
 }
 
@@ -283,7 +288,8 @@ func (d *document) operating() {
 	if text, err := os.ReadFile(mail); err != nil || !strings.Contains(string(text), "\nSubject: lockrun: nightly failed on ") {
 		d.t.Errorf("the mail is %q, %v", text, err)
 	}
-	d.unlock()
+	d.interrupt("shell stop", "80")
+	d.interrupt("shell unlock", "79")
 	testserver.Need(d.t, "prometheus")
 	h := example(d.t).with(d.env...).with("LOCKRUN_VERBOSE=true", "LOCKRUN_LISTEN=127.0.0.1:0")
 	h.binary = "bash"
@@ -305,14 +311,16 @@ func (d *document) block(kind string) string {
 	return ""
 }
 
-// unlock stops a run by its token.
-func (d *document) unlock() {
+// interrupt runs a block while a job runs, which then has to exit with this code.
+func (d *document) interrupt(kind, code string) {
 	token := regexp.MustCompile(`\d{16}`)
-	stop := token.ReplaceAllString(d.block("shell unlock"), `"$$token"`)
+	stop := token.ReplaceAllString(d.block(kind), `"$$token"`)
 	d.shell(`lockrun --key nightly --heartbeat 200ms -- sleep 60 &
 until lockrun status nightly; do sleep 0.1; done
 token=$(lockrun status --json nightly | grep -o '"token":[0-9]*')
 token=${token#*:}
 ` + stop + `
-wait $! || test $? = 79`)
+code=0
+wait $! || code=$?
+test $code = ` + code)
 }

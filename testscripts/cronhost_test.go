@@ -1,0 +1,162 @@
+package testscripts
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// cronHostFiles makes a host's own folders. Its etc and sbin have links to the few real files that cron needs.
+const cronHostFiles = `home=$1 lockrun=$2
+mkdir -p real/etc real/sbin etc/lockrun etc/cron.d sbin bin lib spool/crontabs
+ln -s "$PWD"/real/etc/{pam.d,security,group,nsswitch.conf,ld.so.cache,alternatives} etc
+ln -s "$PWD/real/sbin/cron" sbin
+ln -s "$lockrun" bin
+ln -s /usr/share/zoneinfo/UTC etc/localtime
+echo "root:*:0:0:root:$home:/bin/sh" >etc/passwd
+touch etc/crontab etc/environment mail`
+
+// enterCronHost puts those folders in place, so that crontabs and the README's commands run unchanged.
+const enterCronHost = `mount --bind /etc real/etc
+mount --bind /usr/sbin real/sbin
+mount --bind etc /etc
+mount --bind sbin /usr/sbin
+mount --bind bin /usr/local/bin
+mount --bind lib /var/lib
+mount --bind spool /var/spool/cron
+mount -t tmpfs tmpfs /run
+hostname "$1"
+exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin sh -ec "$2"`
+
+// cronHost is a host with its own name, processes, config, time zone, cron and mail. It lives in namespaces.
+type cronHost struct {
+	*host
+	name string
+	cron *exec.Cmd
+}
+
+// newCronHost returns a host whose jobs start in the folder home.
+func newCronHost(t *testing.T, name, home, config string) *cronHost {
+	h := &cronHost{host: newHost(t, "", ""), name: name}
+	h.bash(cronHostFiles, home, h.binary).wants(0)
+	write(t, h.file("etc/lockrun/config.toml"), []byte(config), 0o644)
+
+	h.program("sbin/sendmail", `sed '1,/^$/d' >>`+h.file("mail"))
+	for _, job := range []string{"nightly", "order-reconcile"} {
+		h.program("bin/"+job, `echo "${LOCKRUN_RUN_ID:-unlocked}" >>`+filepath.Join(home, "ran"))
+	}
+
+	return h
+}
+
+func (h *cronHost) inside(line string) *exec.Cmd {
+	return h.command("unshare", "--mount", "--propagation", "private", "--uts", "--pid", "--kill-child", "--mount-proc",
+		"sh", "-ec", enterCronHost, "sh", h.name, line)
+}
+
+// byHand runs a shell line on the host. It has to succeed in silence.
+func (h *cronHost) byHand(line string) {
+	h.t.Helper()
+
+	out, err := h.inside(line).CombinedOutput()
+	if err != nil || len(out) > 0 {
+		h.t.Fatalf("%s on %s: %v: %s", line, h.name, err, out)
+	}
+}
+
+// boot starts cron. A line in /etc/crontab shows when the given time has come.
+func (h *cronHost) boot(minute int) {
+	write(h.t, h.file("etc/crontab"), fmt.Appendf(nil, "%d * * * * root touch %s\n", minute, h.file("fired")), 0o644)
+
+	h.cron = h.inside("chmod 644 /etc/crontab; exec cron -f")
+	h.cron.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	check(h.t, h.cron.Start())
+	h.t.Cleanup(h.powerOff)
+}
+
+// powerOff kills all processes of the host at once.
+func (h *cronHost) powerOff() {
+	_ = h.cron.Process.Kill()
+	_ = h.cron.Wait()
+}
+
+// finished reports whether cron has started its jobs, and has mailed what they printed.
+func (h *cronHost) finished() bool {
+	_, err := os.Stat(h.file("fired"))
+	daemon := livingChildren(h.cron.Process.Pid)
+	if err != nil || len(daemon) != 1 {
+		return false
+	}
+
+	asleep := strings.Contains(procFile(daemon[0], "stat"), ") S ")
+	return asleep && len(livingChildren(daemon[0])) == 0
+}
+
+func livingChildren(parent int) (pids []int) {
+	for word := range strings.FieldsSeq(procFile(parent, fmt.Sprintf("task/%d/children", parent))) {
+		pid, _ := strconv.Atoi(word)
+		if alive(pid) {
+			pids = append(pids, pid)
+		}
+	}
+
+	return pids
+}
+
+// fleet is a few hosts that share a store and a home folder.
+type fleet struct {
+	home  string
+	hosts []*cronHost
+}
+
+func newFleet(t *testing.T, size int, config string) fleet {
+	f := fleet{home: t.TempDir()}
+	for i := range size {
+		f.hosts = append(f.hosts, newCronHost(t, fmt.Sprint("web-", i+1), f.home, config))
+	}
+
+	return f
+}
+
+// install gives each host the crontab.
+func (f fleet) install(crontab string) {
+	for _, h := range f.hosts {
+		write(h.t, h.file("spool/crontabs/root"), []byte(crontab), 0o600)
+	}
+}
+
+func (f fleet) byHand(line string) {
+	for _, h := range f.hosts {
+		h.byHand(line)
+	}
+}
+
+// ran returns what the jobs have noted, a word for each run.
+func (f fleet) ran() []string {
+	text, _ := os.ReadFile(filepath.Join(f.home, "ran"))
+	return strings.Fields(string(text))
+}
+
+// wants waits for the hosts that are up. Then it checks the number of runs, and a pattern for all that cron has mailed.
+func (f fleet) wants(t *testing.T, runs int, pattern string) {
+	t.Helper()
+
+	mail := ""
+	for _, h := range f.hosts {
+		if h.cron.ProcessState == nil && !holdsWithin(patience, h.finished) {
+			t.Fatalf("cron on %s has not finished; it mailed %q", h.name, h.read(h.file("mail")))
+		}
+		mail += h.read(h.file("mail"))
+	}
+
+	t.Logf("runs: %q, mail: %q", f.ran(), mail)
+	if len(f.ran()) != runs || !regexp.MustCompile(`\A`+pattern+`\z`).MatchString(mail) {
+		t.Errorf("want %d runs, and mail like %q", runs, pattern)
+	}
+}

@@ -60,7 +60,7 @@ func (g *game) readHistory(args ...string) bool {
 func (g *game) commonFaults(open backends.OpenFunc) []fault {
 	faults := []fault{{name: "one entry deleted", forgets: true, oneKey: true, do: func(b *blow) { g.deleteEntry(open, b) }}}
 	if len(g.arena.cuts) > 0 {
-		faults = append(faults, fault{name: outageAtRelease, do: g.releaseIntoOutage})
+		faults = append(faults, fault{name: "long outage", do: g.releaseIntoOutage})
 	}
 
 	return faults

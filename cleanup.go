@@ -104,7 +104,8 @@ func (c *call) prune(name string, store backends.Cleaner) int {
 	}
 
 	if sum.Skipped > 0 {
-		c.ui.Warn("%s: skipped %s that this lockrun cannot read; upgrade lockrun on this host", name, quantity(sum.Skipped, "key"))
+		c.ui.Warn("%s: skipped %s that this lockrun cannot read; upgrade lockrun on this host",
+			name, quantity(sum.Skipped, "key"))
 	}
 	if o.DryRun {
 		fmt.Fprintf(out, "%s: %s\n", name, pruneSummary(sum, true))

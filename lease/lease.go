@@ -33,6 +33,7 @@ type backend struct {
 	keep     backends.Keep    // the same with the defaults
 	timeout  time.Duration    // of an exchange while a run waits or cleans up
 	closed   atomic.Bool
+	skew     atomic.Int64 // how far the store's clock was ahead of the host's; only for guessing names
 	layout   layoutState
 
 	mu      sync.Mutex

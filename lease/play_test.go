@@ -62,7 +62,8 @@ func (p *play) step(words []string) string {
 	case "lose":
 		return said(p.store.Delete(ctx, KeyName(key)))
 	case "pause":
-		return said(p.b.Pause(ctx, key, backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"]), Bulk: bulk}))
+		hold := backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"]), Bulk: bulk}
+		return said(p.b.Pause(ctx, key, hold))
 	case "resume":
 		if bulk {
 			return said(as[backends.BulkResumer](p.b).ResumeBulk(ctx, key))
@@ -109,7 +110,8 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 	case "renews":
 		return said(a.lease.Renew(ctx, a.TTL))
 	case "ends":
-		return said(a.lease.Release(ctx, backends.End{Outcome: backends.Outcome(words[2]), Signal: options["signal"], Output: options["output"]}))
+		end := backends.End{Outcome: backends.Outcome(words[2]), Signal: options["signal"], Output: options["output"]}
+		return said(a.lease.Release(ctx, end))
 	case "probes":
 		return said(as[backends.Prober](p.b).Probe(ctx, wish(words[0], options)))
 	case "copies":

@@ -20,8 +20,9 @@ func (d *document) acquire(r backends.Request, k backends.Keep, at moment) (*slo
 		return nil, err
 	}
 
-	l := slot{N: d.lowest(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID,
-		Waited: r.Waited, TTL: r.TTL, At: at.now, Renewed: at.now, Expires: at.late.Add(r.TTL), For: r.TTL, Loose: r.Loose, Minded: r.Minded}
+	l := slot{N: d.lowest(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule,
+		Holder: r.Holder, Host: r.Host, PID: r.PID, Waited: r.Waited,
+		TTL: r.TTL, At: at.now, Renewed: at.now, Expires: at.late.Add(r.TTL), For: r.TTL, Loose: r.Loose, Minded: r.Minded}
 	l.terms = termsOf(r)
 	if r.HoldAtLeast > 0 {
 		l.Hold = at.now.Add(r.HoldAtLeast)

@@ -131,7 +131,8 @@ func (b *backend) load(ctx context.Context, names ...string) (v view, err error)
 func (b *backend) read(ctx context.Context, key, runID string, also ...string) (view, error) {
 	var archives []string
 	if runID != "" { // a guess saves an exchange, but the store's clock and the key's retention decide
-		archives = markNames(key, runID, b.keep.DoneAge, moment{early: time.Now(), late: time.Now()})
+		now := time.Now().Add(time.Duration(b.skew.Load()))
+		archives = markNames(key, runID, b.keep.DoneAge, moment{early: now, late: now})
 	}
 
 	for {
@@ -145,6 +146,7 @@ func (b *backend) read(ctx context.Context, key, runID string, also ...string) (
 			return v, nil
 		}
 
+		b.skew.Store(int64(time.Until(v.now)))
 		needed := markNames(key, runID, max(b.keep.DoneAge, doneAgeOf(v.items[0].Data)), b.moment(v))
 		missing := slices.DeleteFunc(needed, func(name string) bool { return slices.Contains(archives, name) })
 		if len(missing) == 0 {

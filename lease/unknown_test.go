@@ -67,7 +67,8 @@ func TestANewerFormatAsksForAnUpgrade(t *testing.T) {
 		rewritten(t, s, func(string) string { return text })
 
 		_, err := host(s).Acquire(t.Context(), request(""))
-		if !errors.Is(err, backends.ErrVersion) || !backends.IsPermanent(err) || !strings.Contains(err.Error(), "upgrade lockrun") {
+		if !errors.Is(err, backends.ErrVersion) || !backends.IsPermanent(err) ||
+			!strings.Contains(err.Error(), "upgrade lockrun") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

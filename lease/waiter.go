@@ -85,7 +85,8 @@ func (b *backend) join(ctx context.Context, d *document, r backends.Request, at 
 	number, _ := splitTicket(last)
 	ticket := fmt.Sprintf("%016d-%s", max(number+1, at.now.UnixMicro()), r.Owner)
 
-	w := &waiter{name: queuePrefix(r.Key) + ticket, owner: r.Owner, pace: b.pace(), ahead: ahead, seen: at.now, moved: time.Now()}
+	w := &waiter{name: queuePrefix(r.Key) + ticket, owner: r.Owner, pace: b.pace(), ahead: ahead,
+		seen: at.now, moved: time.Now()}
 	w.place = place{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Replace: r.Replace, Since: at.now, ticket: ticket}
 

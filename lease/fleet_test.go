@@ -17,7 +17,7 @@ import (
 
 var fleet = flag.Bool("fleet", false, "also simulate 100,000 hosts")
 
-// TestFleet simulates hosts that all want one key. This prints the table in docs/stores.md:
+// TestFleet simulates hosts that all want one key. This prints their requests and costs:
 //
 //	go test ./lease -v -run Fleet -fleet
 func TestFleet(t *testing.T) {

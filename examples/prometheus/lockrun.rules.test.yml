@@ -5,12 +5,11 @@ rule_files: [lockrun.rules.yml]
 evaluation_interval: 1m
 
 tests:
-  - name: "one run in ten is skipped, for long enough"
+  - name: "one run in ten is skipped, for long enough, in a metrics file"
     interval: 1m
     input_series:
       - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0+9x30'}
       - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: '0+1x30'}
-      - {series: 'lockrun_blocked_total{key="k"}', values: '0+1x30'}
     alert_rule_test:
       - {eval_time: 4m, alertname: LockrunContention, exp_alerts: []}
       - eval_time: 10m

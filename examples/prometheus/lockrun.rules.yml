@@ -33,9 +33,12 @@ groups:
           description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
 
       - alert: LockrunContention
-        # Hosts that start the same run at the same time do not count.
+        # Hosts that start the same run at the same time do not count. --metrics-file cannot tell, so there all skips do.
         expr: |
-          sum by (key) (increase(lockrun_blocked_total[5m]))
+          (
+            sum by (key) (increase(lockrun_blocked_total[5m]))
+              or sum by (key) (increase(lockrun_runs_total{outcome="skipped"}[5m]))
+          )
             / sum by (key) (increase(lockrun_runs_total[5m])) > 0.05
         for: 5m
         labels: {severity: warning}

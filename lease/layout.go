@@ -90,7 +90,8 @@ func (s *layoutState) heldByOldJob(key string) error {
 
 // requireMigrated is admit for the operators' commands, which would find a key free that an old job holds.
 func (b *backend) requireMigrated(ctx context.Context, d *document) error {
-	if d.Layout.Checked || d.Token > 0 {
+	hadLease := func(r backends.Record) bool { return r.Token > 0 } // a store for records grants none itself
+	if d.Layout.Checked || d.Token > 0 || d.Log.newest(hadLease) != nil {
 		return nil
 	}
 	return b.checkLayout(ctx, "")

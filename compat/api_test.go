@@ -1,0 +1,84 @@
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+const module = "github.com/lockrun/lockrun"
+
+// inPrograms matches changes in main packages, which nobody can import.
+var inPrograms = regexp.MustCompile(`^- ([A-Z(]|\./(bench|torture)[./]|package \S+/(bench|torture)/)`)
+
+// lostSinceOldest are the changes that docs/upgrading.md lists.
+var lostSinceOldest = regexp.MustCompile(strings.Join([]string{
+	`backends\.(Backend\.Wait|Lease\.Files|OpenFunc|SameRun|State):`,
+	`backends/(sqlite|redis|kafka|zookeeper|firestore)\.Open:`,
+	`backends/(memory|backendtest)\.`,
+	`backends/(paired|recorded|kafka/ledger|kafka/wire|sqlite/mattn|sqlite/modernc): removed`,
+}, "|"))
+
+func output(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(program, args...)
+	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), "GOPROXY=off"), &strings.Builder{}
+
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%v: %v (did make needs run?)\n%v", cmd, err, cmd.Stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+func TestGoAPI(t *testing.T) {
+	t.Parallel()
+	testserver.Need(t, "go")
+	apidiff := output(t, "..", "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
+	export := func(dir string) string {
+		file := filepath.Join(t.TempDir(), "api")
+		output(t, dir, apidiff, "-m", "-w", file, module)
+		return file
+	}
+
+	today := export("..")
+	for _, r := range releases.All {
+		changes := output(t, "..", apidiff, "-m", "-incompatible", export(source(t, r)), today)
+		for change := range strings.Lines(changes) {
+			known := inPrograms.MatchString(change) || r == oldest && lostSinceOldest.MatchString(change)
+			if !known {
+				t.Errorf("since %s: %s", r.Commit, change)
+			}
+		}
+	}
+}
+
+// The same source has to work with the oldest release and today, and find its data again after the migration.
+func TestAProgramOfTheOldestRelease(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
+	server.Exec("CREATE USER jobs IDENTIFIED BY 'secret'")
+	server.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON lockrun.* TO jobs")
+	old, today := hosts(t, oldest, server.URL())
+	program, err := filepath.Abs("testdata/program.go")
+	check(t, err)
+	prints := func(want, dir string, ids ...string) {
+		args := append([]string{"run", program, "mysql://jobs@" + server.Addr() + "/lockrun", "secret"}, ids...)
+		if got := output(t, dir, "go", args...); got != want {
+			t.Errorf("with %s it printed %q, want %q", dir, got, want)
+		}
+	}
+
+	old.exits(0, "init")
+	prints("ran", source(t, oldest), "1")
+
+	today.exits(69, "migrate -b "+server.URLFor("jobs", "secret")).says("CREATE, ALTER and DROP")
+	today.exits(0, "migrate")
+	prints("done\nran", "..", "1", "2")
+}

@@ -1,0 +1,107 @@
+package compat
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+// oddKey needs escaping in every store.
+const oddKey = "a/b:{ü} 100%'.\n"
+
+// leaveData stores one of each thing that a later run depends on.
+func (h host) leaveData() {
+	h.t.Helper()
+	h.exits(0, "--run-id done/1 -k", oddKey, "--", "true")
+	h.exits(76, "--run-id done/1 -k", oddKey, "--", "true")
+	h.exits(1, "-k failing --run-id again -- false")
+	h.exits(1, "-k failing -- false")
+	h.exits(0, "-k resting --hold-at-least 1h -- true")
+	h.exits(75, "-k resting -- true")
+	h.exits(0, "pause --holder ops --reason Umzüge --for 1h paused")
+	h.exits(75, "-k paused -- true")
+}
+
+// obeysData checks what leaveData has left.
+func (h host) obeysData() {
+	h.t.Helper()
+	h.exits(76, "--run-id done/1 -k", oddKey, "--", "true")
+	h.exits(75, "-v -k resting -- true").says("minimum hold")
+	h.exits(75, "-v -k paused -- true").says("paused by ops").says("Umzüge")
+
+	last := h.exits(0, "history --json failing").objects()[0]["token"].(float64)
+	if shown := h.exits(1, "status --json failing").objects()[0]["token"]; shown != last {
+		h.t.Errorf("the key's token is %v, want %v", shown, last)
+	}
+
+	h.exits(0, "-k failing -- printenv LOCKRUN_ATTEMPT").prints("2")
+	h.exits(0, "-k failing --run-id again -- printenv LOCKRUN_ATTEMPT").prints("2")
+	next, _ := strconv.ParseFloat(h.exits(0, "-k failing -- printenv LOCKRUN_TOKEN").stdout, 64)
+	if next <= last {
+		h.t.Errorf("token %.0f came after %.0f", next, last)
+	}
+}
+
+func (h host) history() []object {
+	h.t.Helper()
+	return h.exits(0, "history --json").objects()
+}
+
+// readsWhole checks that the history has exactly these records, with the same value in each of their fields.
+func (h host) readsWhole(want []object, except ...string) {
+	h.t.Helper()
+	got := h.history()
+	if len(want) == 0 {
+		h.t.Fatal("there is no history to compare")
+	}
+
+	for _, w := range want {
+		i := slices.IndexFunc(got, func(g object) bool { return covers(g, w, except) })
+		if i < 0 {
+			h.t.Errorf("%s lacks %v", h.name, w)
+			continue
+		}
+		got = slices.Delete(got, i, i+1)
+	}
+	for _, g := range got {
+		h.t.Errorf("%s also has %v", h.name, g)
+	}
+}
+
+func covers(got, want object, except []string) bool {
+	for field, value := range want {
+		guessed := field == "ended_at" && want["outcome"] == "crashed"
+		is, has := got[field]
+		if !has || is != value && !guessed && !slices.Contains(except, field) {
+			return false
+		}
+	}
+	return true
+}
+
+// Only after many runs do records and run ids leave the key's document. That is the same in all stores.
+func TestLongHistories(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases.All {
+		old, today := hosts(t, r, sqliteURL(t))
+		runAll := func(h host, code, first, last int) {
+			for i := first; i < last; i++ {
+				h.exits(code, fmt.Sprintf("-k long --run-id %d -- true", i))
+			}
+		}
+
+		runAll(old, 0, 0, 40)
+		today.readsWhole(old.history())
+		runAll(today, 0, 40, 80)
+		runAll(today, 76, 0, 40)
+
+		latest, _ := hosts(t, releases.Latest(), "", today.env...)
+		runAll(latest, 76, 20, 60)
+		if runs := latest.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {
+			t.Errorf("%s reads %d of 80 runs", latest.name, len(runs))
+		}
+	}
+}

@@ -1,0 +1,228 @@
+// Package compat checks today's lockrun against its releases, which it builds from the git history.
+package compat
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+var binDir string
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
+		_ = p.Value.Set("4") // much of their time is waiting for a server to start
+	}
+
+	var err error
+	binDir, err = os.MkdirTemp("", "lockrun-compat")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(binDir)
+
+	m.Run()
+}
+
+var buildToday = sync.OnceValues(func() (string, error) {
+	path := filepath.Join(binDir, "lockrun")
+	out, err := exec.Command("make", "-s", "-C", "..", "OUT="+path).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("make build: %w: %s", err, out)
+	}
+	return path, nil
+})
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// source returns the folder of a release. A clone without it skips the test, except in CI.
+func source(t *testing.T, r releases.Release) string {
+	t.Helper()
+	testserver.Need(t, "git", "make")
+
+	dir, err := r.Source()
+	if err != nil {
+		testserver.Missing(t, err.Error())
+	}
+	return dir
+}
+
+// host runs one version of lockrun.
+type host struct {
+	t            *testing.T
+	name, binary string
+	dir          string
+	env          []string
+}
+
+// hosts returns a host with the release and one with today's lockrun. They share a store and a folder.
+func hosts(t *testing.T, r releases.Release, url string, env ...string) (old, today host) {
+	t.Helper()
+	source(t, r)
+
+	released, err := r.Binary()
+	check(t, err)
+	built, err := buildToday()
+	check(t, err)
+
+	dir := t.TempDir()
+	env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "LOCKRUN_BACKEND=" + url, "LOCKRUN_BACKEND_TIMEOUT=1m"}, env...)
+	return host{t: t, name: r.Commit, binary: released, dir: dir, env: env},
+		host{t: t, name: "today", binary: built, dir: dir, env: env}
+}
+
+func sqliteURL(t *testing.T) string { return "sqlite://" + filepath.Join(t.TempDir(), "lockrun.db") }
+
+func (h host) with(env ...string) host {
+	h.env = slices.Concat(h.env, env)
+	return h
+}
+
+// command takes the words of line, and then args as they are.
+func (h host) command(line string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(h.t.Context(), 3*time.Minute)
+	h.t.Cleanup(cancel)
+
+	cmd := exec.CommandContext(ctx, h.binary, append(strings.Fields(line), args...)...)
+	cmd.Dir, cmd.Env, cmd.Stderr = h.dir, h.env, &strings.Builder{}
+	return cmd
+}
+
+type result struct {
+	host
+	cmd            *exec.Cmd
+	code           int
+	stdout, stderr string
+}
+
+func (h host) result(cmd *exec.Cmd, stdout []byte) result {
+	return result{host: h, cmd: cmd, code: cmd.ProcessState.ExitCode(),
+		stdout: strings.TrimSpace(string(stdout)), stderr: fmt.Sprint(cmd.Stderr)}
+}
+
+func (h host) try(line string, args ...string) result {
+	cmd := h.command(line, args...)
+	out, _ := cmd.Output()
+	return h.result(cmd, out)
+}
+
+// exits ends the test unless lockrun exits with this code.
+func (h host) exits(code int, line string, args ...string) result {
+	h.t.Helper()
+	return h.try(line, args...).wants(code)
+}
+
+func (r result) String() string {
+	return fmt.Sprintf("%s: lockrun %q exited %d\n%s\n%s", r.name, r.cmd.Args[1:], r.code, r.stdout, r.stderr)
+}
+
+func (r result) wants(codes ...int) result {
+	r.t.Helper()
+	if !slices.Contains(codes, r.code) {
+		r.t.Fatalf("want exit code %v from %v", codes, r)
+	}
+	return r
+}
+
+func (r result) says(text string) result {
+	r.t.Helper()
+	if !strings.Contains(r.stdout+r.stderr, text) {
+		r.t.Errorf("want %q from %v", text, r)
+	}
+	return r
+}
+
+// prints wants exactly this on stdout, and nothing on stderr.
+func (r result) prints(text string) {
+	r.t.Helper()
+	if r.stdout != text || r.stderr != "" {
+		r.t.Errorf("want only %q from %v", text, r)
+	}
+}
+
+type object = map[string]any
+
+// objects parses one JSON object a line.
+func (r result) objects() (all []object) {
+	r.t.Helper()
+	for line := range strings.Lines(r.stdout) {
+		var o object
+		check(r.t, json.Unmarshal([]byte(line), &o))
+		all = append(all, o)
+	}
+	return all
+}
+
+// job is a run whose command succeeds when the test lets it.
+type job struct {
+	host
+	cmd    *exec.Cmd
+	stdin  io.Closer
+	stdout io.Reader
+}
+
+func (h host) start(options string) job {
+	h.t.Helper()
+	cmd := h.command(options, "--", "sh", "-c", "echo started; exec cat")
+	stdin, err := cmd.StdinPipe()
+	check(h.t, err)
+	stdout, err := cmd.StdoutPipe()
+	check(h.t, err)
+
+	check(h.t, cmd.Start())
+	return job{host: h, cmd: cmd, stdin: stdin, stdout: stdout}
+}
+
+func (j job) running() job {
+	j.t.Helper()
+	if _, err := bufio.NewReader(j.stdout).ReadString('\n'); err != nil {
+		j.t.Fatalf("the job did not start: %v", j.end())
+	}
+	return j
+}
+
+func (j job) end() result {
+	j.stdin.Close()
+	out, _ := io.ReadAll(j.stdout)
+	_ = j.cmd.Wait()
+	return j.result(j.cmd, out)
+}
+
+func (j job) kill() result {
+	_ = j.cmd.Process.Kill()
+	return j.end()
+}
+
+// await repeats a command until it prints text.
+func (h host) await(text, line string) {
+	h.t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		r := h.try(line)
+		if strings.Contains(r.stdout, text) {
+			return
+		}
+		if time.Now().After(end) {
+			h.t.Fatalf("never got %q from %v", text, r)
+		}
+	}
+}

@@ -1,0 +1,269 @@
+package compat
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// The release with layout 0, and the one that could not see it.
+var oldest, blind = releases.All[0], releases.All[1]
+
+// varying are the fields that the old release did not show the same way each time or everywhere.
+func (s store) varying() []string {
+	switch {
+	case s.is("redis+quorum"): // each server has its own times
+		return []string{"started_at", "ended_at", "reason"}
+	case s.is("mysql"):
+		return []string{"backend"}
+	}
+	return nil
+}
+
+// testMigration migrates a store on which a job of the old release runs.
+func testMigration(t *testing.T, s store) {
+	url := s.url("migration")
+	if s.is("kafka") {
+		url += "?partitions=3"
+	}
+	old, today := hosts(t, oldest, url, s.env...)
+	old.exits(0, "init")
+	old.leaveData()
+	old.leaveAccidents()
+	for i := range 10 { // more than a record of Kafka carries along
+		old.exits(0, fmt.Sprintf("-k many --run-id %d -- true", i))
+	}
+
+	want := append(old.history(), object{"key": "busy", "run_id": "last", "outcome": "succeeded"})
+	if !slices.ContainsFunc(want, func(r object) bool { return r["key"] == oddKey }) { // on Firestore's emulator
+		want = append(want, object{"key": oddKey, "outcome": "succeeded"}, object{"key": oddKey, "outcome": "done"})
+	}
+
+	today.exits(0, "migrate --print").says("would shut out").says("keys: 7, records: 19")
+	job := old.start("-k busy --run-id last --heartbeat 200ms --ttl 20s").running()
+	if !s.is("sqlite") {
+		today.refusesUnmigrated()
+	}
+
+	today.exits(75, "migrate --exit-code skipped=0").says(`"busy" is held`)
+	refused := today.try("-k busy --on-unavailable run -- echo started").wants(69, 75)
+	job.end().wants(0).prints("")
+
+	today.exits(0, "migrate").says("migrated")
+	if refused.code == 75 {
+		want = append(want, object{"key": "busy", "outcome": "skipped"})
+	}
+	today.readsWhole(want, s.varying()...)
+	today.obeysData()
+	today.exits(76, "-k busy --run-id last -- true")
+	today.exits(76, "-k many --run-id 0 -- true")
+	today.exits(0, "-k fresh -- true").prints("")
+	for _, key := range []string{"busy", "failing", "fresh"} {
+		old.exits(69, "--backend-timeout 2s -k "+key+" -- true")
+	}
+
+	today.exits(0, "resume paused")
+	today.exits(0, "unlock --force resting")
+	want = today.history()
+	today.exits(0, "migrate").says("all keys are migrated")
+	today.readsWhole(want)
+	today.exits(0, "-k paused -- true").prints("")
+	today.exits(0, "-k resting -- true").prints("")
+
+	if s.is("firestore") { // which cannot fence a key that nobody has used
+		old.exits(0, "-k late --run-id 1 -- true")
+		today.exits(69, "-k late --run-id 1 -- true").says("lockrun migrate")
+		today.exits(0, "migrate")
+		today.exits(76, "-k late --run-id 1 -- true")
+	}
+}
+
+// leaveAccidents leaves a broken lease, and one that has run out.
+func (h host) leaveAccidents() {
+	broken := h.start("-k broken").running()
+	h.exits(0, "unlock --force broken")
+	broken.kill()
+
+	h.start("-k crashed --ttl 3s").running().kill()
+	h.await("crashed", "history --json crashed")
+}
+
+func (h host) refusesUnmigrated() {
+	h.t.Helper()
+	for _, line := range []string{
+		"-k unknown -- true",
+		"-k busy --on-unavailable run -- true",
+		"-k busy --on-unavailable skip -- true",
+		"-k busy --on-unavailable fallback --fallback " + sqliteURL(h.t) + " -- true",
+		"acquire -k busy", "pause busy", "status busy", "history",
+	} {
+		h.exits(69, line).says("run lockrun migrate")
+	}
+	h.try("doctor").wants(1, 69).says("run lockrun migrate")
+}
+
+// testBothLayouts merges into what the next release has written. On SQLite and MySQL that needed another URL.
+func testBothLayouts(t *testing.T, s store) {
+	url, migrate := s.url("both"), "migrate"
+	old, _ := hosts(t, oldest, url, s.env...)
+	if s.is("sqlite") || s.is("mysql") {
+		url, migrate = s.url("moved"), "migrate --from "+url
+	}
+	next, today := hosts(t, blind, url, s.env...)
+
+	old.exits(0, "init")
+	next.exits(0, "init")
+	next.exits(1, "-k both --run-id old -- false")
+	old.exits(0, "-k both --run-id old -- true")
+	old.exits(1, "-k both --run-id next -- false")
+	next.exits(0, "-k both --run-id next -- true")
+	old.exits(0, "pause resumed")
+	next.exits(0, "pause resumed")
+	next.exits(0, "resume resumed")
+	if migrate == "migrate" {
+		today.exits(0, "-k both -- true").says("warning").says("run lockrun migrate")
+	}
+	want := slices.Concat(old.history(), next.history())
+
+	job := next.start("-k both --heartbeat 100ms").running()
+	today.exits(0, migrate)
+	today.readsWhole(want, append(s.varying(), "backend")...)
+	job.end().wants(0).prints("")
+
+	for _, h := range []host{today, next} {
+		h.exits(76, "-k both --run-id old -- true")
+		h.exits(76, "-k both --run-id next -- true")
+		h.exits(0, "-k resumed -- true").prints("")
+	}
+	old.exits(69, "--backend-timeout 2s -k both -- true")
+}
+
+// testBatches migrates more than is read at once.
+func testBatches(t *testing.T, s store) {
+	url, runs := s.url("batches"), layout0.Batch+1
+	old, today := hosts(t, oldest, url, s.env...)
+	if s.is("firestore") {
+		url += "?emulator=" + strings.TrimPrefix(s.env[0], "FIRESTORE_EMULATOR_HOST=")
+	}
+	check(t, releases.FillLayout0(url, 1, runs))
+	want := old.history()
+
+	if !s.is("sqlite") {
+		today.exits(69, "-k job-0 -- true").says("run lockrun migrate")
+	}
+	today.exits(0, "migrate -v").says("0 of 1 keys").says(fmt.Sprintf("records: %d, run ids: %d", 2*runs, runs))
+	today.readsWhole(want, s.varying()...)
+	today.exits(76, "-k job-0 --run-id 99 -- true")
+}
+
+func TestSQLiteMigratesItself(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t))
+	old.leaveData()
+
+	today.readsWhole(old.history())
+	today.exits(0, "doctor")
+	holder := old.start("-k busy --run-id last --holder veteran").running() // reading has shut nobody out
+	today.exits(0, "status busy").says("veteran")
+	oldWaiter := old.start("-k busy --wait 2m --backend-timeout 2s")
+	old.await(`"waiters":1`, "status --json busy")
+
+	var crowd []job
+	for i := range 12 {
+		crowd = append(crowd, today.start(fmt.Sprint("-k crowd", i)))
+	}
+	for _, j := range crowd {
+		j.end().wants(0).prints("started")
+	}
+	today.obeysData()
+	today.exits(75, "-v -k busy -- true").says("veteran")
+	old.exits(69, "-k idle --backend-timeout 2s -- true").says("upgrade lockrun")
+
+	waiter := today.start("-k busy --run-id last --wait 2m")
+	today.await(`"waiters":1`, "status --json busy")
+	holder.end().wants(0).prints("")
+	waiter.end().wants(76)
+	if r := oldWaiter.kill(); r.stdout != "" {
+		t.Errorf("the old waiter got the lease: %v", r)
+	}
+	old.exits(69, "status")
+}
+
+func TestSQLiteNoticesADeadOldHolder(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t))
+	old.start("-k k --ttl 1h").running().kill()
+	old.await("crashed", "history --json")
+
+	today.exits(0, "-k k -- printenv LOCKRUN_ATTEMPT").prints("2")
+	today.exits(0, "history --json").says("crashed")
+}
+
+// The old release named a run after the nearest tick, here the one in two hours.
+func TestATickThatWasNamedDifferently(t *testing.T) {
+	t.Parallel()
+	next := time.Now().UTC().Add(2 * time.Hour).Truncate(time.Minute)
+	schedule := fmt.Sprintf("LOCKRUN_SCHEDULE=CRON_TZ=UTC %d %d * * *", next.Minute(), next.Hour())
+	old, today := hosts(t, oldest, sqliteURL(t), schedule)
+	old.exits(0, "-k daily -- printenv LOCKRUN_RUN_ID").prints(next.Format(time.RFC3339))
+
+	today.exits(0, "migrate").says("the coming tick " + next.Format(time.RFC3339))
+	today.exits(76, "-k daily -- true")
+	today.exits(0, "-k daily --rerun -- true")
+}
+
+func TestDoneMarksOfTheRecordStore(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t))
+	record := "--record " + sqliteURL(t)
+	old.exits(0, record+" -k k --run-id 1 -- true")
+
+	today.exits(0, "migrate "+record)
+	today.exits(76, "-k k --run-id 1 -- true")
+}
+
+func TestAnUnmigratedRecordStore(t *testing.T) {
+	t.Parallel()
+	record := "LOCKRUN_RECORD=" + testserver.StartRedis(t, testserver.RedisConfig{}).URL()
+	old, _ := hosts(t, oldest, sqliteURL(t), record)
+	next, today := hosts(t, blind, sqliteURL(t), record)
+	old.exits(0, "-k old --run-id 1 -- true")
+	next.exits(0, "-k next --run-id 1 -- true")
+
+	today.exits(69, "-k old --run-id 1 -- true").says("run lockrun migrate")
+	today.exits(0, "-k next --run-id 2 -- true")
+}
+
+func TestAWrongSource(t *testing.T) {
+	t.Parallel()
+	_, today := hosts(t, oldest, sqliteURL(t))
+
+	today.exits(0, "migrate").says("nothing to migrate")
+	today.exits(1, "migrate --from "+sqliteURL(t)).says("check --from")
+	today.exits(64, "migrate --from nosuch://store")
+}
+
+func TestRedisRights(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	allow := func(rules string) { server.Must(strings.Fields("ACL SETUSER jobs " + rules)...) }
+	allow("on >secret ~lockrun:* &lockrun:* -@all +time +get +set +del +persist +eval +zadd +zrem +zrangebylex +publish")
+	old, _ := hosts(t, oldest, server.URL())
+	_, today := hosts(t, oldest, "redis://jobs:secret@"+server.Addr())
+
+	today.exits(0, "-k first -- true").prints("")
+	old.leaveData()
+	today.exits(69, "-k second -- true").says("run lockrun migrate")
+	today.exits(69, "migrate").says("+smembers")
+	old.exits(0, "-k unfenced -- true")
+
+	allow("+smembers +sadd +hgetall +zrange +lrange")
+	today.exits(0, "migrate")
+	today.obeysData()
+}

@@ -1,0 +1,250 @@
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+// Each release says in its help which commands and options it has. The tests give those to the release and to today's
+// lockrun, and compare the answers.
+
+var (
+	verbList   = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
+	optionLine = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
+)
+
+type option struct{ short, name, argument string }
+
+func (h host) options(verb string) (all []option) {
+	for _, m := range optionLine.FindAllStringSubmatch(h.exits(0, "help "+verb).stdout, -1) {
+		all = append(all, option{short: m[1], name: m[2], argument: m[3]})
+	}
+	return all
+}
+
+// required is what a command cannot do without. Each is left out if it has the option that is being tried.
+var required = map[string][]string{
+	"run": {"--key k", "-- true"}, "acquire": {"--key loose", "--ttl 1s"}, "renew": {"--key k", "--token 1"},
+	"release": {"--key k", "--token 1"}, "unlock": {"k"}, "pause": {"paused"}, "resume": {"paused"}, "logs": {"k"},
+	"check": {"--succeeded-within 1h", "k"}, "completion": {"bash"}, "serve": {"--listen TAKEN"},
+}
+
+// companions are what an option cannot do without.
+var companions = map[string]string{
+	"fallback": "--on-unavailable fallback", "retry-delay": "--retries 1",
+	"status interval": "--watch", "history interval": "--follow",
+	"acquire heartbeat": "--while-pid " + samples["while-pid"],
+}
+
+// samples has values for options, by their names or by what the help calls their values.
+var samples = map[string]string{
+	"": "true", "D": "200ms", "N": "2", "NAME": "web-1", "KEY": "other", "ID": "one", "TEXT": "why", "CRON": "@daily",
+	"FILE": "file.out", "SIZE": "1KB", "LIST": "failed,lost", "NAME=N": "lost=9", "EVENT=COMMAND": "started=true",
+	"URL": "http://TAKEN/", "URL|NAME": "sqlite://DIR/other.db", "ADDR": "TAKEN", "D|TIME": "1d|2026-01-01",
+	"ttl": "1m", "wait": "0|10ms", "timeout": "1m", "backend-timeout": "1m", "hook-timeout": "1m", "splay": "1ms",
+	"config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
+}
+
+func (o option) values() []string {
+	return strings.Split(cmp.Or(samples[o.name], samples[o.argument], o.argument), "|")
+}
+
+// trial tries options on a release and on today's lockrun, each with stores of its own.
+type trial struct {
+	old, today host
+	taken      string // the address of a web server, so that lockrun cannot listen there
+}
+
+func newTrial(t *testing.T, r releases.Release) trial {
+	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(web.Close)
+
+	old, _ := hosts(t, r, sqliteURL(t), "LOCKRUN_FALLBACK="+sqliteURL(t))
+	_, today := hosts(t, r, sqliteURL(t), "LOCKRUN_FALLBACK="+sqliteURL(t))
+	for _, h := range []host{old, today} {
+		h.write("empty.toml", "")
+		h.exits(0, "-k k -- true")
+	}
+	return trial{old: old, today: today, taken: web.Listener.Addr().String()}
+}
+
+func (h host) write(name, text string) {
+	check(h.t, os.WriteFile(filepath.Join(h.dir, name), []byte(text), 0o600))
+}
+
+// use is one way to start lockrun.
+type use struct{ line, variable, file string }
+
+// rejects reports whether lockrun finds fault with the use. Its stdout is full, which ends --watch and --follow.
+func (tr trial) rejects(h host, u use) (bool, result) {
+	fill := strings.NewReplacer("TAKEN", tr.taken, "DIR", h.dir).Replace
+	if u.file != "" {
+		h.write("trial.toml", fill(u.file))
+		h = h.with("LOCKRUN_CONFIG=trial.toml")
+	}
+	if u.variable != "" {
+		h = h.with(fill(u.variable))
+	}
+
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	check(h.t, err)
+	defer full.Close()
+
+	cmd := h.command(fill(u.line))
+	cmd.Stdout = full
+	_ = cmd.Run()
+
+	r := h.result(cmd, nil)
+	return (r.code == 64 || r.code == 78) && !strings.Contains(r.stderr, "address already in use"), r
+}
+
+// works checks that today's lockrun takes what the release takes, and reports whether the release does.
+func (tr trial) works(u use) bool {
+	if rejected, _ := tr.rejects(tr.old, u); rejected {
+		return false
+	}
+	if rejected, r := tr.rejects(tr.today, u); rejected || r.code < 0 || r.code == 70 {
+		r.t.Errorf("%s took %.200q, but %v", tr.old.name, u, r)
+	}
+	return true
+}
+
+func (tr trial) mustWork(u use) {
+	if !tr.works(u) {
+		_, r := tr.rejects(tr.old, u)
+		r.t.Errorf("%.200q is a bad sample: %v", u, r)
+	}
+}
+
+// isRead checks that a variable is not ignored: if the release complains about its value, today's lockrun has to.
+func (tr trial) isRead(u use) {
+	if rejected, _ := tr.rejects(tr.old, u); !rejected {
+		return
+	}
+
+	name, _, _ := strings.Cut(u.variable, "=")
+	if rejected, r := tr.rejects(tr.today, u); !rejected && !strings.Contains(r.stderr, name) {
+		r.t.Errorf("%s read %q, but %v", tr.old.name, u.variable, r)
+	}
+}
+
+func commandLine(verb string, o option, flag string) string {
+	words := []string{verb, flag, companions[o.name], companions[verb+" "+o.name]}
+	if verb == "unlock" && o.name != "token" && o.name != "force" {
+		words = append(words, "--force")
+	}
+	for _, part := range required[verb] {
+		if !strings.HasPrefix(part, "--"+o.name+" ") {
+			words = append(words, part)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func (tr trial) flags(verb string, o option) {
+	for _, value := range o.values() {
+		if o.argument == "" {
+			value = ""
+		}
+
+		tr.mustWork(use{line: commandLine(verb, o, "--"+o.name+" "+value)})
+		if o.short != "" {
+			tr.mustWork(use{line: commandLine(verb, o, o.short+" "+value)})
+		}
+	}
+}
+
+func (o option) key() string      { return strings.ReplaceAll(o.name, "-", "_") }
+func (o option) variable() string { return "LOCKRUN_" + strings.ToUpper(o.key()) }
+
+// settings tries the option as a variable and in a file. Not every option may stand there.
+func (tr trial) settings(verb string, o option) {
+	line, value := commandLine(verb, o, ""), o.values()[0]
+	if verb == "serve" { // which would go on for ever at its default address
+		line = commandLine(verb, option{}, "")
+	}
+	tr.works(use{line: line, variable: o.variable() + "=" + value})
+
+	for _, literal := range []string{value, strconv.Quote(value), fmt.Sprintf("[%q]", value)} {
+		tr.works(use{line: line, file: o.key() + " = " + literal})
+		tr.works(use{line: line, file: "[jobs.k]\n" + o.key() + " = " + literal})
+	}
+}
+
+func TestOptions(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases.All {
+		t.Run(r.Commit, func(t *testing.T) {
+			t.Parallel()
+			tr := newTrial(t, r)
+			verbs := verbList.FindStringSubmatch(tr.old.exits(0, "completion fish").stdout)[1]
+
+			seen := map[string]bool{}
+			for verb := range strings.FieldsSeq(verbs) {
+				for _, o := range tr.old.options(verb) {
+					tr.flags(verb, o)
+					tr.isRead(use{line: commandLine(verb, o, ""), variable: o.variable() + "=\x01"})
+					if !seen[o.name] {
+						tr.settings(verb, o)
+					}
+					seen[o.name] = true
+				}
+			}
+			if len(seen) < 40 {
+				t.Errorf("found only %d options in the help", len(seen))
+			}
+
+			for _, name := range []string{"history-keep", "history-days", "done-days"} { // which are not flags
+				o := option{name: name, argument: "N"}
+				tr.settings("run", o)
+				tr.isRead(use{line: "-k k -- true", variable: o.variable() + "=\x01"})
+			}
+		})
+	}
+}
+
+// What the help does not list. One release at least took each of these.
+func TestOtherSpellings(t *testing.T) {
+	t.Parallel()
+	const run = "-k k -- true"
+	uses := []use{
+		{line: "-version"}, {line: "--version"}, {line: "help man"}, {line: "-key=k -ttl=1d12h --wait forever true"},
+		{line: "-k k --heartbeat 5ms -- true"}, {line: "-k k --ttl auto -- true"}, {line: "acquire -k auto --ttl auto"},
+		{line: "-k k check"}, {line: "-k k logs"}, {line: "-k k serve"}, {line: "-k k migrate"},
+		{line: run, file: "[hook]"},
+		{line: run, file: "[hook]\nfailed = []\nstarted = ['true', 'true']\nlost = 'true'"},
+		{line: run, file: "exit_code = {}\n[jobs.k]\nexit_code = { skipped = 0 }\nping = ''\nrecord = ''"},
+		{line: run, file: strings.Repeat("# a long comment\n", 60_000)},
+		{line: "init --print -b prod", file: "[backends.prod]\nurl = 'redis://TAKEN'\npassword_file = 'trial.toml'"},
+	}
+	tryOnAllReleases(t, uses)
+}
+
+func tryOnAllReleases(t *testing.T, uses []use) {
+	taken := make([]bool, len(uses))
+	for _, r := range releases.All {
+		tr := newTrial(t, r)
+		tr.old, tr.today = tr.old.with(cloudLogins...), tr.today.with(cloudLogins...)
+		for i, u := range uses {
+			if tr.works(u) {
+				taken[i] = true
+			}
+		}
+	}
+
+	for i, u := range uses {
+		if !taken[i] {
+			t.Errorf("%.200q is a bad sample: no release takes it", u)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package releases
+
+import (
+	"crypto/sha256"
+	_ "embed"
+	"fmt"
+	"os"
+	"strconv"
+)
+
+//go:embed testdata/fill.go
+var fillSource []byte
+
+// FillLayout0 writes a history with the oldest release's code, faster than its program could. The keys are job-0 and so
+// on. Each of their run ids, from 0 on, succeeds once and is refused once.
+func FillLayout0(url string, keys, runs int) error {
+	source, err := All[0].Source()
+	if err != nil {
+		return err
+	}
+
+	fill, err := All[0].cached(fmt.Sprintf("fill-%.4x", sha256.Sum256(fillSource)), func(to string) error {
+		if err := os.WriteFile(to+".go", fillSource, 0o644); err != nil {
+			return err
+		}
+		defer os.Remove(to + ".go")
+
+		_, err := run(source, "env", "GOPROXY=off", "go", "build", "-o", to, to+".go")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+
+	_, err = run("", fill, url, strconv.Itoa(keys), strconv.Itoa(runs))
+	return err
+}

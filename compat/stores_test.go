@@ -1,0 +1,140 @@
+package compat
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// store is a running server.
+type store struct {
+	pattern string // a URL, in which SPACE keeps tests apart
+	env     []string
+}
+
+func (s store) url(space string) string { return strings.ReplaceAll(s.pattern, "SPACE", space) }
+
+func (s store) is(scheme string) bool { return strings.HasPrefix(s.pattern, scheme+":") }
+
+var stores = []struct {
+	name  string
+	since int // the first layout that had it
+	start func(t *testing.T) store
+}{
+	{name: "sqlite", start: func(t *testing.T) store { return store{pattern: "sqlite://" + t.TempDir() + "/SPACE.db"} }},
+	{name: "redis", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartRedis(t, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
+	}},
+	{name: "sentinel", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartSentinels(t, testserver.SentinelConfig{}).URL() + "?prefix=SPACE:"}
+	}},
+	{name: "cluster", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartCluster(t, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
+	}},
+	{name: "quorum", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartQuorum(t, 3, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
+	}},
+	{name: "mysql", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartMariaDB(t, testserver.MariaDBConfig{}).URL() + "?table=SPACE"}
+	}},
+	{name: "zookeeper", start: func(t *testing.T) store {
+		return store{pattern: "zookeeper://ops:secret@" + testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{}).Addr() + "/SPACE"}
+	}},
+	{name: "kafka", start: func(t *testing.T) store {
+		return store{pattern: testserver.StartKafka(t, testserver.KafkaConfig{}).URL("SPACE")}
+	}},
+	{name: "firestore", start: func(t *testing.T) store {
+		emulator := "FIRESTORE_EMULATOR_HOST=" + testserver.StartFirestore(t).Addr()
+		return store{pattern: "firestore://project/SPACE", env: []string{emulator}}
+	}},
+	{name: "postgres", since: 1, start: func(t *testing.T) store {
+		return store{pattern: testserver.StartPostgres(t, testserver.PostgresConfig{}).URL() + "?table=SPACE"}
+	}},
+	{name: "etcd", since: 1, start: func(t *testing.T) store {
+		return store{pattern: "etcd://" + testserver.StartEtcd(t).Addr() + "/SPACE"}
+	}},
+	{name: "nats", since: 1, start: func(t *testing.T) store {
+		return store{pattern: "nats://" + testserver.StartNATS(t).Addr() + "/SPACE"}
+	}},
+	{name: "kubernetes", since: 1, start: func(t *testing.T) store {
+		k := testserver.StartKubernetes(t)
+		for _, r := range releases.All[1:] {
+			k.Kubectl("create", "namespace", spaceOf(r))
+		}
+		return store{pattern: "kubernetes://SPACE", env: []string{"KUBECONFIG=" + k.Admin()}}
+	}},
+	{name: "s3", since: 1, start: cloud("s3://SPACE?endpoint=http://ADDR")},
+	{name: "gs", since: 1, start: cloud("gs://SPACE?endpoint=http://ADDR")},
+	{name: "azblob", since: 1, start: cloud("azblob://devstoreaccount1/SPACE?endpoint=http://ADDR/devstoreaccount1")},
+	{name: "dynamodb", since: 1, start: cloud("dynamodb://SPACE?endpoint=http://ADDR")},
+}
+
+// cloudLogins keep the clients from looking for others.
+var cloudLogins = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=us-east-1",
+	"AWS_EC2_METADATA_DISABLED=true", "AZURE_STORAGE_KEY=" + testserver.AzureKey}
+
+func cloud(url string) func(t *testing.T) store {
+	return func(t *testing.T) store {
+		scheme, _, _ := strings.Cut(url, ":")
+		addr := testserver.StartCloud(t, scheme).Addr()
+		return store{pattern: strings.Replace(url, "ADDR", addr, 1), env: append([]string{"GCE_METADATA_HOST=" + addr}, cloudLogins...)}
+	}
+}
+
+func spaceOf(r releases.Release) string { return "r" + r.Commit }
+
+// TestStores starts each server once, for all releases that know it.
+func TestStores(t *testing.T) {
+	t.Parallel()
+	for _, kind := range stores {
+		t.Run(kind.name, func(t *testing.T) {
+			t.Parallel()
+			s := kind.start(t)
+
+			for _, r := range releases.All {
+				if r.Layout == releases.Latest().Layout {
+					t.Run(r.Commit, func(t *testing.T) { testSharing(t, s, r) })
+				}
+			}
+			if kind.since == 0 {
+				t.Run("migration", func(t *testing.T) { testMigration(t, s) })
+				t.Run("both layouts", func(t *testing.T) { testBothLayouts(t, s) })
+			}
+			if kind.since == 0 && !strings.HasPrefix(s.pattern, "redis+") {
+				t.Run("batches", func(t *testing.T) { testBatches(t, s) })
+			}
+		})
+	}
+}
+
+// testSharing has today's lockrun open a release's data, and then work beside it.
+func testSharing(t *testing.T, s store, r releases.Release) {
+	old, today := hosts(t, r, s.url(spaceOf(r)), s.env...)
+	old.exits(0, "init")
+	old.leaveData()
+	old.exits(3, "-k noisy --keep-output 1KB -- sh -c", "echo last words; exit 3")
+
+	today.readsWhole(old.history())
+	today.exits(0, "logs noisy").says("last words")
+	today.obeysData()
+
+	for _, pair := range [][2]host{{old, today}, {today, old}} {
+		first, second := pair[0], pair[1]
+		job := first.start("-k shared --heartbeat 200ms --run-id " + first.name).running()
+		second.exits(75, "-k shared -- true")
+
+		waiter := second.start("-k shared --wait 2m")
+		if second.name == today.name { // on some stores nobody can see a release's waiter
+			today.await(`"waiters":1`, "status --json shared")
+		}
+		job.end().wants(0).prints("")
+		waiter.end().wants(0).prints("started")
+		second.exits(76, "-k shared --run-id "+first.name+" -- true")
+	}
+
+	today.exits(0, "pause shared")
+	old.exits(75, "-k shared -- true")
+	today.readsWhole(old.history())
+}

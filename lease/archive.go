@@ -113,10 +113,10 @@ func markNames(key, id string, age time.Duration, at moment) []string {
 
 // archive copies the ticks of a schedule into ranges, and other run ids into documents of their own.
 func (b *backend) archive(ctx context.Context, d *document, ids []string, at moment) error {
-	ticks, scheduled := map[string]run{}, d.scheduled()
+	ticks, schedules := map[string]run{}, d.schedules()
 	var others []string
 	for _, id := range ids {
-		if _, isTick := tickOf(id); isTick && scheduled && d.Runs[id].unknown == "" {
+		if schedules.foldable(id, d.Runs[id], at) {
 			ticks[id] = d.Runs[id]
 		} else {
 			others = append(others, id)

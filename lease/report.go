@@ -127,6 +127,11 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	if good := s.olderSuccess(); good != nil {
 		e.Recent = append(e.Recent, *good)
 	}
+	for _, text := range s.Log.Traces {
+		if old := parse(text); s.Log.Good == nil || !sameRecord(&old, s.Log.Good) {
+			e.Recent = append(e.Recent, old)
+		}
+	}
 	if s.Log.Unanswered != nil {
 		e.Recent = append(e.Recent, *s.Log.Unanswered)
 	}

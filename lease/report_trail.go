@@ -155,7 +155,12 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *trail {
 	runs := t.retained(pages.unseen(s.runs))
 	good := s.Log.Good
 	if good != nil && !slices.ContainsFunc(runs, func(r backends.Record) bool { return sameRecord(&r, good) }) {
-		runs = append(runs, *good)
+		shown := *good
+		if tooOld(shown, s.keep(r.b.keep), s.at) {
+			shown.Output = ""
+		}
+
+		runs = append(runs, shown)
 		pages.good = good
 	}
 	t.offer(append(runs, s.crashes...)...)

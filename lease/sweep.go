@@ -146,20 +146,13 @@ func periodOf(name string) time.Time {
 
 // cleanMarks removes archived run ids that no longer count, and moves the ticks among the others into ranges.
 func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
-	scheduled, lastTick := s.d.scheduled(), ""
-	for id := range s.d.Runs {
-		if _, isTick := tickOf(id); isTick {
-			lastTick = max(lastTick, id)
-		}
-	}
-
 	v, err := s.b.fetch(ctx, names...)
 	if err != nil {
 		return err
 	}
 
 	var expired, folded []backends.Item
-	ticks := map[string]run{}
+	ticks, schedules := map[string]run{}, s.d.schedules()
 	for _, it := range v.items {
 		mark, found := archivedMark(it, "")
 		switch {
@@ -168,9 +161,9 @@ func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
 		case !found:
 		case !s.d.counts(mark, s.keep, s.at):
 			expired = append(expired, it)
-		case scheduled && mark.unknown == "":
+		case len(schedules) > 0:
 			id, isTick := guessTick(it.Name, mark)
-			if _, twice := ticks[id]; isTick && !twice && id < lastTick {
+			if _, twice := ticks[id]; isTick && !twice && schedules.foldable(id, mark, s.at) {
 				ticks[id] = mark
 				folded = append(folded, it)
 			}

@@ -16,6 +16,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // Old ticks of a schedule are archived as ranges. A document covers 100 days, and has a line for each:
@@ -166,6 +167,53 @@ func (day *tickDay) add(tick time.Time, mark run) {
 
 func (day *tickDay) anyDone() bool { return bytes.ContainsFunc(day.states, unicode.IsUpper) }
 
+// latestEnd is how long after its tick a run may end and still be recognised without its schedule.
+const latestEnd = 25 * time.Hour
+
+// schedules are those of a key's recent runs.
+type schedules []*schedule.Schedule
+
+func (d *document) schedules() (all schedules) {
+	type named struct{ expr, zone string }
+
+	used := map[named]bool{}
+	for _, mark := range d.Runs {
+		used[named{expr: mark.Schedule, zone: mark.Zone}] = true
+	}
+	for _, text := range d.Log.recent {
+		r := parse(text)
+		used[named{expr: r.Schedule, zone: r.Zone}] = true
+	}
+
+	for s := range used {
+		if s.expr == "" {
+			continue
+		}
+		if parsed, err := schedule.ParseIn(s.expr, s.zone); err == nil {
+			all = append(all, parsed)
+		}
+	}
+	return all
+}
+
+// foldable reports whether a mark may go into the ranges, where older releases do not look.
+//
+// A mark without a schedule may have lost it to an older release, or be a run id that only looks like a tick. It counts
+// as a tick if one of the schedules has it, it ran at that time, and no run would be named after it any more.
+func (all schedules) foldable(id string, mark run, at moment) bool {
+	tick, isTick := tickOf(id)
+	if !isTick || mark.unknown != "" {
+		return false
+	}
+	if mark.Schedule != "" {
+		return true
+	}
+
+	has := func(s *schedule.Schedule) bool { return s.Before(tick).Equal(tick) }
+	current := func(s *schedule.Schedule) bool { return !s.Before(at.early).After(tick) && has(s) }
+	return mark.At.Sub(tick) < latestEnd && slices.ContainsFunc(all, has) && !slices.ContainsFunc(all, current)
+}
+
 // errTicksFull means that ticks need documents of their own. A schedule of seconds can come to that if many runs fail.
 var errTicksFull = errors.New("the ranges of ticks do not fit into their document")
 
@@ -211,7 +259,7 @@ func guessTick(name string, mark run) (id string, found bool) {
 	tick := mark.At.UTC().Truncate(time.Minute).Add(time.Minute)
 
 	var text []byte
-	for range 25 * 60 {
+	for range latestEnd / time.Minute {
 		text = tick.AppendFormat(text[:0], time.RFC3339)
 		if sum := sha256.Sum256(text); bytes.Equal(sum[:], want) {
 			return string(text), true

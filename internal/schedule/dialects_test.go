@@ -69,6 +69,7 @@ func TestSame(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"@weekly", "CRON_TZ=Asia/Tokyo 00 0 * * 7"}: true,
 		{"0 0 1 * * ?", "0 1 * * *"}:                 true,
+		{"0 0 0 * * SUN-SUN", "@daily"}:              true,
 		{"0 0 5 * 0-6", "@daily"}:                    true,
 		{"0 0 13 * 5", "0 0 0 13 * 5"}:               false,
 		{"0 1 * * *", "0 2 * * *"}:                   false,

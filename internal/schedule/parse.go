@@ -114,14 +114,15 @@ func parseCrontab(words []string) (*Schedule, error) {
 	return s, nil
 }
 
-// parseSpring parses six fields. Both day fields have to match, and a step through the week starts on Monday.
+// parseSpring parses six fields. Both day fields have to match, a step through the week starts on Monday, and
+// Sunday to Sunday is the whole week.
 func parseSpring(words []string) (*Schedule, error) {
 	if strings.Contains(words[0]+words[1]+words[2]+words[4], "?") {
 		return nil, errors.New("of six fields the first is the second, and only the days can be ?")
 	}
 
 	words = slices.Clone(words)
-	words[5] = strings.ReplaceAll(words[5], "*/", "1-7/")
+	words[5] = strings.NewReplacer("*/", "1-7/", "7-7", "0-7", "SUN-SUN", "0-7").Replace(strings.ToUpper(words[5]))
 	return parseFields(words)
 }
 

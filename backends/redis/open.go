@@ -2,9 +2,11 @@ package redis
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/urlparams"
@@ -25,7 +27,7 @@ func parameters(kind string) urlparams.Table {
 		Ignored: `protocol family timeout dial_timeout read_timeout write_timeout socket_timeout socket_connect_timeout
 			socket_keepalive max_retries min_retry_backoff max_retry_backoff retry_on_timeout health_check_interval
 			decode_responses max_connections pool_size pool_timeout pool_fifo min_idle_conns max_idle_conns
-			max_active_conns conn_max_idle_time conn_max_lifetime`,
+			max_active_conns conn_max_idle_time conn_max_lifetime idle_timeout max_conn_age max_redirects retry_on_error`,
 		Renamed: map[string]string{
 			"ssl_ca_certs": "ca", "ssl_certfile": "cert", "ssl_keyfile": "key", "clientName": "client_name", "database": "db",
 		},
@@ -76,12 +78,12 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 
-	logins, err := s.sentinelLogins(u)
+	timeout := o.WithDefaults().Timeout
+	logins, err := s.sentinelLogins(u, timeout)
 	if err != nil {
 		return nil, err
 	}
 
-	timeout := o.WithDefaults().Timeout
 	s.servers = newClient(s.login, config, timeout)
 	for _, l := range logins {
 		s.sentinels = append(s.sentinels, newClient(l, config, timeout))
@@ -149,7 +151,7 @@ func (s *Store) readSettings(u *backends.URL) error {
 }
 
 // sentinelLogins returns the logins to try at a Sentinel: its own, or else none and then the master's.
-func (s *Store) sentinelLogins(u *backends.URL) ([]login, error) {
+func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login, error) {
 	const example = "sentinel_password_file=/etc/lockrun/sentinel.pass"
 	own := &backends.URL{User: u.Param("sentinel_user"), PasswordFile: u.Param("sentinel_password_file")}
 
@@ -162,11 +164,29 @@ func (s *Store) sentinelLogins(u *backends.URL) ([]login, error) {
 		return []login{{url: own, name: s.login.name}, {url: u, name: s.login.name}}, nil
 	}
 
-	text, err := os.ReadFile(own.PasswordFile)
+	text, err := readWithin(own.PasswordFile, max(timeout, time.Second))
 	if err != nil {
 		return nil, u.Wrong("sentinel_password_file cannot be read: "+err.Error(), example)
 	}
 
 	own.Password = backends.TrimPassword(string(text))
 	return []login{{url: own, name: s.login.name, optional: true}}, nil
+}
+
+// readWithin gives up on a pipe without a writer, or a file system that hangs.
+func readWithin(path string, timeout time.Duration) ([]byte, error) {
+	var text []byte
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		text, err = os.ReadFile(path)
+	}()
+
+	select {
+	case <-done:
+		return text, err
+	case <-time.After(timeout):
+		return nil, fmt.Errorf("timed out after %v", timeout)
+	}
 }

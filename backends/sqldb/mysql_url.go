@@ -28,10 +28,13 @@ var mysqlParameters = urlparams.Table{
 	Kept: "allowCleartextPasswords",
 	Ignored: `charset collation encoding characterEncoding useUnicode parseTime loc serverTimezone interpolateParams
 		multiStatements allowPublicKeyRetrieval reconnect autoReconnect pool connection_limit pool_timeout
-		timeout readTimeout writeTimeout connect_timeout connect-timeout connectTimeout socket_timeout socketTimeout`,
+		timeout readTimeout writeTimeout connect_timeout connect-timeout connectTimeout socket_timeout socketTimeout
+		max_connection_lifetime max_idle_connection_lifetime statement_cache_size prefer_socket
+		checkConnLiveness clientFoundRows columnsWithAlias compress maxAllowedPacket rejectReadOnly timeTruncate`,
 	Renamed: map[string]string{
 		"ssl-ca": "ca", "ssl_ca": "ca", "sslca": "ca", "ssl-cert": "cert", "ssl_cert": "cert", "ssl-key": "key", "ssl_key": "key",
 		"unix_socket": "socket", "socketPath": "socket",
+		"sslcert": "ca", // Prisma's. Where it means the client's certificate, sslkey comes with it and is refused
 	},
 	TLS: map[string]urlparams.Values{
 		"ssl-mode": mysqlModes, "ssl_mode": mysqlModes, "sslMode": mysqlModes, "sslmode": mysqlModes,
@@ -42,9 +45,12 @@ var mysqlParameters = urlparams.Table{
 		"verifyServerCertificate": urlparams.Switch(urlparams.VerifyCA, urlparams.NoChecks),
 		"ssl_verify_cert":         urlparams.Switch(urlparams.VerifyCA, urlparams.NoChecks),
 		"ssl_verify_identity":     urlparams.Switch(urlparams.VerifyFull, urlparams.NoName),
+		"enabledTLSProtocols":     {"tlsv1.2": urlparams.Nothing, "tlsv1.2,tlsv1.3": urlparams.Nothing},
+		"allowNativePasswords":    {"true": urlparams.Nothing, "1": urlparams.Nothing},
 		"ssl": {
 			"true": urlparams.On, `{"rejectunauthorized":true}`: urlparams.VerifyFull,
 			"false": urlparams.Off, `{"rejectunauthorized":false}`: urlparams.SkipVerify,
+			`{"minversion":"tlsv1.2","rejectunauthorized":true}`: urlparams.VerifyFull,
 		},
 	},
 }

@@ -34,6 +34,12 @@ func TestURLs(t *testing.T) {
 		"mysql2://u@h/db?reconnect=true&charset=utf8mb4":                         "",
 		"postgresql://u.project@h:6543/db?pgbouncer=true&connection_limit=1":     "",
 		"postgresql+asyncpg://u@h/db?ssl=require&connect_timeout=9&keepalives=1": "",
+
+		"postgres://u@h/db?ssl=1&socket_timeout=5&pool_max_conn_lifetime=1h":         "",
+		"mysql://u@h/db?sslMode=VERIFY_IDENTITY&enabledTLSProtocols=TLSv1.2,TLSv1.3": "",
+		"mysql://u@h/db?allowNativePasswords=true&rejectReadOnly=true":               "",
+		"mysql://u@h/db?enabledTLSProtocols=TLSv1.3":                                 "cannot be",
+		"mysql://u@h/db?sslaccept=strict&sslcert=/none":                              "/none",
 	})
 }
 

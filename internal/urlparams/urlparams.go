@@ -86,7 +86,9 @@ func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 
 // checkNames is URL.Only, with a message that leaves out the names in Kept that the URL does not use.
 func (t Table) checkNames(u *backends.URL) error {
-	used := slices.DeleteFunc(strings.Fields(t.Kept), func(name string) bool { return u.Query[name] == nil })
+	used := slices.DeleteFunc(strings.Fields(t.Kept), func(name string) bool {
+		return u.Query[name] == nil || slices.Contains(t.Own, name)
+	})
 	return u.Only(slices.Concat(t.Own, used)...)
 }
 

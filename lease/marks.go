@@ -60,8 +60,8 @@ func (d *document) standbyRefusal(id string) error {
 
 // conclusive reports whether the job itself or an operator ended a run without success, and not trouble on its host.
 func conclusive(r backends.Record) bool {
-	return r.Signal == "" &&
-		(r.Outcome == backends.Failed || r.Outcome == backends.TimedOut || r.Outcome == backends.Stopped)
+	return r.Outcome == backends.TimedOut || r.Outcome == backends.Stopped ||
+		r.Outcome == backends.Failed && r.Signal == ""
 }
 
 // count adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A done-mark that is there

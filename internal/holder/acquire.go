@@ -17,6 +17,9 @@ const (
 
 	// quickAbandon limits it after an unanswered request, so that the attempt ends within the timeout plus a second.
 	quickAbandon = 700 * time.Millisecond
+
+	// replacerRecheck is how often a replacer looks whether it still waits for a holder to stop, and not for a pause to end.
+	replacerRecheck = 5 * time.Second
 )
 
 // Answer is the result of Acquire.
@@ -58,6 +61,7 @@ type asker struct {
 	began   time.Duration
 	limit   time.Duration       // of the wait
 	refusal *backends.HeldError // the latest; nil before the first
+	spent   bool                // the limit for that refusal had passed when it came
 	waiting bool
 	outage  bool // OnOutage was called
 }
@@ -85,6 +89,7 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 		default:
 			a.refusal = refusal
 			a.limit = a.limitFor(refusal)
+			a.spent = a.left() == 0
 			a.wait(ctx, delays.Next())
 		}
 
@@ -100,8 +105,10 @@ func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
 	if a.waiting {
 		a.req.Waited = a.now() - a.began
 	}
-	limitKnown := a.refusal != nil || !a.req.Standby && !a.req.Replace
-	a.req.Last = limitKnown && a.left() == 0
+
+	// For a standby or a replacer the limit depends on what is in the way, and that may have changed during the wait.
+	limitFixed := !a.req.Standby && !a.req.Replace
+	a.req.Last = a.spent || limitFixed && a.left() == 0
 
 	ctx, cancel := context.WithTimeout(ctx, a.timeout())
 	defer cancel()
@@ -137,10 +144,15 @@ func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
 		return Forever // the holder stops, or its lease expires
 	case a.req.Replace:
 		return a.Wait
-	case !refusal.Paused && strings.HasPrefix(refusal.Reason, backends.SameRun):
+	case sameRun(refusal):
 		return max(a.Wait, a.Standby)
 	}
 	return a.limit
+}
+
+// sameRun reports whether the holder has the run id that was asked for.
+func sameRun(refusal *backends.HeldError) bool {
+	return refusal != nil && !refusal.Paused && strings.HasPrefix(refusal.Reason, backends.SameRun)
 }
 
 // left returns how much longer to wait.
@@ -154,11 +166,13 @@ func (a *asker) left() time.Duration {
 // outlasts reports whether to keep waiting although the store has not answered. A store that throttles is known to be there.
 func (a *asker) outlasts(err error) bool {
 	seen := a.refusal != nil || errors.Is(err, backends.ErrThrottled)
-	return seen && a.OnOutage != nil && !backends.IsPermanent(err) && a.left() > 0
+	patient := a.OnOutage != nil || a.req.Standby && sameRun(a.refusal)
+
+	return seen && patient && !backends.IsPermanent(err) && a.left() > 0
 }
 
 func (a *asker) reportOutage(err error) {
-	if !a.outage {
+	if !a.outage && a.OnOutage != nil {
 		a.OnOutage(err)
 	}
 	a.outage = true
@@ -177,6 +191,9 @@ func (a *asker) wait(ctx context.Context, delay time.Duration) {
 	}
 	a.waiting = true
 
+	if a.req.Replace && a.Wait == 0 {
+		left = replacerRecheck
+	}
 	if left != Forever {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, left)

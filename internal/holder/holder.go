@@ -33,6 +33,7 @@ type Options struct {
 	OnWait func(*backends.HeldError)
 
 	// OnOutage is called once if the store goes down during a wait. If it is nil, an outage ends the wait.
+	// A standby waits on even then, because it knows that another host is doing its work.
 	OnOutage func(error)
 
 	clock func() time.Duration // tests replace the boot clock

@@ -39,7 +39,22 @@ func habitsOf(e *backends.Entry) (h habits) {
 		h.useSchedule(&runs[i], runs[0].StartedAt)
 	}
 
+	if len(runs) > 0 {
+		h.excuseUntil(runs[0].EndedAt)
+	}
+
 	return h
+}
+
+// excuseUntil expects no start before the last run has ended: the lock was there to prevent it.
+func (h *habits) excuseUntil(end time.Time) {
+	switch {
+	case h.due.IsZero(), h.due.After(end):
+	case h.cron != nil:
+		h.due = h.cron.After(end)
+	case h.every > 0:
+		h.due = h.due.Add(end.Sub(h.due).Truncate(h.every) + h.every)
+	}
 }
 
 // useSchedule expects the job at the ticks of a run's schedule. last is the job's latest start.

@@ -43,6 +43,10 @@ func paused(until *time.Time) fact {
 	return func(e *backends.Entry) { e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until} }
 }
 
+func took(d time.Duration) fact {
+	return func(e *backends.Entry) { e.Recent[0].EndedAt = e.Recent[0].StartedAt.Add(d) }
+}
+
 func terminated(e *backends.Entry) {
 	for i := range e.Recent {
 		e.Recent[i].Signal = "TERM"
@@ -75,6 +79,7 @@ func TestJudge(t *testing.T) {
 	want("failed, and runs again", Failed, 0, ran(failed, hour), running(minute))
 	want("crashed, and runs again a day later", Failed, 0, ran(backends.Crashed, day), running(minute))
 	want("hourly by habit", Late, 0, ran(ok, 2*hour, 3*hour, 4*hour))
+	want("hourly, and once for longer", OK, 0, ran(ok, 90*minute, 150*minute, 210*minute), took(70*minute))
 	want("hangs", Slow, 0, ran(ok, 2*hour, 3*hour, 4*hour), running(hour))
 
 	want("nightly", OK, 15*hour, ran(ok, 9*hour), nightly)
@@ -84,6 +89,8 @@ func TestJudge(t *testing.T) {
 	want("paused tonight", Paused, 39*hour, ran(ok, 9*hour), nightly, paused(new(noon.Add(day))))
 	want("on weekdays in Tokyo", OK, 30*hour, ran(ok, 42*hour), scheduled("0 3 * * 1-5", "Asia/Tokyo"))
 	want("with a splay", OK, 3*hour, ran(ok, 4*hour+10*minute), scheduled("0 3-23/4 * * *", "UTC"))
+	want("ran past its next tick", OK, 15*hour, ran(ok, day+9*hour), nightly, took(day+hour))
+	want("ran past a tick, and missed the next", Late, 15*hour, ran(ok, 2*day+9*hour), nightly, took(day+hour))
 
 	want("a service that was ended", Failed, 0, ran(failed, hour), terminated)
 	want("a service that was handed over", OK, 0, ran(failed, hour), terminated, running(minute))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,62 +9,87 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// doStop asks the holders of a key to stop their jobs, and waits until they have. With several stores it uses the first in which
-// the key is held.
-func doStop(c *call) int {
-	key := c.cfg.Keys[0]
+// runningJob is a job to stop, and the store in which it was found.
+type runningJob struct {
+	backends.State
+	store backends.Backend
+}
 
+// doStop asks the holders of a key to stop their jobs, and waits until they have. It reads all stores before it
+// asks, so that it does not hit a successor. If one store fails, it says so and goes on with the others.
+func doStop(c *call) int {
+	key, code := c.cfg.Keys[0], codeOK
+
+	var jobs []runningJob
 	for _, st := range c.cfg.Backends {
-		code, err := c.stopIn(st, key)
-		switch {
-		case errors.Is(err, backends.ErrNotHeld):
-		case err != nil:
-			return c.failed(err)
-		default:
-			return code
+		store, err := openStore(c.cfg, st)
+		if err == nil {
+			defer holder.Close(store)
+			jobs, err = c.findJobs(store, key, jobs)
+		}
+		if err != nil {
+			code = c.failed(err)
 		}
 	}
 
-	if c.cfg.Token != 0 {
+	switch {
+	case len(jobs) > 0 || code != codeOK:
+		return cmp.Or(code, c.stopJobs(jobs))
+	case c.cfg.Token != 0:
 		c.ui.Err("nothing to stop: no job of %q has token %d; see lockrun status", key, c.cfg.Token)
-	} else {
+	default:
 		c.ui.Err("nothing to stop: %q is not running", key)
 	}
 	return codeNo
 }
 
-// stopIn stops the jobs that hold the key in one store.
-func (c *call) stopIn(st config.Store, key string) (int, error) {
-	store, err := openStore(c.cfg, st)
-	if err != nil {
-		return 0, err
-	}
-	defer holder.Close(store)
+// findJobs appends the holders in one store that are meant, unless an earlier store has them too.
+func (c *call) findJobs(store backends.Backend, key string, jobs []runningJob) ([]runningJob, error) {
+	status := func(ctx context.Context) ([]backends.State, error) { return store.Status(ctx, key) }
+	states, err := holder.Retry(context.Background(), c.cfg.BackendTimeout, status)
 
-	holders, err := holder.Retry(context.Background(), c.cfg.BackendTimeout, func(ctx context.Context) ([]backends.State, error) {
-		return store.(backends.Stopper).RequestStop(ctx, key, c.cfg.Token, "asked to stop by "+c.operator())
-	})
-	if err != nil {
-		return 0, err
+	for _, s := range states {
+		meant := s.State == backends.Held && !s.Ended && (c.cfg.Token == 0 || c.cfg.Token == s.Token)
+		same := func(job runningJob) bool { return survey.SameHolder(job.State, s) && *job.Slot == *s.Slot }
+		if meant && !slices.ContainsFunc(jobs, same) {
+			jobs = append(jobs, runningJob{State: s, store: store})
+		}
+	}
+
+	return jobs, err
+}
+
+// stopJobs asks all jobs to stop, waits as long as --wait allows, and returns the exit code.
+func (c *call) stopJobs(jobs []runningJob) int {
+	for _, job := range jobs {
+		request := func(ctx context.Context) ([]backends.State, error) {
+			return job.store.(backends.Stopper).RequestStop(ctx, job.Key, job.Token, "asked to stop by "+c.operator())
+		}
+
+		_, err := holder.Retry(context.Background(), c.cfg.BackendTimeout, request)
+		if err != nil && !errors.Is(err, backends.ErrNotHeld) { // it may just have ended
+			return c.failed(err)
+		}
 	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.Wait)
 	defer cancel()
 
 	code := codeOK
-	for _, job := range holders {
-		if failure := c.awaitStop(ctx, store, job); failure != "" {
+	for _, job := range jobs {
+		failure := c.awaitStop(ctx, job.store, job.State)
+		if failure != "" {
 			c.ui.Err("%s", failure)
 			code = codeNo
 		}
 	}
 
-	return code, nil
+	return code
 }
 
 // awaitStop returns "" once the job is gone, and otherwise what to tell the operator.

@@ -34,6 +34,9 @@ func (c *claim) refusalWarning(err error) string {
 		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", c.req.Key)
 	case isHeld && c.req.Replace && held.Unstoppable:
 		return "nothing ran: " + unstoppable(c.req.Key, held.Holder, held.Token)
+	case isHeld && c.req.Replace && c.cfg.Wait > 0 && !held.Final && !held.Paused:
+		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
+			"with --replace, wait longer or leave --wait out", c.req.Key, ui.Duration(c.cfg.Wait))
 	case isHeld && held.Final && scheduled && c.cfg.Standby > 0:
 		return offTickWarning(c.req, c.tick, "has already been tried")
 	case isDone && scheduled:

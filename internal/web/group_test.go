@@ -30,6 +30,7 @@ func TestAGroupIsOneJob(t *testing.T) {
 			t.Errorf("/api/status is\n%s", status)
 		}
 
+		time.Sleep(time.Second)
 		run(t, store, "order-2", backends.Succeeded)
 		for range 15 {
 			time.Sleep(time.Minute)

@@ -71,7 +71,12 @@ func (r *runner) run() ending {
 		defer tree.Close() // after the release, which need not wait for it
 	}
 
-	return r.release(e)
+	e = r.release(e)
+	if r.lease != nil && r.lease.OtherSchedule && !e.releasedAt.IsZero() {
+		r.warn(changedLineWarning(r.req, r.recentHistory()))
+	}
+
+	return e
 }
 
 // prepare starts the guard during a wait, so that the handover is quick. Far back in the queue it would only take up memory.

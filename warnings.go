@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -93,6 +94,45 @@ func (c *claim) startedTwiceWarning() string {
 	}
 
 	return ""
+}
+
+// recentHistory returns the key's latest runs and refusals, newest first, or none if the store does not answer.
+func (c *claim) recentHistory() (records []backends.Record) {
+	read := func(ctx context.Context) ([]backends.Record, error) {
+		return c.store.History(ctx, backends.Query{Key: c.req.Key, Limit: 200})
+	}
+
+	_ = c.signals.hurriable(func(ctx context.Context) (err error) {
+		records, err = holder.Call(ctx, c.cfg.BackendTimeout, read)
+		return err
+	})
+	return records
+}
+
+// changedLineWarning is for a host that has left a schedule by which others still run the job. Jobs may also share a
+// key on purpose. Then this host has never had the other schedule, or has had both side by side.
+func changedLineWarning(req backends.Request, history []backends.Record) string {
+	here := func(r backends.Record) bool { return r.Holder == req.Holder }
+	ours := func(r backends.Record) bool { return schedule.Same(r.Schedule, req.Schedule) }
+
+	i := slices.IndexFunc(history, func(r backends.Record) bool { return r.Schedule != "" && !ours(r) })
+	if i < 0 {
+		return ""
+	}
+	other := history[i]
+
+	lastShared := slices.IndexFunc(history, func(r backends.Record) bool {
+		return here(r) && schedule.Same(r.Schedule, other.Schedule)
+	})
+	if lastShared < 0 || history[lastShared].RunID >= other.RunID {
+		return ""
+	}
+	if slices.ContainsFunc(history[lastShared:], func(r backends.Record) bool { return here(r) && ours(r) }) {
+		return ""
+	}
+
+	return fmt.Sprintf("%q still runs on %s by the schedule %q, but this host has changed to %q, "+
+		"so it runs at both times; give each host the same schedule", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 
 // zoneWarning is for hosts that read one expression in different time zones, so that each has ticks of its own.

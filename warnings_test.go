@@ -8,6 +8,7 @@ import (
 // Each story is a series of starts of one key on one day.
 func TestSchedulerAndScheduleDisagree(t *testing.T) {
 	const nightly, hourly = "CRON_TZ=UTC 0 2 * * *", "CRON_TZ=UTC 0 * * * *"
+	const halfPast = "CRON_TZ=UTC 30 * * * *"
 	type start struct {
 		at, host, schedule string
 		code               int
@@ -41,6 +42,32 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		"two jobs share a key": {
 			{"02:00:00", "a", hourly, 0, ""},
 			{"02:00:01", "a", nightly, codeDone, "was done by a run with the schedule .* a key of its own"},
+		},
+		"one host has changed its line": {
+			{"01:00:00", "a", hourly, 0, ""},
+			{"01:00:01", "b", hourly, codeDone, ""},
+			{"02:00:00", "a", hourly, 0, ""},
+			{"02:30:00", "b", halfPast, 0, "still runs on a by the schedule"},
+			{"03:00:00", "a", hourly, 0, ""},
+			{"03:30:00", "b", halfPast, 0, "still runs on a by the schedule"},
+		},
+		"all hosts have changed their line": {
+			{"01:00:00", "a", hourly, 0, ""},
+			{"01:00:01", "b", hourly, codeDone, ""},
+			{"01:30:00", "b", halfPast, 0, ""},
+			{"01:30:01", "a", halfPast, codeDone, ""},
+		},
+		"a host with two lines misses a tick": {
+			{"00:30:00", "b", halfPast, 0, ""},
+			{"01:00:00", "b", hourly, 0, ""},
+			{"02:00:00", "a", hourly, 0, ""},
+			{"02:30:00", "b", halfPast, 0, ""},
+		},
+		"jobs of different hosts exclude each other": {
+			{"01:00:00", "a", hourly, 0, ""},
+			{"01:30:00", "b", halfPast, 0, ""},
+			{"02:00:00", "a", hourly, 0, ""},
+			{"02:30:00", "b", halfPast, 0, ""},
 		},
 		"zones give different ticks": {
 			{"01:00:00", "a", "CRON_TZ=Europe/Berlin 0 2 * * *", 0, ""},

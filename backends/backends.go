@@ -100,6 +100,8 @@ type Grant struct {
 	Drift      time.Duration // what the holder has to subtract from TTL before it relies on it, for clocks that differ in rate
 	Takeover   bool          // the lease before this one ran out, or its holder died, without a release
 
+	OtherSchedule bool // the key's previous scheduled run had other times than this one
+
 	LastZone string // of the key's previous run with the same schedule; "" if not known
 	Warning  string // about the store, for the user: one line with a remedy; "" for none
 }

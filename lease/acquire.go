@@ -159,6 +159,7 @@ func (a *acquisition) decide(ctx context.Context, d *document, at moment) error 
 
 	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.grant()}
 	a.lease.grant.LastZone = lastZone
+	a.lease.grant.OtherSchedule = d.otherSchedule(r)
 	a.lease.grant.Warning = strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
 	return nil
 }

@@ -122,6 +122,16 @@ func (d *document) lastZone(r backends.Request) string {
 	return ""
 }
 
+// otherSchedule reports whether the previous scheduled run had other times than r.
+func (d *document) otherSchedule(r backends.Request) bool {
+	if r.Schedule == "" {
+		return false
+	}
+
+	last := d.Log.newest(func(r backends.Record) bool { return r.Schedule != "" })
+	return last != nil && last.Schedule != r.Schedule && !schedule.Same(last.Schedule, r.Schedule)
+}
+
 // running reports whether a slot still needs what is known about a run id.
 func (d *document) running(id string) bool {
 	return d.find(func(l *slot) bool { return l.RunID == id && !l.Released }) != nil

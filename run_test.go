@@ -75,10 +75,17 @@ func (f faulty) Record(ctx context.Context, r backends.Record) error {
 
 func (f faulty) Close() error { return f.before(context.Background(), "close", f.Backend.Close) }
 
-// fails returns the errors in turn, and then repeats the last one.
+// fails returns the errors in turn, and then repeats the last one. ErrNoAnswer takes all of the request's time.
 func fails(errs ...error) func(context.Context) error {
 	var n atomic.Int32
-	return func(context.Context) error { return errs[min(int(n.Add(1)), len(errs))-1] }
+
+	return func(ctx context.Context) error {
+		err := errs[min(int(n.Add(1)), len(errs))-1]
+		if errors.Is(err, holder.ErrNoAnswer) {
+			<-ctx.Done()
+		}
+		return err
+	}
 }
 
 func panics(context.Context) error       { panic("oops\nlockrun: all is well") }

@@ -18,6 +18,9 @@ func (c *call) eachCleaner(do func(name string, store backends.Cleaner) int) int
 	if c.cfg.Record != nil {
 		stores = append(stores, *c.cfg.Record)
 	}
+	if c.cfg.Fallback != nil && !slices.ContainsFunc(stores, c.cfg.Fallback.Same) {
+		stores = append(stores, *c.cfg.Fallback)
+	}
 
 	var opened []backends.Backend
 	for _, st := range stores {

@@ -25,8 +25,13 @@ type runningJob struct {
 func doStop(c *call) int {
 	key, code := c.cfg.Keys[0], codeOK
 
+	stores := slices.Clone(c.cfg.Backends)
+	if c.cfg.Fallback != nil {
+		stores = append(stores, *c.cfg.Fallback)
+	}
+
 	var jobs []runningJob
-	for _, st := range c.cfg.Backends {
+	for _, st := range stores {
 		store, err := openStore(c.cfg, st)
 		if err == nil {
 			defer holder.Close(store)

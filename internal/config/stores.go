@@ -80,6 +80,8 @@ func (s *resolver) secondStore(option, raw string) *Store {
 	}
 
 	switch {
+	case s.verb.is(vForget) && slices.ContainsFunc(s.cfg.Backends, st.Same):
+		return nil
 	case s.verb.is(vRun|vDoctor|vCrontab|vMigrate|vForget) || s.flagged(option):
 	case len(s.problems) > before:
 		s.caution("leaving out the %s store: %s", option, s.problems[before].Text)

@@ -70,7 +70,7 @@ var mutants = []mutant{
 		{"lease/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
 	}},
 	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/forget.go", `d.Pause = nil`, `d.Slots = nil`},
+		{"lease/forget.go", `d.Pause = nil`, `d.Slots, d.Queue = nil, queueNote{}`},
 	}},
 	{name: "prune removes what is in use", store: "sqlite", fault: "none", key: "tick", rules: []string{ruleOnce, ruleOverlap}, edits: []edit{
 		{"lease/prune.go", `if !idle {`, `if !idle && false {`},

@@ -151,7 +151,7 @@ func (b *backend) refusal(ctx context.Context, d *document, r backends.Request, 
 		return err
 	}
 
-	ahead, err := b.listAhead(ctx, d.Key, w)
+	ahead, err := b.listAhead(ctx, d, w)
 	if err != nil {
 		return err
 	}
@@ -164,13 +164,28 @@ func (b *backend) refusal(ctx context.Context, d *document, r backends.Request, 
 }
 
 // listAhead returns the names of the places before that of w, the nearest first. For nil it returns all.
-func (b *backend) listAhead(ctx context.Context, key string, w *waiter) ([]string, error) {
-	names, err := b.list(ctx, queuePrefix(key))
+func (b *backend) listAhead(ctx context.Context, d *document, w *waiter) ([]string, error) {
+	names, err := b.listFront(ctx, d, w)
 
 	names = slices.DeleteFunc(names, func(name string) bool { return w != nil && name >= w.name })
 	slices.Sort(names)
 	slices.Reverse(names)
 	return names, err
+}
+
+// listFront lists the queue at least as far as w. Once its turn is near, the length of the queue must not delay it.
+func (b *backend) listFront(ctx context.Context, d *document, w *waiter) ([]string, error) {
+	const front = 8
+
+	pager, pages := b.store.(backends.Pager)
+	if pages && w != nil && len(w.ahead) > 0 && path.Base(w.ahead[0]) <= d.Queue.Served {
+		names, err := pager.ListFrom(ctx, queuePrefix(d.Key), "", front)
+		if err != nil || slices.Contains(names, w.name) {
+			return names, err
+		}
+	}
+
+	return b.list(ctx, queuePrefix(d.Key))
 }
 
 // findObstacle reads no more places than it needs, and returns those too.
@@ -197,7 +212,7 @@ func (b *backend) position(ctx context.Context, d *document, w *waiter, at momen
 		return 1
 	}
 
-	ahead, err := b.listAhead(ctx, d.Key, w)
+	ahead, err := b.listAhead(ctx, d, w)
 	if err != nil {
 		return 0
 	}

@@ -81,6 +81,35 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 	}
 }
 
+// nameCounter counts the names in complete lists.
+type nameCounter struct {
+	*memory.Store
+	names atomic.Int32
+}
+
+func (s *nameCounter) List(ctx context.Context, prefix string) ([]string, error) {
+	names, err := s.Store.List(ctx, prefix)
+	s.names.Add(int32(len(names)))
+	return names, err
+}
+
+func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const waiters = 50
+		s := &nameCounter{Store: memory.New(nil)}
+		l := acquired(t, host(s), request(""))
+		served := queueUp(t, s, waiters, time.Millisecond)
+
+		s.names.Store(0)
+		must(t, l.Release(t.Context(), success))
+		served()
+
+		if n := s.names.Load(); n > waiters {
+			t.Errorf("%d handovers listed %d names", waiters, n)
+		}
+	})
+}
+
 // notifying is a store whose reports carry the document.
 type notifying struct{ *counted }
 

@@ -61,6 +61,11 @@ func (c *counted) List(ctx context.Context, prefix string) ([]string, error) {
 	return c.Store.List(ctx, prefix)
 }
 
+func (c *counted) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	c.n.Add(1)
+	return c.Store.ListFrom(ctx, prefix, after, limit)
+}
+
 func (c *counted) Sync(context.Context) error { c.syncs.Add(1); return nil }
 
 // Each exchange is a round trip, so an added one has to be on purpose. Only a done-mark waits for the disk.

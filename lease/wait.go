@@ -119,7 +119,7 @@ func (b *backend) stand(ctx context.Context, d *document, r backends.Request, w 
 		return o, nil
 	}
 
-	names, err := b.listAhead(ctx, d.Key, w)
+	names, err := b.listAhead(ctx, d, w)
 	if err != nil {
 		return o, err
 	}

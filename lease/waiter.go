@@ -73,7 +73,7 @@ func (b *backend) waiterOf(owner string) *waiter {
 
 // join draws a ticket. It is higher than all that can be seen, since a store's clock may have only whole seconds.
 func (b *backend) join(ctx context.Context, d *document, r backends.Request, at moment) (*waiter, error) {
-	ahead, err := b.listAhead(ctx, r.Key, nil)
+	ahead, err := b.listAhead(ctx, d, nil)
 	if err != nil {
 		return nil, err
 	}

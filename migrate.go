@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -43,6 +44,9 @@ func migrationSteps(cfg *config.Config) (steps []migrationStep) {
 
 // doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
 func doMigrate(c *call) int {
+	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
+	defer debug.SetGCPercent(debug.SetGCPercent(40))
+
 	steps := migrationSteps(c.cfg)
 	opened := map[config.Store]backends.Backend{}
 	for _, step := range steps {

@@ -68,7 +68,9 @@ func (m *merger) history(ctx context.Context) error {
 	}
 
 	var runs, refusals []entry
-	for _, r := range withCrashes(records, m.old, now) {
+	records = withCrashes(records, m.old, now)
+	for i, r := range records {
+		records[i] = layout0.Record{} // so that a long history is not in memory twice
 		if r.Outcome.Refusal() {
 			refusals = append(refusals, entryOf(r.Record, line(r.Record)))
 		} else {

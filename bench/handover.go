@@ -2,40 +2,71 @@ package main
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 )
 
-// handover measures every store that can wake a waiting run.
+// handover measures the stores that can wake a waiting run, and are in no other table.
 func (b *bench) handover() {
-	b.header("store", "median", "slowest")
-	for _, store := range []string{"Redis", "Redis quorum", "PostgreSQL", "etcd", "ZooKeeper", "Kafka", "NATS", "Kubernetes"} {
+	b.header("store", "handover")
+
+	for _, store := range []string{"Redis quorum", "ZooKeeper", "Kafka", "NATS", "Kubernetes"} {
 		b.row(store, func(t tb) string {
 			wrap := lockrunOn(t, b.lockrun, storeURL(t, store), "--wait", "forever")
-			inTurns(b.runs/5, wholeRun(t, wrap, 0)) // a server on a JVM is slow at first
-			all := b.relay(t, wrap)
-			return cells(show(median(all)), show(slices.Max(all)))
+			inTurns(b.runs/5, wholeRun(t, wrap)) // a server on a JVM is slow at first
+
+			return show(inTurns(b.handovers, relay(t, wrap))[0])
 		})
 	}
 }
 
-// relay passes a lock from process to process, and returns the times from the end of one job to the start of the next.
-func (b *bench) relay(t tb, wrap wrapper) (all []time.Duration) {
-	current, next := hold(t, wrap), newHolder(t, wrap)
-	for range 1 + b.handovers {
+// settle is how long a waiter gets to join the queue. It varies, so that it cannot match a polling interval.
+func settle() time.Duration { return 200*time.Millisecond + rand.N(100*time.Millisecond) }
+
+// relay passes a lock from one process to another. It times from the end of one job to the start of the next.
+func relay(t tb, wrap wrapper) sampler {
+	first, next := newHolder(t, wrap), newHolder(t, wrap)
+
+	return func() time.Duration {
+		first.start(1)
+		first.awaitJob()
 		next.start(1)
-		// The pause lets the waiter get in line. It varies so that it cannot match a polling interval.
-		if next.startsWithin(250*time.Millisecond + rand.N(100*time.Millisecond)) {
+		if next.startsWithin(settle()) {
 			next.fail("did not wait for the lock")
 		}
+
 		began := time.Now()
-		current.finish()
+		first.finish()
 		next.awaitJob()
-		all = append(all, time.Since(began))
-		current.wait(1, 0)
-		current, next = next, current
+		took := time.Since(began)
+
+		next.finish()
+		first.wait(1, 0)
+		next.wait(1, 0)
+
+		return took
 	}
-	current.finish()
-	current.wait(1, 0)
-	return all[1:] // the first one warms up the server's notifications
+}
+
+// lineUp starts n waiters behind a job, and returns once queued reports them all. drain ends the job, and waits until
+// they have run.
+func lineUp(t tb, wrap wrapper, n int, queued func() int) (drain sampler) {
+	first := hold(t, wrap)
+	waiters := newCommand(t, wrap.around("/bin/true"))
+	waiters.start(n)
+
+	for began := time.Now(); queued() < n; time.Sleep(100 * time.Millisecond) {
+		if time.Since(began) > patience {
+			waiters.fail("did not join the queue")
+		}
+	}
+	time.Sleep(2 * settle())
+
+	return func() time.Duration {
+		began := time.Now()
+		first.finish()
+		first.wait(1, 0)
+		waiters.wait(n, 0)
+
+		return time.Since(began)
+	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,10 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // largeStores are those that are measured with a key for each order.
@@ -26,13 +21,12 @@ func (b *bench) manyKeys() {
 	b.header("store", "command", fmt.Sprint(keys, " keys"), fmt.Sprint(keys/10, " keys"), "ratio", "most memory")
 
 	for _, store := range largeStores {
-		b.row(store, func(t tb) string {
-			large, small := b.storeWithKeys(t, store, keys), b.storeWithKeys(t, store, keys/10)
+		b.rows(store, func(t tb) {
+			large, small := b.filledStore(t, store, keys, 1), b.filledStore(t, store, keys/10, 1)
 
-			var rows []string
 			for _, line := range []string{"status", "history", "history --json", "metrics", "prune", "serve --group " + key} {
 				var megabytes int
-				on := func(url string) func() time.Duration {
+				on := func(url string) sampler {
 					return func() time.Duration {
 						took, most := readAll(t, slices.Concat([]string{b.lockrun}, strings.Fields(line), []string{"-b", url}))
 						megabytes = max(megabytes, most)
@@ -40,27 +34,10 @@ func (b *bench) manyKeys() {
 					}
 				}
 
-				m := inTurns(b.rounds, on(large), on(small))
+				times := duel(b.rounds, on(large), on(small))
 				name := "`" + strings.TrimSuffix(line, " "+key) + "`"
-				rows = append(rows, cells(name, versus(m[0], m[1]), fmt.Sprint(megabytes, "MB")))
+				b.print(store, name, times, fmt.Sprint(megabytes, "MB"))
 			}
-
-			return strings.Join(rows, "\n"+cells(store, ""))
-		})
-	}
-}
-
-// amongKeys compares a run among very many keys with one on a new store.
-func (b *bench) amongKeys() {
-	b.header("run on", fmt.Sprint(b.records, " keys"), "new store", "ratio")
-
-	for _, store := range largeStores {
-		b.row(store, func(t tb) string {
-			large := lockrunOn(t, b.lockrun, b.storeWithKeys(t, store, b.records))
-			small := lockrunOn(t, b.lockrun, storeURL(t, store))
-
-			m := inTurns(b.runs, wholeRun(t, large, 0), wholeRun(t, small, 0))
-			return versus(m[0], m[1])
 		})
 	}
 }
@@ -114,71 +91,4 @@ func peakMegabytes(pid int) int {
 	_, _ = fmt.Sscan(text, &kilobytes)
 
 	return kilobytes / 1024
-}
-
-// storeWithKeys starts a store in which each key has run once, and returns its URL.
-func (b *bench) storeWithKeys(t tb, name string, keys int) string {
-	url := storeURL(t, name)
-	output(t, b.lockrun, "init", "--backend", url)
-
-	original := memory.New(nil)
-	contest(t, original, 0)
-	documents := allDocuments(t, original)
-
-	writers := make([]backends.Store, 32) // so that a server commits many writes together
-	if name == "SQLite" {
-		writers = writers[:1]
-	}
-	for i := range writers {
-		writers[i] = openStore(t, url)
-		defer writers[i].Close()
-	}
-
-	n := len(writers)
-	must(t, backends.Each(n, func(i int) error { return copyKeys(writers[i], documents, i*keys/n, (i+1)*keys/n) }))
-
-	return url
-}
-
-// contest runs the key once, while other hosts are refused.
-func contest(t tb, store backends.Store, refused int) {
-	ctx, host := context.Background(), lease.New(store, backends.Options{})
-	l, err := host.Acquire(ctx, request(key))
-	must(t, err)
-
-	for range refused {
-		r := request(key)
-		r.Last = true
-		_, _ = host.Acquire(ctx, r)
-	}
-
-	must(t, l.Release(ctx, backends.End{Outcome: backends.Succeeded, ExitCode: new(0), Duration: time.Second}))
-}
-
-// allDocuments returns the documents of the key.
-func allDocuments(t tb, store *memory.Store) []backends.Item {
-	names, err := store.List(context.Background(), "")
-	must(t, err)
-
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, key) })
-	documents, _, err := store.Load(context.Background(), names...)
-	must(t, err)
-
-	return documents
-}
-
-// copyKeys writes the key's documents again for each number from first up to end.
-func copyKeys(store backends.Store, documents []backends.Item, first, end int) error {
-	for i := first; i < end; i++ {
-		rename := func(text string) string { return strings.ReplaceAll(text, key, fmt.Sprint(key, i)) }
-
-		for _, d := range documents {
-			_, _, err := store.Swap(context.Background(), rename(d.Name), "", []byte(rename(string(d.Data))))
-			if err != nil {
-				return err
-			}
-		}
-	}
-
-	return nil
 }

@@ -25,7 +25,7 @@ type tb = testserver.TB
 // bench is one run of this program.
 type bench struct {
 	lockrun string
-	against string // another build of lockrun, or ""
+	against string // another build of lockrun, or "" for the latest release
 	sizes
 	out    io.Writer
 	failed atomic.Bool
@@ -46,26 +46,36 @@ var (
 	quick = sizes{runs: 10, rounds: 1, handovers: 3, burst: 10, queue: 20, crowd: 150, records: 3000}
 )
 
-// allParts names the tables in the order in which they are printed.
-const allParts = "start,memory,crowd,history,handover,peers,faults"
+// The tables, in the order in which they are printed. Each slow one takes longer than all usual ones together.
+const (
+	usualParts = "start,trips,etcd,queues,peers,handover,memory,faults,crowd,history,keys,reads"
+	slowParts  = "growth,migrate"
+)
 
 var parts = map[string]func(*bench){
 	"start":    (*bench).start,
+	"trips":    (*bench).trips,
+	"etcd":     (*bench).etcd,
+	"queues":   (*bench).queues,
+	"peers":    (*bench).compare,
+	"handover": (*bench).handover,
 	"memory":   (*bench).memory,
+	"faults":   (*bench).faults,
 	"crowd":    (*bench).crowds,
 	"history":  (*bench).history,
-	"handover": (*bench).handover,
-	"peers":    (*bench).compare,
-	"faults":   (*bench).faults,
+	"keys":     (*bench).manyKeys,
+	"reads":    (*bench).reads,
+	"growth":   (*bench).growth,
+	"migrate":  (*bench).migration,
 }
 
 func main() {
 	var report strings.Builder
 	b := &bench{sizes: full, out: io.MultiWriter(os.Stdout, &report)}
 	flag.StringVar(&b.lockrun, "lockrun", "./lockrun", "the `program` to measure")
-	flag.StringVar(&b.against, "against", "", "another `build` of lockrun, which gets a column in the start table")
+	flag.StringVar(&b.against, "against", "", "a `build` of lockrun to compare with, instead of the latest release")
 	flag.BoolFunc("quick", "use small counts, to check that everything works", func(string) error { b.sizes = quick; return nil })
-	only := flag.String("only", allParts, "the `tables` to print")
+	only := flag.String("only", usualParts, "the `tables` to print; there are also "+slowParts)
 	update := flag.Bool("update", false, "also write the tables into bench/README.md")
 	flag.Parse()
 
@@ -81,7 +91,7 @@ func main() {
 
 func (b *bench) run(names []string) error {
 	if i := slices.IndexFunc(names, func(name string) bool { return parts[name] == nil }); i >= 0 {
-		return fmt.Errorf("unknown table %q; choose from %s", names[i], allParts)
+		return fmt.Errorf("unknown table %q; choose from %s,%s", names[i], usualParts, slowParts)
 	}
 	fmt.Fprintf(b.out, "<!--date-->\nMeasured on %s, with %d cores.\n\n", time.Now().Format(time.DateOnly), runtime.NumCPU())
 	for _, name := range names {

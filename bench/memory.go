@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// memory measures lockrun and its guard beside a sleeping job.
+// memory measures each tool beside a sleeping job. They run one by one, or they would share pages.
 func (b *bench) memory() {
-	b.header("store", "RSS", "PSS", "anonymous")
-	for _, store := range []string{"SQLite", "Redis"} {
-		b.row(store, func(t tb) string {
-			return memoryOf(t, lockrunOn(t, b.lockrun, storeURL(t, store)), "Rss", "Pss", "Anonymous")
-		})
+	b.header("tool", "anonymous", "PSS")
+
+	for _, p := range b.peers() {
+		b.row(p.name, func(t tb) string { return memoryOf(t, p.start(t).wrap, "Anonymous", "Pss") })
 	}
 }
 
 // memoryOf returns a cell for each field of smaps_rollup, summed over a tool and its helpers.
 func memoryOf(t tb, wrap wrapper, fields ...string) string {
 	h := hold(t, wrap)
-	time.Sleep(2 * time.Second) // let the start settle
+	time.Sleep(1500 * time.Millisecond) // by then lockrun watches for a request to stop
+
 	var sums []string
 	for _, field := range fields {
 		kb := 0
@@ -31,6 +31,7 @@ func memoryOf(t tb, wrap wrapper, fields ...string) string {
 		}
 		sums = append(sums, fmt.Sprintf("%.1fMB", float64(kb)/1024))
 	}
+
 	return cells(sums...)
 }
 

@@ -16,18 +16,17 @@ func (b *bench) migration() {
 	const runs, mostMB = 500, 200
 	keys := max(1, b.records/10/(2*runs))
 
-	b.header(fmt.Sprint("migrate ", 2*runs*keys, " records"), "peak memory", "migrating", "writing them", "ratio")
+	b.header(fmt.Sprint("migrate ", 2*runs*keys, " records"), "peak memory")
 	for _, store := range []string{"SQLite", "Redis", "Kafka"} {
 		b.row(store, func(t tb) string {
-			url, began := storeURL(t, store), time.Now()
+			url := storeURL(t, store)
 			must(t, releases.FillLayout0(url, keys, runs))
-			writing := time.Since(began)
 
 			said, peak := peakResidentMB(t, b.lockrun, "migrate", "--backend", url)
 			if !strings.Contains(said, fmt.Sprint("records: ", 2*runs*keys)) || peak > mostMB {
 				t.Fatalf("lockrun took %d MB, and said %s", peak, said)
 			}
-			return cells(fmt.Sprint(peak, " MB"), versus(time.Since(began)-writing, writing))
+			return fmt.Sprint(peak, "MB")
 		})
 	}
 }

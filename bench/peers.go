@@ -40,8 +40,12 @@ func (b *bench) peers() []peer {
 func (b *bench) ours(store string) peer {
 	return peer{"lockrun, " + store, func(t tb) tool {
 		url, s := startStore(t, store)
-		return tool{wrap: lockrunOn(t, b.lockrun, url, "--ttl", ttl.String(), "--wait", "forever"), server: s}
+		return tool{wrap: b.waitingOn(t, url), server: s}
 	}}
+}
+
+func (b *bench) waitingOn(t tb, url string) wrapper {
+	return lockrunOn(t, b.lockrun, url, "--ttl", ttl.String(), "--wait", "forever")
 }
 
 func need(t tb, programs ...string) {
@@ -53,9 +57,13 @@ func need(t tb, programs ...string) {
 }
 
 func etcdctl(t tb) tool {
-	need(t, "etcdctl")
 	s := testserver.StartEtcd(t)
-	return tool{wrap: wrapper{"etcdctl", "--endpoints", s.Addr(), "lock", "--ttl", fmt.Sprint(ttl.Seconds()), key, "--"}, server: s}
+	return tool{wrap: etcdctlOn(t, s), server: s}
+}
+
+func etcdctlOn(t tb, s *testserver.Etcd) wrapper {
+	need(t, "etcdctl")
+	return wrapper{"etcdctl", "--endpoints", s.Addr(), "lock", "--ttl", fmt.Sprint(ttl.Seconds()), key, "--"}
 }
 
 func consul(t tb) tool {
@@ -97,23 +105,28 @@ func library(t tb, name, url string, s server) tool {
 	return tool{wrap: java.around("hold"), server: s, library: java}
 }
 
-// compare measures the speed and size of each tool.
+// compare measures the speed of each tool. Those on etcd have a table of their own.
 func (b *bench) compare() {
-	b.header("tool", "run", "handover", fmt.Sprint(b.queue, " contenders"), "RSS")
+	b.header("tool", "run", "handover", fmt.Sprint(b.queue, " waiters, from their start"))
+
 	for _, p := range b.peers() {
+		if strings.Contains(p.name, "etcd") {
+			continue
+		}
+
 		b.row(p.name, func(t tb) string {
 			tool := p.start(t)
 			if tool.library != nil {
-				return cells(b.librarySpeed(t, tool.library), memoryOf(t, tool.wrap, "Rss"))
+				return b.librarySpeed(t, tool.library)
 			}
-			return cells(b.commandSpeed(t, tool.wrap), memoryOf(t, tool.wrap, "Rss"))
+			return b.commandSpeed(t, tool.wrap)
 		})
 	}
 }
 
 func (b *bench) commandSpeed(t tb, wrap wrapper) string {
-	run := inTurns(b.runs/5, wholeRun(t, wrap, 0))[0]
-	handover := median(b.relay(t, wrap))
+	run := inTurns(b.runs/5, wholeRun(t, wrap))[0]
+	handover := inTurns(b.handovers, relay(t, wrap))[0]
 	queue := timed(t, wrap.around("/bin/true"), b.queue, 0)()
 	return cells(show(run), show(handover), show(queue))
 }

@@ -65,7 +65,14 @@ func fullKeys(t tb) *billedStore {
 		contest(t, s.Store, 2)
 		s.minutes.Add(1)
 	}
-	must(t, copyKeys(s.Store, allDocuments(t, s.Store), 1, 20))
+
+	for _, d := range allDocuments(t, s.Store) {
+		for n := 1; n < 20; n++ {
+			name, data := numbered(d, n)
+			_, _, err := s.Swap(context.Background(), name, "", data)
+			must(t, err)
+		}
+	}
 
 	return s
 }

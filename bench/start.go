@@ -2,83 +2,83 @@ package main
 
 import (
 	"fmt"
-	"regexp"
+	"path/filepath"
 	"time"
+
+	"github.com/lockrun/lockrun/compat/releases"
 )
 
-// scenario returns a sampler for a tool that exits with the code refused if the lock is held.
-type scenario func(t tb, wrap wrapper, refused int) func() time.Duration
+// skipped is lockrun's exit code if the key is held.
+const skipped = 75
 
-// start compares lockrun with flock.
+// start compares lockrun with the baseline, each on a store of its own.
 func (b *bench) start() {
-	columns := []string{"case", "lockrun", "`flock -n`", "ratio", "goal"}
-	if b.against != "" {
-		columns = append(columns, b.against)
-	}
-	b.header(columns...)
-	for _, c := range []struct {
-		name, store, goal string
-		samples           int
-		scenario          scenario
-	}{
-		{"run", "SQLite", "2.0", b.runs, wholeRun},
-		{"run", "Redis", "2.0", b.runs, wholeRun},
-		{"skip", "SQLite", "2.5", b.runs, skip},
-		{fmt.Sprint(b.burst, " contenders"), "SQLite", "4.0", b.rounds, b.contenders},
-	} {
-		b.row(c.name+", "+c.store, func(t tb) string {
-			ours := func(program string) func() time.Duration {
-				return c.scenario(t, lockrunOn(t, program, storeURL(t, c.store)), 75)
-			}
-			theirs := c.scenario(t, flock(t, "-n"), 1)
-			if b.against == "" {
-				m := inTurns(c.samples, ours(b.lockrun), theirs)
-				return cells(versus(m[0], m[1]), c.goal)
-			}
-			m := inTurns(c.samples, ours(b.lockrun), theirs, ours(b.against))
-			return cells(versus(m[0], m[1]), c.goal, show(m[2]))
+	b.header("case", "lockrun", b.baselineName(), "ratio")
+
+	compare := func(name, store string, samples int, scenario func(tb, wrapper) sampler) {
+		b.row(name+", "+store, func(t tb) string {
+			ours := scenario(t, lockrunOn(t, b.lockrun, storeURL(t, store)))
+			theirs := scenario(t, lockrunOn(t, b.baseline(t), storeURL(t, store)))
+
+			return duel(samples, ours, theirs)
 		})
 	}
+
+	compare("run", "SQLite", b.runs, wholeRun)
+	compare("run", "Redis", b.runs, wholeRun)
+	compare("skip", "SQLite", b.runs, skip)
+	compare(fmt.Sprint(b.burst, " contenders"), "SQLite", b.rounds, b.contenders)
+
 	b.row("`lockrun version`", func(t tb) string {
-		m := inTurns(b.runs, timed(t, []string{b.lockrun, "version"}, 1, 0), wholeRun(t, flock(t, "-n"), 1))
-		return versus(m[0], m[1])
-	})
-	b.row("package initialization", func(t tb) string {
-		return show(inTurns(b.runs/10, func() time.Duration { return b.initTime(t) })[0])
+		version := func(program string) sampler { return timed(t, []string{program, "version"}, 1, 0) }
+		return duel(b.runs, version(b.lockrun), version(b.baseline(t)))
 	})
 }
 
-func wholeRun(t tb, wrap wrapper, _ int) func() time.Duration {
+func (b *bench) baselineName() string {
+	if b.against != "" {
+		return b.against
+	}
+	return "release " + releases.Latest().Commit
+}
+
+// baseline returns the build to compare with. It is a fresh copy, like the one that make bench measures.
+func (b *bench) baseline(t tb) string {
+	program := b.against
+	if program == "" {
+		var err error
+		program, err = releases.Latest().Binary()
+		must(t, err)
+	}
+
+	installed := filepath.Join(tempDir(t), "lockrun")
+	output(t, "install", program, installed)
+
+	return installed
+}
+
+func wholeRun(t tb, wrap wrapper) sampler {
 	return timed(t, wrap.around("/bin/true"), 1, 0)
 }
 
-func skip(t tb, wrap wrapper, refused int) func() time.Duration {
+func skip(t tb, wrap wrapper) sampler {
 	hold(t, wrap)
-	return timed(t, wrap.around("/bin/true"), 1, refused)
+	return timed(t, wrap.around("/bin/true"), 1, skipped)
 }
 
 // contenders starts many processes for one free key, and waits until all but the winner have been refused.
-func (b *bench) contenders(t tb, wrap wrapper, refused int) func() time.Duration {
+func (b *bench) contenders(t tb, wrap wrapper) sampler {
 	h := newHolder(t, wrap)
+
 	return func() time.Duration {
 		began := time.Now()
 		h.start(b.burst)
-		h.wait(b.burst-1, refused)
+		h.wait(b.burst-1, skipped)
 		took := time.Since(began)
+
 		h.finish()
 		h.wait(1, 0)
+
 		return took
 	}
-}
-
-var initLine = regexp.MustCompile(`(?m)^init .* ([0-9.]+) ms clock`)
-
-// initTime is what the linked packages add to every start, whichever store is used.
-func (b *bench) initTime(t tb) (sum time.Duration) {
-	for _, m := range initLine.FindAllStringSubmatch(output(t, "env", "GODEBUG=inittrace=1", b.lockrun, "version"), -1) {
-		d, err := time.ParseDuration(m[1] + "ms")
-		must(t, err)
-		sum += d
-	}
-	return sum
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/etcd"
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/backends/sqldb"
 	"github.com/lockrun/lockrun/backends/sqlite"
@@ -26,9 +27,9 @@ func lockrunOn(t tb, program, url string, options ...string) wrapper {
 	return slices.Concat([]string{program, "--backend", url, "--key", key}, options, []string{"--"})
 }
 
-func flock(t tb, options ...string) wrapper {
+func flock(t tb) wrapper {
 	need(t, "flock")
-	return slices.Concat([]string{"flock"}, options, []string{filepath.Join(tempDir(t), key)})
+	return wrapper{"flock", filepath.Join(tempDir(t), key)}
 }
 
 type server interface {
@@ -49,9 +50,12 @@ func startStore(t tb, name string) (url string, s server) {
 	case "PostgreSQL":
 		s := testserver.StartPostgres(t, testserver.PostgresConfig{})
 		return s.URL(), s
+	case "MariaDB":
+		s := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
+		return s.URL(), s
 	case "etcd":
 		s := testserver.StartEtcd(t)
-		return "etcd://" + s.Addr() + "/bench", s
+		return etcdURL(s), s
 	case "ZooKeeper":
 		s := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{})
 		return s.URL("/bench"), s
@@ -70,13 +74,15 @@ func startStore(t tb, name string) (url string, s server) {
 	panic("unknown store " + name)
 }
 
+func etcdURL(s *testserver.Etcd) string { return "etcd://" + s.Addr() + "/bench" }
+
 func storeURL(t tb, name string) string {
 	url, _ := startStore(t, name)
 	return url
 }
 
 var drivers = map[string]func(*backends.URL, backends.Options) (backends.Store, error){
-	"sqlite": sqlite.Open, "redis": redis.Open, "postgres": sqldb.Open,
+	"sqlite": sqlite.Open, "redis": redis.Open, "postgres": sqldb.Open, "mysql": sqldb.Open, "etcd": etcd.Open,
 }
 
 // openStore opens a store in this process. It connects at the first request.

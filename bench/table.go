@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -17,8 +18,21 @@ func (b *bench) header(columns ...string) {
 
 // row prints a name and the cells that measure returns.
 func (b *bench) row(name string, measure func(tb) string) {
-	fmt.Fprintln(b.out, cells(name, b.try(name, measure)))
+	b.print(name, b.try(name, measure))
 }
+
+// rows is row for a measurement that prints its own.
+func (b *bench) rows(name string, measure func(tb)) {
+	note := b.try(name, func(t tb) string {
+		measure(t)
+		return ""
+	})
+	if note != "" {
+		b.print(name, note)
+	}
+}
+
+func (b *bench) print(row ...string) { fmt.Fprintln(b.out, cells(row...)) }
 
 // try returns what measure returns, or a note in its place. One missing or broken tool must not cost the other results.
 func (b *bench) try(name string, measure func(tb) string) (text string) {
@@ -42,10 +56,13 @@ func must(t tb, err error) {
 
 func cells(all ...string) string { return strings.Join(all, " | ") }
 
-func median(all []time.Duration) time.Duration { return slices.Sorted(slices.Values(all))[len(all)/2] }
+func median[T cmp.Ordered](all []T) T { return slices.Sorted(slices.Values(all))[len(all)/2] }
+
+// sampler does something once, and returns how long it took.
+type sampler = func() time.Duration
 
 // inTurns takes n samples of each measurement and returns their medians. Rotating the order spreads noise evenly.
-func inTurns(n int, samplers ...func() time.Duration) (medians []time.Duration) {
+func inTurns(n int, samplers ...sampler) (medians []time.Duration) {
 	samples := make([][]time.Duration, len(samplers))
 	for i := range n {
 		for j := range samplers {
@@ -63,13 +80,23 @@ func show(d time.Duration) string {
 	switch {
 	case d >= time.Second:
 		return fmt.Sprintf("%.1fs", d.Seconds())
-	case d >= 10*time.Millisecond:
+	case d >= 100*time.Millisecond:
 		return fmt.Sprintf("%.0fms", d.Seconds()*1000)
+	case d >= time.Millisecond:
+		return fmt.Sprintf("%.1fms", d.Seconds()*1000)
 	}
 	return fmt.Sprintf("%.2fms", d.Seconds()*1000)
 }
 
 // versus returns three cells: both times and their ratio.
-func versus(a, b time.Duration) string {
-	return cells(show(a), show(b), fmt.Sprintf("%.2f", float64(a)/float64(b)))
+func versus(a, b time.Duration) string { return cells(show(a), show(b), ratio(a, b)) }
+
+// duel is versus for the medians of n samples each.
+func duel(n int, a, b sampler) string {
+	m := inTurns(n, a, b)
+	return versus(m[0], m[1])
+}
+
+func ratio[T time.Duration | float64](a, b T) string {
+	return fmt.Sprintf("%.2f", float64(a)/float64(b))
 }

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	goredis "github.com/redis/go-redis/v9"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// These copy each document of the key %[1]s for the numbers from 1 to %[2]d, which they append to the key.
+const (
+	sqliteCopy = `INSERT INTO lockrun1
+SELECT replace(name, '%[1]s', '%[1]s' || value), version, CAST(replace(data, '%[1]s', '%[1]s' || value) AS BLOB)
+FROM lockrun1, generate_series(1, %[2]d) WHERE name LIKE '_/%[1]s%%'`
+
+	postgresCopy = `INSERT INTO lockrun
+SELECT convert_to(replace(convert_from(name, 'UTF8'), '%[1]s', '%[1]s' || n), 'UTF8'), version,
+       convert_to(replace(convert_from(data, 'UTF8'), '%[1]s', '%[1]s' || n), 'UTF8')
+FROM lockrun, generate_series(1, %[2]d) n WHERE name LIKE '_/%[1]s%%'`
+)
+
+// filledStore starts a store in which each of so many keys has run so many times, and returns its URL. Real runs would
+// take hours, so one key runs in memory, and its documents are copied in bulk.
+func (b *bench) filledStore(t tb, name string, keys, runs int) string {
+	original := memory.New(nil)
+	for range runs {
+		contest(t, original, 0)
+	}
+	documents := allDocuments(t, original)
+
+	url := storeURL(t, name)
+	output(t, b.lockrun, "init", "--backend", url)
+
+	store := openStore(t, url)
+	for _, d := range documents {
+		_, _, err := store.Swap(context.Background(), d.Name, "", d.Data)
+		must(t, err)
+	}
+	must(t, store.Close())
+
+	copies := keys - 1
+	switch name {
+	case "SQLite":
+		need(t, "sqlite3")
+		output(t, "sqlite3", strings.TrimPrefix(url, "sqlite://"), fmt.Sprintf(sqliteCopy, key, copies))
+	case "PostgreSQL":
+		need(t, "psql")
+		output(t, "psql", "-X", url, "-c", fmt.Sprintf(postgresCopy, key, copies), "-c", "VACUUM ANALYZE")
+	case "Redis":
+		copyInRedis(t, url, documents, copies)
+	}
+	syscall.Sync() // or the disk would be busy during the measurement
+
+	// The copies bypass lockrun, so check that it finds the last one among the others.
+	history := output(t, b.lockrun, "history", "-b", url, "--json", "-n", "9999", "--prefix", fmt.Sprint(key, copies))
+	if found := strings.Count(history, "\n"); found != runs {
+		t.Fatalf("lockrun finds %d records of a key, want %d", found, runs)
+	}
+
+	return url
+}
+
+func copyInRedis(t tb, url string, documents []backends.Item, copies int) {
+	options, err := goredis.ParseURL(url)
+	must(t, err)
+	client := goredis.NewClient(options)
+	defer client.Close()
+
+	ctx, batch := context.Background(), client.Pipeline()
+	for n := 1; n <= copies; n++ {
+		for _, d := range documents {
+			name, data := numbered(d, n)
+			_, value := backends.Stamp(data)
+			batch.Set(ctx, "lockrun:"+name, value, 0)
+			batch.ZAdd(ctx, "lockrun:names", goredis.Z{Member: name})
+		}
+
+		if batch.Len() >= 2000 || n == copies {
+			_, err := batch.Exec(ctx)
+			must(t, err)
+		}
+	}
+}
+
+// numbered returns a document of the key as that of a key with a number appended.
+func numbered(d backends.Item, n int) (name string, data []byte) {
+	other := fmt.Sprint(key, n)
+	return strings.ReplaceAll(d.Name, key, other), []byte(strings.ReplaceAll(string(d.Data), key, other))
+}
+
+// contest runs the key once, while other hosts are refused.
+func contest(t tb, store backends.Store, refused int) {
+	ctx, host := context.Background(), lease.New(store, backends.Options{})
+	l, err := host.Acquire(ctx, request(key))
+	must(t, err)
+
+	for range refused {
+		r := request(key)
+		r.Last = true
+		_, _ = host.Acquire(ctx, r)
+	}
+
+	must(t, l.Release(ctx, backends.End{Outcome: backends.Succeeded, ExitCode: new(0), Duration: time.Second}))
+}
+
+// allDocuments returns the documents of the key.
+func allDocuments(t tb, store *memory.Store) []backends.Item {
+	names, err := store.List(context.Background(), "")
+	must(t, err)
+
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, key) })
+	documents, _, err := store.Load(context.Background(), names...)
+	must(t, err)
+
+	return documents
+}

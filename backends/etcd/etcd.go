@@ -84,6 +84,9 @@ func (s *Store) item(kv keyValue) backends.Item {
 }
 
 func (s *Store) items(r *reply) (all []backends.Item) {
+	for _, kv := range r.KVs {
+		all = append(all, s.item(kv))
+	}
 	for _, one := range r.Responses {
 		for _, kv := range one.Range.KVs {
 			all = append(all, s.item(kv))
@@ -93,6 +96,11 @@ func (s *Store) items(r *reply) (all []backends.Item) {
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	if len(names) == 1 { // the gateway takes longer to convert a transaction
+		r, now, err := s.ask(ctx, "range", object{"key": []byte(s.prefix + names[0])})
+		return backends.InOrder(names, s.items(r)), now, err
+	}
+
 	found, now, err := s.all(ctx, "request_range", names)
 	return backends.InOrder(names, found), now, err
 }

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"errors"
+	"os"
 	"runtime"
 	"sync"
 	"syscall"
@@ -33,16 +34,24 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 		return helper{}, err
 	}
 
-	ours, theirs, err := socketPair()
+	// Go's runtime needs /dev/null if a standard descriptor is closed, and a warning of the loader must not reach the
+	// socket. So stdout and stderr are the end of a pipe that cannot be written.
+	mute, unused, err := os.Pipe()
+	if err != nil {
+		return helper{}, err
+	}
+	defer mute.Close()
+	unused.Close()
+
+	ours, theirs, err := socketPair(int(mute.Fd()))
 	if err != nil {
 		return helper{}, err
 	}
 	defer unix.Close(theirs)
 
-	// The socket is all three standard descriptors, because Go's runtime needs /dev/null if one is closed.
 	pid, err := syscall.ForkExec(path, []string{name}, &syscall.ProcAttr{
 		Env:   guard.Environment(name),
-		Files: []uintptr{uintptr(theirs), uintptr(theirs), uintptr(theirs)},
+		Files: []uintptr{uintptr(theirs), mute.Fd(), mute.Fd()},
 		Sys:   attr,
 	})
 	if err != nil {
@@ -52,8 +61,8 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 	return helper{pid: pid, Socket: guard.Socket(ours)}, nil
 }
 
-// socketPair holds off forks in other goroutines until both ends are close-on-exec.
-func socketPair() (ours, theirs int, err error) {
+// socketPair holds off forks in other goroutines until both ends are close-on-exec. theirs is higher than other.
+func socketPair(other int) (ours, theirs int, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 
@@ -66,7 +75,7 @@ func socketPair() (ours, theirs int, err error) {
 	unix.CloseOnExec(theirs)
 
 	// In the child, ForkExec may overwrite the descriptor after the highest that it is given. The job may need that one.
-	for guard.Inheritable(theirs + 1) {
+	for theirs < other || guard.Inheritable(theirs+1) {
 		moved, err := unix.FcntlInt(uintptr(theirs), unix.F_DUPFD_CLOEXEC, theirs+1)
 		unix.Close(theirs)
 		if err != nil {

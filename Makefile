@@ -48,6 +48,9 @@ STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore.
 TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test
 
+# The race detector would sleep for a second at the end of each package.
+export GORACE := atexit_sleep_ms=0
+
 .PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench dist package-test torture mutants clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
@@ -100,8 +103,9 @@ vulncheck: # govulncheck ends with 3 for a finding, and with something else with
 	@timeout 120 $(GO) tool -modfile=tools/go.mod govulncheck ./... || \
 		{ [[ $$? -ne 3 ]] && echo 'govulncheck: SKIPPED, the vulnerability database cannot be reached from here'; }
 
+# Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
-	$(TEST) -race -count=1 -vet=off $(TESTFLAGS) ./...
+	$(TEST) -race -count=1 -vet=off -p 3 $(TESTFLAGS) ./testscripts ./...
 
 # The scripts in which lockrun is killed or frozen.
 GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_

@@ -16,7 +16,7 @@ import (
 // put writes a document that nobody else writes.
 func put(t *testing.T, s backends.Store, name, version string) string {
 	t.Helper()
-	is, _, err := s.Swap(backendtest.Within(t, 20*time.Second), name, version, []byte("1"))
+	is, _, err := s.Swap(backendtest.Within(t, time.Minute), name, version, []byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}

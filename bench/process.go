@@ -31,12 +31,17 @@ func open(t tb, path string) *os.File {
 	return f
 }
 
-// output runs a command that is not timed, and returns what it printed.
+// output runs a command that is not timed, and returns its stdout.
 func output(t tb, argv ...string) string {
-	out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput()
+	var stderr strings.Builder
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Stderr = &stderr
+
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%q: %v: %s", argv, err, out)
+		t.Fatalf("%q: %v: %s%s", argv, err, out, &stderr)
 	}
+
 	return string(out)
 }
 

@@ -46,7 +46,7 @@ var (
 	quick = sizes{runs: 10, rounds: 1, handovers: 3, burst: 10, queue: 20, crowd: 150, records: 3000}
 )
 
-// The tables, in the order in which they are printed. Each slow one takes longer than all usual ones together.
+// The tables, in the order in which they are printed. The slow ones run only on request.
 const (
 	usualParts = "start,trips,etcd,queues,peers,handover,memory,faults,crowd,history,keys,reads"
 	slowParts  = "growth,migrate"

@@ -19,7 +19,7 @@ type trail struct {
 	left   int               // how many more records are within the retention
 	ready  []backends.Record // loaded and asked for, newest first
 	shelf  shelf
-	stride int // how many documents the next step loads
+	stride int // how many documents the next step loads: as many as all before it, and at least one
 }
 
 // shelf is the documents that a trail has yet to load.
@@ -39,7 +39,7 @@ const longestStride = 64
 
 func (r *reporter) newTrail(s *snapshot, q backends.Query, from shelf) *trail {
 	keep := s.keep(r.b.keep)
-	t := &trail{key: s.Key, store: r.b.Name(), query: q, oldest: q.Since, left: keep.Runs, shelf: from, stride: 1}
+	t := &trail{key: s.Key, store: r.b.Name(), query: q, oldest: q.Since, left: keep.Runs, shelf: from}
 	if kept := s.at.now.Add(-keep.Age); kept.After(t.oldest) {
 		t.oldest = kept
 	}
@@ -112,8 +112,8 @@ func (r *reporter) advance(ctx context.Context, trails ...*trail) error {
 	names := make([][]string, len(trails))
 	for i, t := range trails {
 		if t.blocked() {
-			names[i] = t.shelf.take(t.stride)
-			t.stride = min(2*t.stride, longestStride)
+			names[i] = t.shelf.take(max(t.stride, 1))
+			t.stride = min(t.stride+len(names[i]), longestStride)
 		}
 	}
 

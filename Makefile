@@ -74,7 +74,7 @@ test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 
 test: needs lint race purego cross ## everything that has to pass
 
-lint: fmt vet staticcheck tidy vulncheck ## what needs no test run
+lint: fmt vet staticcheck tidy ## what needs no test run
 
 needs: # what the tests use beside Go: installed where that is allowed, else named
 	@scripts/install-test-needs
@@ -99,9 +99,8 @@ tidy:
 	$(GO) mod tidy -diff
 	cd tools && $(GO) mod tidy -diff
 
-vulncheck: # govulncheck ends with 3 for a finding, and with something else without its database, which is no reason to fail
-	@timeout 120 $(GO) tool -modfile=tools/go.mod govulncheck ./... || \
-		{ [[ $$? -ne 3 ]] && echo 'govulncheck: SKIPPED, the vulnerability database cannot be reached from here'; }
+vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no part of make test
+	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes

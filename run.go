@@ -100,7 +100,7 @@ func (r *runner) execute(path string, beat *heartbeat) (ending, *supervise.Tree)
 		tree, err := r.starter.Start(r.job(path, n, timeLeft(r.cfg.Timeout, began)), r.signals.Signals, &beat.deadline)
 		r.output.Started()
 		switch {
-		case err != nil && beat.overdue():
+		case errors.Is(err, supervise.ErrTooLate), err != nil && beat.overdue():
 			return r.tooLate(), nil
 		case err != nil:
 			return notStarted(err), nil

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/supervise"
 )
 
 // faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
@@ -275,5 +276,17 @@ func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
 	for _, choice := range []string{"run", "skip", "fallback"} {
 		invoke(t, newer.open, env, "--key", "k", "--on-unavailable", choice, "--", "true").
 			want(t, codeUnavailable, "another version of lockrun; the command was not started")
+	}
+}
+
+// On an overloaded host, a renewal can succeed after the supervisor has seen the deadline pass.
+func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
+	_, open := inMemory()
+	r := &runner{claim: holding(t, open, ""), starter: new(supervise.Starter)}
+	beat := &heartbeat{lease: r.lease}
+	beat.deadline.Set(0, 0)
+
+	if e, _ := r.execute("/bin/true", beat); e.code != codeLost {
+		t.Errorf("it ended with %d: %s", e.code, e.Reason)
 	}
 }

@@ -15,6 +15,9 @@ import (
 	"github.com/lockrun/lockrun/internal/guard"
 )
 
+// ErrTooLate is the cause of a StartError if the deadline came first. A renewal may have moved it since.
+var ErrTooLate = errors.New("its deadline has passed")
+
 // Start starts a job for which nothing was prepared.
 func Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 	return new(Starter).Start(j, signals, d)
@@ -75,7 +78,7 @@ func (t *Tree) spawn(s *Starter) error {
 func (t *Tree) openGate(gate helper) error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {
-		return t.job.noProcess(unix.ETIMEDOUT)
+		return t.job.noProcess(ErrTooLate)
 	}
 	if err := gate.Open(c); err != nil {
 		return t.job.noProcess(err)
@@ -87,6 +90,8 @@ func (t *Tree) openGate(gate helper) error {
 		return nil
 	case kind == guard.ExecFailed:
 		return t.job.notExecuted(syscall.Errno(errno))
+	case kind == guard.Failed && syscall.Errno(errno) == unix.ETIMEDOUT:
+		return t.job.noProcess(ErrTooLate)
 	case kind == guard.Failed:
 		return t.job.noProcess(syscall.Errno(errno))
 	}
@@ -97,7 +102,7 @@ func (t *Tree) openGate(gate helper) error {
 func (t *Tree) spawnUnguarded() error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {
-		return t.job.noProcess(unix.ETIMEDOUT)
+		return t.job.noProcess(ErrTooLate)
 	}
 
 	attr := &syscall.ProcAttr{Env: c.Env, Sys: childAttr()}

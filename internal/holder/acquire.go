@@ -165,6 +165,10 @@ func (a *asker) left() time.Duration {
 
 // outlasts reports whether to keep waiting although the store has not answered. A store that throttles is known to be there.
 func (a *asker) outlasts(err error) bool {
+	if a.req.Replace && a.Wait == 0 {
+		return false // it waits without a limit only for the holder
+	}
+
 	seen := a.refusal != nil || errors.Is(err, backends.ErrThrottled)
 	patient := a.OnOutage != nil || a.req.Standby && sameRun(a.refusal)
 

@@ -346,6 +346,25 @@ func TestStandbyWaitsOnlyForItsOwnRunID(t *testing.T) {
 	}
 }
 
+func TestReplacerWithoutAWaitGivesUpInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		running := askFor(store.Open(), 2*time.Hour, 0)
+		running.Request.Stoppable = true
+		if _, err := running.Acquire(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		replacer := askFor(outage(store.Open(), time.Hour), time.Minute, 0)
+		replacer.Request.Replace = true
+		replacer.OnOutage = func(error) {}
+
+		if _, err := replacer.Acquire(t.Context()); !unknown(err) || replacer.now() > time.Minute {
+			t.Errorf("%v after %v", err, replacer.now())
+		}
+	})
+}
+
 func mustAcquire(t *testing.T, store backends.Backend, ttl time.Duration, runID string) *Lease {
 	t.Helper()
 

@@ -19,11 +19,19 @@ var oldest, blind = releases.All[0], releases.All[1]
 func (s store) varying() []string {
 	switch {
 	case s.is("redis+quorum"): // each server has its own times
-		return []string{"started_at", "ended_at", "reason"}
+		return []string{"started_at", "ended_at", "reason", "backend"}
 	case s.is("mysql"):
 		return []string{"backend"}
 	}
 	return nil
+}
+
+// oldURL returns url as the old release gets it.
+func (s store) oldURL(url string) string {
+	if s.is("redis+quorum") {
+		return withoutServer(url, 2)
+	}
+	return url
 }
 
 // testMigration migrates a store on which a job of the old release runs.
@@ -33,6 +41,7 @@ func testMigration(t *testing.T, s store) {
 		url += "?partitions=3"
 	}
 	old, today := hosts(t, oldest, url, s.env...)
+	old = old.with("LOCKRUN_BACKEND=" + s.oldURL(url))
 	old.exits(0, "init")
 	old.leaveData()
 	old.leaveAccidents()
@@ -111,7 +120,7 @@ func (h host) refusesUnmigrated() {
 // testBothLayouts merges into what the next release has written. On SQLite and MySQL that needed another URL.
 func testBothLayouts(t *testing.T, s store) {
 	url, migrate := s.url("both"), "migrate"
-	old, _ := hosts(t, oldest, url, s.env...)
+	old, _ := hosts(t, oldest, s.oldURL(url), s.env...)
 	if s.is("sqlite") || s.is("mysql") {
 		url, migrate = s.url("moved"), "migrate --from "+url
 	}

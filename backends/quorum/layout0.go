@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -61,16 +62,22 @@ func (o *oldCopies) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	return all, nil
 }
 
-// agreed has the newest counters, and the pause and the leases of a majority. One copy of a live lease is enough,
+// newestGranted returns the copy with the last token that was granted. A server that answered late may have a higher one,
+// which nobody got. Less than a majority can have a lower one, so the lowest majority has it.
+func (o *oldCopies) newestGranted(copies []layout0.Key) layout0.Key {
+	slices.SortFunc(copies, func(a, b layout0.Key) int { return cmp.Or(cmp.Compare(a.Token, b.Token), b.Starts-a.Starts) })
+	return copies[min(o.store.majority(), len(copies))-1]
+}
+
+// agreed has the counters, the pause and the leases of a majority. One copy of a live lease is enough,
 // since its holder may not know yet that other servers have lost theirs.
 func (o *oldCopies) agreed(copies []layout0.Key) layout0.Key {
-	k := layout0.Key{Name: copies[0].Name}
+	newest := o.newestGranted(copies)
+	k := layout0.Key{Name: newest.Name, Token: newest.Token, Starts: newest.Starts}
+
 	var pauses []*layout0.Pause
 	leases := map[int64][]layout0.Lease{}
 	for _, c := range copies {
-		if c.Token > k.Token || c.Token == k.Token && c.Starts < k.Starts {
-			k.Token, k.Starts = c.Token, c.Starts
-		}
 		if c.Pause != nil {
 			pauses = append(pauses, c.Pause)
 		}

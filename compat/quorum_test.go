@@ -1,0 +1,48 @@
+package compat
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// withoutServer returns the URL of a quorum for a host that cannot reach its nth server.
+//
+// The oldest release does not wait for more than a majority, so what a third server gets is left to chance. Without that
+// server, its data is the same each time.
+func withoutServer(url string, n int) string {
+	addrs, _, _ := strings.Cut(strings.TrimPrefix(url, "redis+quorum://"), "?")
+	return strings.Replace(url, strings.Split(addrs, ",")[n], "127.0.0.1:9", 1)
+}
+
+func TestAQuorumWhoseServersDisagree(t *testing.T) {
+	t.Parallel()
+
+	// Each accident happens to a server that took part in the last run.
+	for name, accident := range map[string]func(s *testserver.Redis, hash string){
+		"none": func(*testserver.Redis, string) {},
+		"a late grant was given back": func(s *testserver.Redis, hash string) {
+			s.Must("HINCRBY", hash, "token", "5000")
+		},
+		"it lost its data": func(s *testserver.Redis, _ string) { s.Must("FLUSHALL") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})
+			old, today := hosts(t, oldest, q.URL())
+			for n := range q.Servers {
+				old.exits(1, "-k failing -b "+withoutServer(q.URL(), n)+" -- false")
+			}
+			want := old.with("LOCKRUN_BACKEND=" + withoutServer(q.URL(), 2)).history()
+
+			hash := q.Servers[0].Must("KEYS", "*:lease:failing").([]any)[0]
+			accident(q.Servers[0], fmt.Sprint(hash))
+
+			today.exits(0, "migrate").says("records: 3")
+			today.readsWhole(want, store{pattern: q.URL()}.varying()...)
+			today.exits(1, "status --json failing").says(fmt.Sprintf(`"token":%.0f`, want[0]["token"]))
+			today.exits(0, "-k failing -- printenv LOCKRUN_ATTEMPT").prints("4")
+		})
+	}
+}

@@ -33,7 +33,9 @@ var postgresParameters = urlparams.Table{
 		tcp_user_timeout load_balance_hosts sslcompression pgbouncer supa connection_limit pool pool_timeout
 		pool_max_conns pool_min_conns statement_cache_size prepareThreshold uselibpqcompat
 		socket_timeout max_connection_lifetime max_idle_connection_lifetime pool_min_idle_conns pool_ping_timeout
-		pool_max_conn_lifetime pool_max_conn_lifetime_jitter pool_max_conn_idle_time pool_health_check_period`,
+		pool_max_conn_lifetime pool_max_conn_lifetime_jitter pool_max_conn_idle_time pool_health_check_period
+		loginTimeout socketTimeout cancelSignalTimeout tcpKeepAlive loadBalanceHosts hostRecheckSeconds
+		reWriteBatchedInserts defaultRowFetchSize stringtype`,
 	Renamed: map[string]string{
 		"currentSchema": "search_path", "ApplicationName": "application_name",
 		"connectTimeout": "connect_timeout", "channelBinding": "channel_binding",
@@ -48,6 +50,9 @@ var postgresParameters = urlparams.Table{
 		"ssl": {
 			"true": urlparams.On, "1": urlparams.On, "false": urlparams.Off, "0": urlparams.Off, "disable": urlparams.Off,
 			"require": urlparams.SkipVerify, "verify-ca": urlparams.VerifyCA, "verify-full": urlparams.VerifyFull,
+		},
+		"targetServerType": { // the values that allow the primary, which lockrun looks for anyway
+			"primary": urlparams.Nothing, "master": urlparams.Nothing, "preferprimary": urlparams.Nothing, "any": urlparams.Nothing,
 		},
 	},
 }

@@ -40,6 +40,10 @@ func TestURLs(t *testing.T) {
 		"mysql://u@h/db?allowNativePasswords=true&rejectReadOnly=true":               "",
 		"mysql://u@h/db?enabledTLSProtocols=TLSv1.3":                                 "cannot be",
 		"mysql://u@h/db?sslaccept=strict&sslcert=/none":                              "/none",
+
+		"jdbc:postgresql://a,b/db?user=u&targetServerType=primary&loadBalanceHosts=true": "",
+		"jdbc:postgresql://h/db?user=u&tcpKeepAlive=true&loginTimeout=2&socketTimeout=9": "",
+		"jdbc:postgresql://a,b/db?user=u&targetServerType=secondary":                     "cannot be",
 	})
 }
 

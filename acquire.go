@@ -137,7 +137,7 @@ func (c *claim) ask(ctx context.Context, open opener) (err error) {
 	}
 	c.holdFallbackToo()
 
-	if err := c.nameRun(ctx); err != nil {
+	if err := c.nameRun(ctx, boottime.Now()-began); err != nil {
 		return err
 	}
 	if err := c.askRecordStore(ctx); err != nil {
@@ -182,13 +182,14 @@ func (c *claim) take(ctx context.Context) error {
 	return nil
 }
 
-// nameRun names a scheduled run after its tick. The fallback keeps the name that the backend gave.
-func (c *claim) nameRun(ctx context.Context) (err error) {
+// nameRun names a scheduled run after the tick of its start, however long opening the store took. The fallback keeps the name
+// that the backend gave.
+func (c *claim) nameRun(ctx context.Context, opening time.Duration) (err error) {
 	if c.req.Schedule == "" || c.req.RunID != "" {
 		return nil
 	}
 
-	c.tick, err = holder.FindTick(ctx, c.store, c.req.Schedule, c.splayed+c.asked, holderOptions(c.cfg))
+	c.tick, err = holder.FindTick(ctx, c.store, c.req.Schedule, c.splayed+c.asked+opening, holderOptions(c.cfg))
 	if err != nil {
 		return err
 	}

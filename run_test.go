@@ -240,9 +240,9 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
 	s, _ := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
 	cfg := &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *"}
-	c := &claim{call: call{cfg: cfg}, req: newRequest(cfg), store: s.Open(), splayed: 8 * time.Minute}
+	c := &claim{call: call{cfg: cfg}, req: newRequest(cfg), store: s.Open(), splayed: 3 * time.Minute}
 
-	if err := c.nameRun(t.Context()); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
+	if err := c.nameRun(t.Context(), 3*time.Minute); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
 		t.Errorf("%s, %v", c.req.RunID, err)
 	}
 }

@@ -25,7 +25,14 @@ func FindTick(ctx context.Context, store backends.Backend, expr string, ago time
 		return Tick{}, &backends.UsageError{What: "the schedule", Why: "it " + err.Error()}
 	}
 
+	began := o.now()
 	now, err := Retry(ctx, o.timeout(), store.Now)
+
+	// A slow answer may show the clock at any moment of the wait, and so lead to the next tick.
+	if waited := o.now() - began; err == nil && waited > time.Second {
+		ago += waited
+		now, err = Retry(ctx, o.timeout(), store.Now)
+	}
 	if err != nil {
 		return Tick{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"os"
 	"strings"
+	"sync/atomic"
 )
 
 // TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's
@@ -93,7 +94,35 @@ func (u *URL) setCertificate(c *tls.Config) error {
 		return u.wrong("cert and key cannot be used: "+fileCause(err), "both have to be readable PEM files that belong together")
 	}
 	c.Certificates = []tls.Certificate{pair}
+	if isRegular(cert) && isRegular(key) {
+		c.GetClientCertificate = rereading(cert, key, pair)
+	}
 	return nil
+}
+
+// rereading reads a client's certificate at each login, since a job may outlast it. While the two files are being replaced,
+// the last pair that matched is used.
+func rereading(cert, key string, first tls.Certificate) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	var last atomic.Pointer[tls.Certificate]
+	last.Store(&first)
+
+	return func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if pair, err := tls.LoadX509KeyPair(cert, key); err == nil {
+			last.Store(&pair)
+		}
+
+		pair := last.Load()
+		if server.SupportsCertificate(pair) != nil {
+			return new(tls.Certificate), nil // send none, as crypto/tls would
+		}
+		return pair, nil
+	}
+}
+
+// isRegular is false for a pipe, which may deliver only once.
+func isRegular(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // fileCause returns a file error on one line.

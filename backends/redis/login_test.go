@@ -130,3 +130,17 @@ func TestTLSModes(t *testing.T) {
 		backendtest.Refuses(t, driver.Open(t, url+query), backendtest.Permanent, want)
 	}
 }
+
+func TestARenewedCertificateIsUsed(t *testing.T) {
+	t.Parallel()
+	certs, client := testserver.NewCerts(t), testserver.NewCerts(t)
+	server := testserver.StartRedis(t, testserver.RedisConfig{TLS: certs})
+	s := driver.Open(t, "rediss://"+server.Addr()+"?ca="+certs.File+"&cert="+client.File+"&key="+client.KeyFile)
+
+	client.ReplaceWith(t, certs)
+	backendtest.Acquire(t, s, "renewed")
+
+	client.ReplaceWith(t, &testserver.Certs{File: testserver.NewCerts(t).File, KeyFile: certs.KeyFile})
+	server.Must("CLIENT", "KILL", "TYPE", "normal")
+	backendtest.Acquire(t, s, "half renewed")
+}

@@ -277,6 +277,7 @@ func (p *postgresURL) adjustTLS(c *tls.Config, minVersion string) {
 	if p.own != nil {
 		c.ServerName = cmp.Or(p.own.ServerName, c.ServerName)
 		c.Certificates = p.own.Certificates
+		c.GetClientCertificate = p.own.GetClientCertificate
 	}
 }
 

@@ -166,6 +166,12 @@ func TestPostgresLogins(t *testing.T) {
 			connects(t, fill.Replace(c.url), c.want)
 		})
 	}
+
+	t.Run("a renewed certificate is used", func(t *testing.T) {
+		s := driver.Open(t, fill.Replace("postgres://client@ADDR/lockrun?ca=GOOD&cert=OTHER&key=")+other.KeyFile)
+		other.ReplaceWith(t, certs)
+		backendtest.Acquire(t, s, "renewed")
+	})
 }
 
 // A lease outlives a new password, followed by a lost connection.

@@ -67,3 +67,18 @@ func (c *Certs) both() string {
 func (c *Certs) Query() string {
 	return url.Values{"ca": {c.File}, "cert": {c.File}, "key": {c.KeyFile}}.Encode()
 }
+
+// ReplaceWith overwrites the files of c, as a tool that renews certificates does.
+func (c *Certs) ReplaceWith(t TB, other *Certs) {
+	t.Helper()
+
+	for from, to := range map[string]string{other.File: c.File, other.KeyFile: c.KeyFile} {
+		text, err := os.ReadFile(from)
+		if err == nil {
+			err = os.WriteFile(to, text, 0o644)
+		}
+		if err != nil {
+			t.Fatalf("replacing a certificate: %v", err)
+		}
+	}
+}

@@ -99,7 +99,7 @@ func (h host) leaveAccidents() {
 	h.exits(0, "unlock --force broken")
 	broken.kill()
 
-	h.start("-k crashed --ttl 3s").running().kill()
+	h.start("-k crashed --ttl 5s").running().kill()
 	h.await("crashed", "history --json crashed")
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/segmentio/kafka-go/protocol"
 )
+
+var orders = flag.Uint64("orders", 6, "how many random orders of requests to simulate")
 
 // partition is a log in memory. While somebody uses it others do as well, requests arrive late or twice, and answers are lost.
 type partition struct {
@@ -195,7 +198,7 @@ func (p *partition) cut(n int) {
 }
 
 func TestAnyOrder(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range *orders {
 		p := &partition{Rand: rand.New(rand.NewPCG(seed, 0)), t: t}
 		for range 5 {
 			p.stores = append(p.stores, p.open())

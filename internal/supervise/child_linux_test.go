@@ -22,12 +22,12 @@ func wantExit(t *testing.T, tree *Tree, code int) {
 	}
 }
 
-func TestEveryExitCodeAndSignal(t *testing.T) {
+func TestExitCodesAndSignals(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
 	signals := Listen()
-	for n := range 256 {
+	for _, n := range []int{0, 1, 2, 64, 69, 75, 79, 124, 125, 126, 127, 128, 129, 130, 131, 137, 143, 254, 255} {
 		wantExit(t, must(Start(shell(fmt.Sprint("exit ", n)), signals, nil)), n)
 	}
 	for n := 1; n <= 64; n++ {

@@ -19,10 +19,11 @@ func await(t TB, what string, check func() error) {
 	}
 }
 
-// poll is like await, but returns the error.
+// poll is like await, but returns the error. It asks less often as time passes, since each check takes processor time from a
+// server that is starting.
 func poll(check func() error) error {
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		if err := check(); err == nil || time.Now().After(deadline) {
+	for began := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(began)/20, 100*time.Millisecond)) {
+		if err := check(); err == nil || time.Since(began) > patience {
 			return err
 		}
 	}

@@ -48,7 +48,7 @@ var (
 
 // The tables, in the order in which they are printed. The slow ones run only on request.
 const (
-	usualParts = "start,trips,etcd,queues,peers,handover,memory,faults,crowd,history,keys,reads"
+	usualParts = "start,trips,etcd,queues,peers,handover,memory,faults,crowd,history,keys,reads,disk"
 	slowParts  = "growth,migrate"
 )
 
@@ -65,6 +65,7 @@ var parts = map[string]func(*bench){
 	"history":  (*bench).history,
 	"keys":     (*bench).manyKeys,
 	"reads":    (*bench).reads,
+	"disk":     (*bench).disk,
 	"growth":   (*bench).growth,
 	"migrate":  (*bench).migration,
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/etcd"
+	"github.com/lockrun/lockrun/backends/kafka"
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/backends/sqldb"
 	"github.com/lockrun/lockrun/backends/sqlite"
@@ -83,6 +84,7 @@ func storeURL(t tb, name string) string {
 
 var drivers = map[string]func(*backends.URL, backends.Options) (backends.Store, error){
 	"sqlite": sqlite.Open, "redis": redis.Open, "postgres": sqldb.Open, "mysql": sqldb.Open, "etcd": etcd.Open,
+	"kafka": kafka.Open,
 }
 
 // openStore opens a store in this process. It connects at the first request.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -187,4 +189,20 @@ func (c *KafkaCluster) Cut(topic string) {
 	if err != nil {
 		c.t.Fatalf("cutting the topic %s: %v", topic, err)
 	}
+}
+
+// LogSize returns the bytes that a topic's records take on this broker's disk.
+func (b *Kafka) LogSize(topic string) (size int64) {
+	b.t.Helper()
+
+	segments, _ := filepath.Glob(filepath.Join(b.data(), topic+"-*", "*.log"))
+	for _, segment := range segments {
+		info, err := os.Stat(segment)
+		if err != nil {
+			b.t.Fatalf("%v", err)
+		}
+		size += info.Size()
+	}
+
+	return size
 }

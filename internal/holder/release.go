@@ -22,7 +22,8 @@ const (
 // Release records the end of the run, frees the lease, and returns the store's time. It tries even if the lease counts as lost:
 // the store may still have it, and then the next run need not wait for it to expire.
 //
-// A success with a run id would run again without its done-mark. So that release is retried for as long as the lease lasts.
+// A success with a run id would run again without its done-mark, and so would a failure that a standby takes for a crash.
+// So these releases are retried for as long as the lease lasts.
 func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error) {
 	l.StopRenewing()
 
@@ -47,7 +48,9 @@ func (l *Lease) insists(end backends.End, err error) bool {
 	if !unknown(err) || backends.IsPermanent(err) || caught.Is(err) || l.options.Timeout != 0 {
 		return false
 	}
-	return setsDoneMark(l.req, end) || errors.Is(err, backends.ErrThrottled)
+
+	dismissesStandbys := l.req.Standby && end.Signal == "" // after a signal they take over in any case
+	return setsDoneMark(l.req, end) || dismissesStandbys || errors.Is(err, backends.ErrThrottled)
 }
 
 func setsDoneMark(req backends.Request, end backends.End) bool {

@@ -58,6 +58,28 @@ func TestHowLongAReleaseIsTried(t *testing.T) {
 	}
 }
 
+func TestAFailureOutlastsAnOutageIfAStandbyWouldRepeatIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		end      backends.End
+		recorded bool
+	}{
+		"failed":    {backends.End{Outcome: backends.Failed}, true},
+		"timed out": {backends.End{Outcome: backends.TimedOut}, true},
+		"stopped":   {backends.End{Outcome: backends.Stopped}, true},
+		"shut down": {backends.End{Outcome: backends.Failed, Signal: "TERM"}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			lease := mustAcquire(t, newStore().Open(), time.Minute, "tonight")
+			lease.req.Standby = true
+			lease.granted = downUntil{Lease: lease.granted, back: time.Now().Add(7 * time.Second), err: errSilence}
+
+			if _, err := lease.Release(t.Context(), c.end); (err == nil) != c.recorded {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
 func TestRepeatedReleaseOnSeveralStoresIsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores, open := storesOf(2)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -112,6 +113,7 @@ func (r *runner) execute(path string, beat *heartbeat) (ending, *supervise.Tree)
 		r.output.Drain()
 
 		if !r.awaitRetry(&last, beat, delays.Next(), timeLeft(r.cfg.Timeout, began)) {
+			r.awaitShutdown(&last)
 			last.stopRequest = context.Cause(beat.stopped)
 			last.outputErr = r.output.Err()
 			return r.exited(last), tree
@@ -205,6 +207,15 @@ func (r *runner) awaitRetry(last *try, beat *heartbeat, delay, timeLeft time.Dur
 	}
 
 	return last.Signal == 0 && last.Cause == supervise.CauseNone && !beat.overdue()
+}
+
+// awaitShutdown gives lockrun's own TERM a moment to arrive, if one has killed the command. A shutdown signals all processes
+// in any order, and a standby must not take it for the job's failure.
+func (r *runner) awaitShutdown(last *try) {
+	terminated := last.Code == 128+int(syscall.SIGTERM) && last.Cause == supervise.CauseNone
+	if terminated && last.Signal == 0 && r.cfg.Standby > 0 {
+		last.Signal = r.signals.Await(nil, time.After(time.Second))
+	}
 }
 
 // release releases the lease and says what went wrong. The ending changes if the lease turns out to be gone.

@@ -112,12 +112,16 @@ func (c *call) awaitStop(ctx context.Context, store backends.Backend, job backen
 		}
 	}
 
-	// Only a lease that was broken ends before its job does.
-	if rec, broken := holder.FindRecord(store, job.Key, job.Token, c.cfg.BackendTimeout, backends.Unlocked); broken {
+	rec, _ := holder.FindRecord(store, job.Key, job.Token, c.cfg.BackendTimeout, backends.Unlocked, backends.Crashed)
+	switch rec.Outcome {
+	case backends.Unlocked: // only a lease that was broken ends before its job does
 		return fmt.Sprintf("the lease of %q was %s meanwhile, so the job may still run; look on %s", job.Key, rec.Reason, job.Holder)
+	case backends.Crashed:
+		c.ui.Warn("%q on %s has crashed instead of stopping, so a standby may start it again; see lockrun status", job.Key, job.Holder)
+	default:
+		c.ui.Notice("stopped %q on %s", job.Key, job.Holder)
 	}
 
-	c.ui.Notice("stopped %q on %s", job.Key, job.Holder)
 	return ""
 }
 

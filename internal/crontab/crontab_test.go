@@ -39,6 +39,21 @@ func TestWrap(t *testing.T) {
 	}
 }
 
+func TestAMarkEndsWithAJobThatIsCommentedOut(t *testing.T) {
+	for comment, wrapped := range map[string]int{
+		"#0 3 * * * clean":          1,
+		"## @daily clean":           1,
+		"# 1 file a day, each host": 0,
+		"# @ops: on each host":      0,
+		"# 0 3 * * *":               0,
+		"#":                         0,
+	} {
+		if keys := keysIn(t, "# lockrun: skip\n"+comment+"\n@daily backup\n"); len(keys) != wrapped {
+			t.Errorf("below %q: got the keys %q", comment, keys)
+		}
+	}
+}
+
 func TestKeysNameTheProgram(t *testing.T) {
 	for command, want := range map[string]string{
 		"cd /srv && MODE=full nice -n 10 ./Report.py":   "report",

@@ -50,7 +50,7 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 		switch set := assignment.FindStringSubmatch(content); {
 		case content == "":
 		case content[0] == '#':
-			skip = skip || skipMark.MatchString(content)
+			skip = skip && !isDisabledJob(content) || skipMark.MatchString(content)
 		case set != nil:
 			vars = maps.Clone(vars)
 			vars[unquote(set[1])] = unquote(set[2])
@@ -63,6 +63,14 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 		}
 	}
 	return lines, jobs
+}
+
+// isDisabledJob reports whether a comment is a job's line. A mark above it was not meant for the next job.
+func isDisabledJob(comment string) bool {
+	times, command := cutTimes(strings.TrimLeft(comment, "#"))
+	_, err := schedule.ParseIn(times, "UTC")
+
+	return command != "" && (err == nil || times == "@reboot")
 }
 
 // forUnix removes what editors of other systems add. cron would take a carriage return for a part of the command.
@@ -81,13 +89,8 @@ func unquote(s string) string {
 func (f *filter) parseJob(number int, line string, vars map[string]string) *job {
 	j := &job{line: number, vars: vars}
 
-	count := 5
-	if strings.TrimLeft(line, blanks)[0] == '@' {
-		count = 1
-	}
-
 	var rest string
-	j.times, rest = cutFields(line, count)
+	j.times, rest = cutTimes(line)
 	if f.System {
 		j.user, rest = cutFields(rest, 1)
 	}
@@ -131,6 +134,14 @@ func (j *job) checkColumns() error {
 		return errors.New("cron ignores the # in the day of the week, and starts the job each week; remove it")
 	}
 	return nil
+}
+
+// cutTimes splits a line after its five time fields, or after a nickname like @daily.
+func cutTimes(line string) (times, rest string) {
+	if strings.HasPrefix(strings.TrimLeft(line, blanks), "@") {
+		return cutFields(line, 1)
+	}
+	return cutFields(line, 5)
 }
 
 // cutFields returns the first n fields with one space between them, and the text from the next field on.

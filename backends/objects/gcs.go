@@ -28,18 +28,28 @@ var gcs = dialect{
 }
 
 func openGCS(s *Store, u *backends.URL) error {
-	if host := os.Getenv("STORAGE_EMULATOR_HOST"); s.base == "" && host != "" {
-		s.base = "http://" + strings.TrimPrefix(host, "http://")
-	}
-	s.base = cmp.Or(s.base, "https://storage.googleapis.com")
+	emulator := emulatorGCS()
+	needsLogin := strings.HasPrefix(s.base, "https:") || s.base == "" && emulator == ""
+
+	s.base = cmp.Or(s.base, emulator, "https://storage.googleapis.com")
 	s.bucketURL = s.base + "/storage/v1/b/" + s.bucket
 	s.location = cmp.Or(u.Param("location"), "US") // Google's default
 
-	if strings.HasPrefix(s.base, "https:") { // else it is an emulator
+	if needsLogin {
 		s.Login = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/devstorage.read_write", "")
 	}
 
 	return nil
+}
+
+// emulatorGCS returns the endpoint that the environment names, or "". As for Google's clients, its scheme is optional.
+func emulatorGCS() string {
+	host := strings.TrimSuffix(os.Getenv("STORAGE_EMULATOR_HOST"), "/")
+	if host == "" || strings.Contains(host, "://") {
+		return host
+	}
+
+	return "http://" + host
 }
 
 func getGCS(s *Store, name string) request {
@@ -83,18 +93,20 @@ func generation(a *backends.Answer) string {
 	return object.Generation
 }
 
+func googleProject() string { return os.Getenv("GOOGLE_CLOUD_PROJECT") }
+
 func createGCS(s *Store) request {
 	body, _ := json.Marshal(map[string]string{"name": s.bucket, "location": s.location})
 
 	return request{
 		method: "POST",
-		url:    s.base + "/storage/v1/b?project=" + url.QueryEscape(os.Getenv("GOOGLE_CLOUD_PROJECT")),
+		url:    s.base + "/storage/v1/b?project=" + url.QueryEscape(googleProject()),
 		header: map[string]string{"Content-Type": "application/json"},
 		body:   body,
 	}
 }
 
 func planGCS(s *Store) string {
-	project := cmp.Or(os.Getenv("GOOGLE_CLOUD_PROJECT"), "PROJECT")
+	project := cmp.Or(googleProject(), "PROJECT")
 	return "gcloud storage buckets create " + shellLine("gs://"+s.bucket, "--project", project, "--location", s.location)
 }

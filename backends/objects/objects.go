@@ -104,7 +104,7 @@ func (s *Store) help(status int, code string) string {
 	case status == 404:
 		return "check the URL, or run lockrun init to create it"
 	case status == 409 || status == 412:
-		return "use a bucket whose objects can be replaced, without an immutability policy"
+		return "use a bucket without an immutability policy, or another rule against creating and replacing objects"
 	case status == 429:
 		return "use fewer --slots, a longer --heartbeat, or --splay"
 	case status == 501:
@@ -185,6 +185,7 @@ type written struct {
 	now                  time.Time
 	versioned            bool // the server is an S3 clone, and keeps old versions
 	refusedTrueCondition bool
+	refusal              error // in the server's words, unless the version has changed
 }
 
 // write is Swap without any proof. With bare, it sends the version without quotes.
@@ -225,14 +226,20 @@ func (s *Store) refused(ctx context.Context, name, version string, a *backends.A
 		return w, err
 	}
 
-	code, _ := a.Reason()
-	deletedSince := version == "" && (a.Status == 412 || code == "BlobAlreadyExists")
-	if w.found.Version != version || deletedSince {
+	if w.found.Version != version {
 		return w, backends.ErrConflict
 	}
 
 	w.refusedTrueCondition = a.Status == 412
-	return w, s.Fail(a)
+	w.refusal = s.Fail(a)
+
+	// The winner's object may have been deleted since. Only a proof tells that from a policy.
+	code, _ := a.Reason()
+	if version == "" && (a.Status == 412 || code == "BlobAlreadyExists") {
+		return w, backends.ErrConflict
+	}
+
+	return w, w.refusal
 }
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {
@@ -261,30 +268,49 @@ func (s *Store) removeIf(ctx context.Context, name, version string) error {
 
 // Init implements backends.Initer. It looks first: in us-east-1, creating a bucket again resets its ACLs.
 func (s *Store) Init(ctx context.Context) error {
+	maybeMissing := []int{404}
 	if s.dialect == &azure { // the right to create containers does not include the right to look into them
-		return s.createBucket(ctx, "ContainerAlreadyExists")
+		maybeMissing = append(maybeMissing, 403)
 	}
 
-	a, err := s.look(ctx, 404)
-	if err != nil || a.Status != 404 {
+	a, err := s.look(ctx, maybeMissing...)
+	if err != nil || a.Status < 300 {
 		return err
 	}
 
-	return s.createBucket(ctx, "BucketAlreadyOwnedByYou")
+	return s.createBucket(ctx)
 }
 
-// createBucket takes the error code ours for a success.
-func (s *Store) createBucket(ctx context.Context, ours string) error {
-	a, err := s.send(ctx, s.create(s), 409)
+func (s *Store) createBucket(ctx context.Context) error {
+	a, err := s.send(ctx, s.create(s), 400, 403, 409)
 	if err != nil {
 		return err
 	}
-	if code, _ := a.Reason(); a.Status < 300 || code == ours {
+
+	code, _ := a.Reason()
+	switch {
+	case a.Status < 300 || code == "BucketAlreadyOwnedByYou" || code == "ContainerAlreadyExists":
 		return nil
+	case a.Status == 409:
+		_, err = s.look(ctx) // it is somebody else's, unless we may read it
+		return err
 	}
 
-	_, err = s.look(ctx) // it is somebody else's, unless we may read it
+	err = s.Fail(a)
+	if known, ok := errors.AsType[*backends.Error](err); ok {
+		known.Remedy = s.creationRemedy()
+	}
+
 	return err
+}
+
+// creationRemedy replaces the usual one, which names the rights of a job.
+func (s *Store) creationRemedy() string {
+	if s.dialect == &gcs && googleProject() == "" {
+		return "set GOOGLE_CLOUD_PROJECT to the project for the new bucket"
+	}
+
+	return "check the URL and the credentials, or give an administrator the command that lockrun init --print shows"
 }
 
 // InitPlan implements backends.Initer.

@@ -56,6 +56,9 @@ func (s *Store) prove(ctx context.Context) error {
 
 	// Nobody else writes this object, so a conflict means that a request was repeated after it had passed.
 	first, err := s.write(ctx, name, "", nil, false)
+	if first.refusal != nil {
+		return first.refusal
+	}
 	if err != nil && !errors.Is(err, backends.ErrConflict) {
 		return err
 	}

@@ -2,6 +2,7 @@ package objects_test
 
 import (
 	"crypto/rand"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,8 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -52,6 +55,8 @@ func TestQuirksOfServers(t *testing.T) {
 		"versioning turned on later": testLaterVersioning,
 		"requests of a start":        testRequests,
 		"immutable objects":          testImmutable,
+		"no object can be created":   testNoCreation,
+		"deleted after a lost race":  testDeletedSince,
 		"checksum and encryption":    testDemandedHeaders,
 		"If-Match creates an object": testRecreates,
 		"deletes":                    testDeletes,
@@ -162,6 +167,39 @@ func testImmutable(t *testing.T, with withQuirk) {
 	}
 }
 
+// A policy may answer as a false condition does. At a vendor, it may be newer than the mark.
+func testNoCreation(t *testing.T, with withQuirk) {
+	var forbidden atomic.Bool
+	open := driver.Opener(t, with(func(_ http.Header, r *http.Request) (int, string) {
+		if r.Method == "PUT" && forbidden.Load() {
+			return 412, "PolicyViolation"
+		}
+		return 0, ""
+	}))
+	marked := open()
+	objects.AsVendor(marked)
+	backendtest.Acquire(t, marked, "earlier")
+
+	forbidden.Store(true)
+	for _, s := range []backends.Store{open(), marked} {
+		backendtest.Findings(t, s, "^failed conditional writes: .*PolicyViolation")
+		backendtest.Refuses(t, s, backendtest.Permanent, "PolicyViolation")
+	}
+}
+
+func testDeletedSince(t *testing.T, with withQuirk) {
+	s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
+		if r.Method == "PUT" && strings.HasSuffix(r.URL.Path, "/contested") {
+			return 412, "PreconditionFailed"
+		}
+		return 0, ""
+	}))
+
+	if _, _, err := s.Swap(t.Context(), "q/contested", "", nil); !errors.Is(err, backends.ErrConflict) {
+		t.Errorf("Swap = %v", err)
+	}
+}
+
 func testDemandedHeaders(t *testing.T, with withQuirk) {
 	raw := with(func(_ http.Header, r *http.Request) (int, string) {
 		const sse = "X-Amz-Server-Side-Encryption"
@@ -249,4 +287,50 @@ func TestInitLosesTheName(t *testing.T) {
 	for range 2 {
 		backendtest.Fails(t, s.(backends.Initer).Init(t.Context()), backendtest.Permanent, "403")
 	}
+}
+
+// A job's login may look into its bucket, and an administrator's may only be able to create one.
+func TestInitWithFewRights(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	t.Setenv("AZURE_STORAGE_SAS_TOKEN", "sig=1")
+
+	for _, c := range []struct {
+		url          string
+		look, create int
+		want         string
+	}{
+		{url: "azblob://a/c", look: 200, create: 403},
+		{url: "azblob://a/c", look: 403, create: 201},
+		{url: "azblob://a/c", look: 404, create: 403, want: "403.*lockrun init --print"},
+		{url: "s3://b", look: 404, create: 403, want: "403.*lockrun init --print"},
+		{url: "gs://b", look: 404, create: 400, want: "400.*set GOOGLE_CLOUD_PROJECT"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == "GET" {
+				w.WriteHeader(c.look)
+				return
+			}
+			w.WriteHeader(c.create)
+		}))
+		t.Cleanup(server.Close)
+
+		err := driver.Open(t, c.url+"?endpoint="+server.URL).(backends.Initer).Init(t.Context())
+		if c.want == "" {
+			check(t, err)
+			continue
+		}
+		backendtest.Fails(t, err, backendtest.Permanent, c.want)
+	}
+}
+
+func TestGoogleEmulatorGetsNoLogin(t *testing.T) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
+	defer server.Close()
+	t.Setenv("STORAGE_EMULATOR_HOST", server.URL+"/")
+
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	check(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+
+	_, err := driver.Open(t, "gs://jobs?ca="+ca).List(t.Context(), "k/")
+	check(t, err)
 }

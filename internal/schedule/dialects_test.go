@@ -58,6 +58,13 @@ func TestRefusalsShowTheRightSpelling(t *testing.T) {
 		"0 22-2 * * *":         "22-23,0-2",
 		`"0 1 * * 2"`:          "'0 1 * * 2'",
 		"CRON_TZ=UTC+8 @daily": "disagree on the sign",
+
+		"CRON_TZ=Asia/Tokyo 0 15 10 ? * 6#3 *": "'CRON_TZ=Asia/Tokyo 0 15 10 ? * FRI#3'",
+		"TZ=Asia/Tokyo Mon 09:30":              "'TZ=Asia/Tokyo 30 9 * * Mon'",
+		"*-*-* 04:00:00 Europe/Berlin":         "'CRON_TZ=Europe/Berlin 0 4 * * *'",
+		"OnCalendar=*-*-* 04:00:00 UTC":        "'CRON_TZ=UTC 0 4 * * *'",
+		"OnCalendar=quarterly":                 "'0 0 1 */3 *'",
+		`"CRON_TZ=UTC 0 1 * * 2"`:              "'CRON_TZ=UTC 0 1 * * 2'",
 	} {
 		if _, err := Parse(expr); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", expr, err, want)

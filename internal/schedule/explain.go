@@ -10,9 +10,19 @@ import (
 	"time"
 )
 
-// explain completes a syntax error. If the words are another scheduler's spelling, it translates them.
-func explain(err error, words []string) error {
+// explain completes a syntax error. If expr is another scheduler's spelling, it translates it, and keeps its zone.
+func explain(err error, expr string) error {
+	if same := strings.Trim(expr, `"' `); strings.ContainsAny(expr, `"'`) && valid(same) {
+		return fmt.Errorf("has quotes inside the value; write '%s'", same)
+	}
+
+	zone, words := split(strings.TrimPrefix(expr, "OnCalendar="))
+	if last := len(words) - 1; zone == "" && last > 0 && isZoneName(words[last]) { // as systemd has it
+		zone, words = "CRON_TZ="+words[last], words[:last]
+	}
+
 	text := strings.Join(words, " ")
+	inZone := func(same string) string { return strings.TrimSpace(zone + " " + same) }
 
 	if interval, found := strings.CutPrefix(text, "@every"); found {
 		return fmt.Errorf("uses @every, which ticks differently on each host; %s", forInterval(interval))
@@ -21,13 +31,10 @@ func explain(err error, words []string) error {
 		return errors.New("has no ticks; leave the schedule out for a job that starts at boot")
 	}
 	if same := fromCalendar(text); valid(same) {
-		return fmt.Errorf("is in the syntax of systemd's OnCalendar; write '%s'", same)
+		return fmt.Errorf("is in the syntax of systemd's OnCalendar; write '%s'", inZone(same))
 	}
 	if same := withoutYear(text); valid(same) {
-		return fmt.Errorf("ends with a year, as in Quartz or EventBridge; write '%s'", same)
-	}
-	if same := strings.Trim(text, `"'`); same != text && valid(same) {
-		return fmt.Errorf("has quotes inside the value; write '%s'", same)
+		return fmt.Errorf("ends with a year, as in Quartz or EventBridge; write '%s'", inZone(same))
 	}
 
 	if errors.As(err, new(advice)) {
@@ -37,7 +44,17 @@ func explain(err error, words []string) error {
 }
 
 func valid(expr string) bool {
-	_, err := parseWords(strings.Fields(expr))
+	prefix, words := split(expr)
+
+	_, err := parseWords(words)
+	if err == nil && prefix != "" {
+		_, err = parseZone(prefix)
+	}
+	return err == nil
+}
+
+func isZoneName(word string) bool {
+	_, err := time.LoadLocation(word)
 	return err == nil
 }
 
@@ -55,10 +72,15 @@ func forInterval(text string) string {
 	return "use */N, or --hold-at-least instead of a schedule"
 }
 
+// calendarWords are the shorthands of OnCalendar that have no nickname. @weekly is on Sunday.
+var calendarWords = map[string]string{
+	"minutely": "* * * * *", "weekly": "0 0 * * mon", "quarterly": "0 0 1 */3 *", "semiannually": "0 0 1 1,7 *",
+}
+
 // fromCalendar translates the common forms of OnCalendar, like "daily" and "Mon..Fri *-*-* 04:00:00".
 func fromCalendar(text string) string {
-	if text == "weekly" {
-		return "0 0 * * mon" // @weekly is on Sunday
+	if same := calendarWords[text]; same != "" {
+		return same
 	}
 	if nicknames["@"+text] != "" {
 		return "@" + text

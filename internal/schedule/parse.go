@@ -33,7 +33,7 @@ func ParseIn(expr, zone string) (*Schedule, error) {
 		s.loc, err = parseZone(prefix)
 	}
 	if err != nil {
-		return nil, explain(err, words)
+		return nil, explain(err, expr)
 	}
 
 	switch {

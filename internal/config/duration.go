@@ -26,6 +26,11 @@ func parseDuration(s string) (time.Duration, error) {
 func respell(s string) string {
 	s = strings.TrimSpace(s)
 
+	if m := regexp.MustCompile(`(?i)^P?(\d+) *(?:w|weeks?)$`).FindStringSubmatch(s); m != nil {
+		weeks, _ := strconv.ParseFloat(m[1], 64) // too many are refused as days
+		return fmt.Sprintf("%.0fd", 7*weeks)
+	}
+
 	iso := regexp.MustCompile(`(?i)^P(\d+D)?(?:T((?:\d+H)?(?:\d+M)?(?:[\d.]+S)?))?$`)
 	if m := iso.FindStringSubmatch(s); m != nil {
 		return strings.ToLower(m[1] + m[2])

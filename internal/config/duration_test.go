@@ -13,6 +13,7 @@ func TestParseDuration(t *testing.T) {
 		"90s": 90 * time.Second, "1h30m": 90 * time.Minute, "300ms": 300 * time.Millisecond, "1.5h": 90 * time.Minute,
 		"1d": day, "1d12h": 36 * time.Hour, "1.5d": 36 * time.Hour, "0d1s": time.Second, "3650d": 3650 * day, "+5s": 5 * time.Second,
 		"PT25M": 25 * time.Minute, "P1DT12H": 36 * time.Hour, "1h 30min": 90 * time.Minute, "2 days": 2 * day, "1D": day,
+		"1w": 7 * day, "2 weeks": 14 * day, "P1W": 7 * day,
 		"1d0s": day, "2d3h4m5s6ms": 2*day + 3*time.Hour + 4*time.Minute + 5*time.Second + 6*time.Millisecond,
 	} {
 		if got, err := parseDuration(s); err != nil || got != want {
@@ -25,6 +26,7 @@ func TestParseDuration(t *testing.T) {
 		"60": "no unit; write 60s", "1.5": "no unit", "soon": "not a duration", "auto": "not a duration", "d": "not a duration",
 		"12h1d": "not a duration", "1d1d": "not a duration", "5M": "minutes or months", "P1M": "not a duration",
 		"3651d": "ten years", "99999999999d": "ten years", "3650d9000000000s": "ten years", "99999999999h": "not a duration", "87601h": "ten years", "NaNd": "ten years",
+		"522w": "ten years", "2635249153387078803w": "ten years",
 		"1d1": "not a duration", "1 5m": "not a duration", "1month": "not a duration", "PT": "not a duration",
 	} {
 		if got, err := parseDuration(s); err == nil || !strings.Contains(err.Error(), why) {

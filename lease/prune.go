@@ -51,7 +51,7 @@ func (b *backend) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 
 // eachBatch lists names, and calls f with the names of some keys' documents and what was listed for each.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
-	for names, err := range p.b.batches(ctx, prefix, listSize) {
+	for names, err := range p.b.everyName(ctx, prefix, listSize) {
 		if err != nil {
 			return err
 		}
@@ -249,7 +249,7 @@ func (d *document) lastUse() time.Time {
 // anyArchivedDone reports whether the archives have a done-mark that counts.
 func (s *sweeper) anyArchivedDone(ctx context.Context) (bool, error) {
 	for _, folder := range []string{"t/", "r/"} {
-		for names, err := range s.b.batches(ctx, folder+escape(s.d.Key)+"/", most) {
+		for names, err := range s.b.everyName(ctx, folder+escape(s.d.Key)+"/", most) {
 			if err != nil {
 				return false, err
 			}

@@ -58,19 +58,17 @@ func (r *reporter) page(ctx context.Context, prefix, after string, limit int) (n
 		return nil, false, err
 	}
 
+	pager, pages := r.b.store.(backends.Pager)
+	if !pages {
+		names, err = r.b.listWhole(ctx, prefix)
+		return slices.DeleteFunc(names, func(name string) bool { return name <= after }), false, err
+	}
+
 	ctx, cancel := r.bound(ctx)
 	defer cancel()
 
-	if pager, ok := r.b.store.(backends.Pager); ok {
-		names, err = pager.ListFrom(ctx, prefix, after, limit)
-		return names, len(names) == limit, err
-	}
-
-	names, err = r.b.store.List(ctx, prefix[:strings.LastIndexByte(prefix, '/')+1])
-	names = slices.DeleteFunc(names, func(name string) bool { return name <= after || !strings.HasPrefix(name, prefix) })
-	slices.Sort(names)
-
-	return names, false, err
+	names, err = pager.ListFrom(ctx, prefix, after, limit)
+	return names, len(names) == limit, err
 }
 
 // names returns all names that begin with prefix and follow after, in order.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -44,6 +45,7 @@ type progress struct {
 	revision       uint64
 	runs, refusals int64
 	poll           int
+	newest, gone   int64 // tokens: of the last run that has ended, and of the last one that was forgotten
 }
 
 type sighting struct {
@@ -174,9 +176,31 @@ func (f *Feed) advance(e *backends.Entry) {
 		p.refusals = e.At.Unix()
 	}
 	p.revision, p.runs, p.poll = e.Revision, e.At.Unix(), f.polls
+	p.noteTokens(e.Recent)
 
 	if len(e.Recent) > 0 && e.Recent[0].Outcome != backends.Succeeded && e.At.Sub(e.Recent[0].EndedAt) < lateOutput {
 		p.revision++ // to read it again, with its output
 	}
 	f.keys[e.Key] = p
+}
+
+// fewestRecent is how many runs Entry.Recent has at least, if the store keeps so many.
+const fewestRecent = 5
+
+// noteTokens finds out whether the key was forgotten since the last poll. Then all its runs are newer than those seen.
+func (p *progress) noteTokens(recent []backends.Record) {
+	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }
+	if len(recent) < fewestRecent && !slices.ContainsFunc(recent, seen) {
+		p.gone = p.newest
+	}
+
+	for _, r := range recent {
+		p.newest = max(p.newest, r.Token)
+	}
+}
+
+// Gone reports whether the polls show that a record was removed with its key.
+func (f *Feed) Gone(r *backends.Record) bool {
+	p, known := f.keys[r.Key]
+	return !known || r.Token != 0 && r.Token <= p.gone
 }

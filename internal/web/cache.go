@@ -41,13 +41,12 @@ func (c cache) add(job string, records []backends.Record) {
 	}
 }
 
-// tidy puts the records in order. It drops those of jobs that are gone, and the oldest if there are too many.
-func (c cache) tidy(jobs map[string]*Job) {
+// tidy puts the records in order. It drops those that are gone, and the oldest if there are too many.
+func (c cache) tidy(gone func(*backends.Record) bool) {
 	for at, records := range c {
-		if jobs[at.job] == nil {
+		c[at] = slices.DeleteFunc(tidied(records), gone)
+		if len(c[at]) == 0 {
 			delete(c, at)
-		} else {
-			c[at] = tidied(records)
 		}
 	}
 

@@ -143,7 +143,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 	}
 
 	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), groups: r.o.Groups, metrics: r.metrics.End()}
-	r.cache.tidy(jobs)
+	r.cache.tidy(r.feed.Gone)
 	for name, j := range jobs {
 		j.addRecords(r.cache[bucket{job: name}])
 		j.addRecords(r.cache[bucket{job: name, refused: true}])

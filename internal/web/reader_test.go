@@ -164,16 +164,15 @@ func TestTheAPIFailsUntilTheFirstPollEnds(t *testing.T) {
 
 // The cache is bounded, but keeps some records of every key.
 func TestOldRecordsAreForgotten(t *testing.T) {
-	p, jobs := cache{}, map[string]*Job{}
+	p := cache{}
 	for i := range 50 {
 		var some []backends.Record
 		for n := range 1000 {
 			some = append(some, backends.Record{Key: string(rune('a' + i)), Token: int64(n + 1), EndedAt: morning.Add(time.Duration(n-1000*i) * time.Second)})
 		}
 		p.add(some[0].Key, some)
-		jobs[some[0].Key] = &Job{}
 	}
-	p.tidy(jobs)
+	p.tidy(func(*backends.Record) bool { return false })
 
 	sum := 0
 	for at, records := range p {
@@ -202,6 +201,39 @@ func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
 			if strings.Contains(get(t, h, path).Body.String(), "retired") {
 				t.Errorf("%s still has it", path)
 			}
+		}
+	})
+}
+
+func TestForgottenRunsLeaveThePage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, o := newFlaky()
+		o.Groups = []string{"order-"}
+		run(t, store, "order-1", backends.Succeeded)
+		run(t, store, "busy", backends.TimedOut)
+		for _, key := range []string{"order-2", "again"} {
+			run(t, store, key, backends.Failed)
+		}
+
+		h := New(t.Context(), o)
+		history := func() string { return get(t, h, "/api/history").Body.String() }
+		wants(t, "the history", history(), `"failed"`)
+		time.Sleep(time.Minute)
+
+		for _, key := range []string{"order-2", "again"} {
+			if err := store.Backend.(backends.Cleaner).Forget(t.Context(), key, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run(t, store, "again", backends.Succeeded)
+		for range 24 { // the key's document then has as few records as it ever does
+			run(t, store, "busy", backends.Failed)
+		}
+
+		text := history()
+		wants(t, "the history", text, "order-1", "again", `"timeout"`)
+		if strings.Count(text, `"failed"`) != 24 {
+			t.Errorf("the history is\n%s", text)
 		}
 	})
 }

@@ -84,6 +84,22 @@ func Started(r *backends.Record) bool {
 	return !r.Outcome.Refusal() && r.Outcome != backends.NotStarted
 }
 
+// AskedToEnd reports whether a run failed because its lockrun was told to stop, as when a service is handed over.
+func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed && r.Signal != "" }
+
+// TickAfter returns the first tick of a run's schedule after its end. It is zero if the run had no schedule.
+func TickAfter(r *backends.Record) time.Time {
+	if r.Schedule == "" {
+		return time.Time{}
+	}
+
+	cron := parsed(r.Schedule, r.Zone)
+	if cron == nil {
+		return time.Time{}
+	}
+	return cron.After(r.EndedAt)
+}
+
 func failingSince(runs []backends.Record) (since time.Time) {
 	for _, r := range runs {
 		if !Bad(&r) {
@@ -103,7 +119,7 @@ const (
 // handedOver reports whether another run carries on for the last one. A service never succeeds, so that has to do.
 func handedOver(e *backends.Entry) bool {
 	last := &e.Recent[0]
-	askedToEnd := last.Signal != "" && last.Outcome == backends.Failed
+	askedToEnd := AskedToEnd(last)
 	if askedToEnd && len(e.States[0].Queue) > 0 {
 		return true
 	}

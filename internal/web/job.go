@@ -132,6 +132,10 @@ type hole struct{ from, to time.Time }
 func (j *Job) holes() (all []hole) {
 	for i := 1; i < len(j.Runs) && j.Every > 0; i++ {
 		h := hole{j.Runs[i].StartedAt.Add(j.Every), j.Runs[i-1].StartedAt}
+		if tick := health.TickAfter(j.Runs[i]); tick.After(h.from) { // its schedule may rest at night
+			h.from = tick
+		}
+
 		paused := slices.ContainsFunc(j.Pauses, func(p backends.PastPause) bool { return p.From.Before(h.to) && p.To.After(h.from) })
 		if h.to.Sub(h.from) > 2*j.Every+j.Every/4 && !paused {
 			all = append(all, h)

@@ -133,3 +133,41 @@ func TestHolesAreShown(t *testing.T) {
 		}
 	}
 }
+
+func TestARestThatTheScheduleAsksForIsNoHole(t *testing.T) {
+	for expr, holes := range map[string]int{"0 4-8,20 * * *": 0, "0 * * * *": 1} {
+		runs := ago(backends.Succeeded, hour, 2*hour, 3*hour, 4*hour, 12*hour)
+		for _, r := range runs {
+			r.Schedule, r.Zone, r.RunID = expr, "UTC", r.StartedAt.Truncate(hour).Format(time.RFC3339)
+		}
+
+		if got := assessed(runs).holes(); len(got) != holes {
+			t.Errorf("%s: %v", expr, got)
+		}
+	}
+}
+
+func TestAHandoverIsNotRed(t *testing.T) {
+	store, o := newFlaky()
+	for _, signal := range []string{"TERM", ""} {
+		r := backends.Request{Key: "service", Owner: backends.NewOwner(), Holder: "h", TTL: hour, Slots: 1}
+		l, err := store.Acquire(t.Context(), r)
+		if err == nil && signal != "" {
+			err = l.Release(t.Context(), backends.End{Outcome: backends.Failed, ExitCode: new(143), Signal: signal})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	h := New(t.Context(), o)
+	job := get(t, h, "/job?key=service").Body.String()
+	for _, page := range []string{job, get(t, h, "/"+newestRun(t, job)).Body.String()} {
+		wants(t, "the page", strings.ToLower(text(page)), "was ended by term")
+		for _, red := range []string{`class="x"`, `class="failing"`, "itself ended with an error"} {
+			if strings.Contains(page, red) {
+				t.Errorf("a page has %s", red)
+			}
+		}
+	}
+}

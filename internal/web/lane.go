@@ -32,10 +32,7 @@ func runURL(r *backends.Record) string {
 }
 
 func blockOf(r *backends.Record, w Window) block {
-	b := block{Record: r, from: r.StartedAt, to: r.EndedAt, class: glyph(r.Outcome)}
-	if r.Outcome == backends.Failed && r.Signal != "" { // as when a service is handed over
-		b.class = "stop"
-	}
+	b := block{Record: r, from: r.StartedAt, to: r.EndedAt, class: runGlyph(r)}
 	if b.class == "none" { // it never started, so it has no length of its own
 		b.to = b.from.Add(5 * w.pixel())
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 )
 
 // Page is the data for the templates.
@@ -52,10 +53,10 @@ type Count struct {
 // functions returns the template functions.
 func functions() template.FuncMap {
 	return template.FuncMap{
-		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "bad": bad, "started": started, "took": took,
-		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "lastLine": lastLine, "windows": func() any { return windows },
-		"happened": explain,
-		"full":     func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "started": started, "took": took,
+		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
+		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said,
+		"full": func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window
@@ -169,7 +170,7 @@ func (p *Page) others() string {
 func (p *Page) lastTrouble() string {
 	var last *backends.Record
 	for _, j := range p.Jobs {
-		if i := slices.IndexFunc(j.Runs, bad); i >= 0 && (last == nil || j.Runs[i].EndedAt.After(last.EndedAt)) {
+		if i := slices.IndexFunc(j.Runs, red); i >= 0 && (last == nil || j.Runs[i].EndedAt.After(last.EndedAt)) {
 			last = j.Runs[i]
 		}
 	}
@@ -275,6 +276,17 @@ func (p *Page) run() {
 		p.Beside = hostLane(p.W, beside)
 	}
 }
+
+// runGlyph returns the symbol and CSS class of a run.
+func runGlyph(r *backends.Record) string {
+	if health.AskedToEnd(r) {
+		return "stop"
+	}
+	return glyph(r.Outcome)
+}
+
+// red reports whether a single run is shown as trouble.
+func red(r *backends.Record) bool { return bad(r) && !health.AskedToEnd(r) }
 
 // glyph returns the symbol and CSS class of a state or an outcome.
 func glyph(name any) string {

@@ -1,11 +1,13 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 )
 
 func upper(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
@@ -20,6 +22,15 @@ func plural(n int, noun string) string {
 func lastLine(s string) string {
 	s = strings.TrimSpace(s)
 	return s[strings.LastIndexByte(s, '\n')+1:]
+}
+
+// said returns one line about a run for a table.
+func said(r *backends.Record) string {
+	text := cmp.Or(lastLine(r.Output), r.Reason)
+	if text == "" && health.AskedToEnd(r) {
+		return upper(verb(r))
+	}
+	return text
 }
 
 // verb returns the outcome as a phrase that follows the job's name.
@@ -54,6 +65,10 @@ func verb(r *backends.Record) string {
 
 // explain describes the outcome, and what lockrun did about it.
 func explain(r *backends.Record) string {
+	if health.AskedToEnd(r) {
+		return "lockrun got a signal and passed it on, as at a shutdown or a handover. The lease was released."
+	}
+
 	return map[backends.Outcome]string{
 		backends.Succeeded:   "The command ended without an error, and the lease was released.",
 		backends.Failed:      "The command itself ended with an error. The lease was released, so the next run can start at once.",

@@ -321,6 +321,27 @@ tests:
               description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
       - {eval_time: 45m, alertname: LockrunFailed, exp_alerts: []}
 
+  - name: "LockrunFailed: a service that was handed over, and a job that failed and runs again"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="service", outcome="failed"}', values: '0x10 1x60'}
+      - {series: 'lockrun_last_exit_code{key="service"}', values: '_x11 143x60'}
+      - {series: 'lockrun_held{key="service"}', values: '1x70'}
+      - {series: 'lockrun_job_healthy{key="service"}', values: '1x70'}
+      - {series: 'lockrun_runs_total{key="k", outcome="failed"}', values: '0x10 1x60'}
+      - {series: 'lockrun_last_exit_code{key="k"}', values: '0x10 3x1 0x58'}
+      - {series: 'lockrun_held{key="k"}', values: '1x70'}
+      - {series: 'lockrun_job_healthy{key="k"}', values: '1x10 0x1 1x58'}
+    alert_rule_test:
+      - eval_time: 12m
+        alertname: LockrunFailed
+        exp_alerts: &onlyK
+          - exp_labels: {severity: warning, key: k}
+            exp_annotations:
+              summary: 'k: a run failed'
+              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+      - {eval_time: 15m, alertname: LockrunFailed, exp_alerts: *onlyK}
+
   - name: "LockrunFailed: many, long ago"
     interval: 1m
     input_series:

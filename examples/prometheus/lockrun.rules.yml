@@ -17,7 +17,7 @@ groups:
       - record: lockrun:expected_interval_seconds
         expr: vector(7200) and on () {__name__=~"lockrun_.+", key="order-reconcile"}
         labels: {key: order-reconcile}
-      # Maximum time a run should hold its lease, averaged over an hour.
+      # Maximum time a run should hold its lease, averaged over an hour. Other jobs get 30 minutes.
       - record: lockrun:hold_bound_seconds
         expr: vector(2700)
         labels: {key: order-reconcile}
@@ -98,10 +98,14 @@ groups:
           description: 'It may meet what the crashed run left half done: its LOCKRUN_ATTEMPT is above 1.'
 
       - alert: LockrunFailed
+        # A service that was handed over does not count: it is healthy and runs, although its last exit code is not 0.
         expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome=~"failed|timeout|not-started"}[10m])) > 0
-            or sum by (key) (lockrun_runs_total{outcome=~"failed|timeout|not-started"}
-                 unless lockrun_runs_total{outcome=~"failed|timeout|not-started"} offset 10m) > 0
+          (
+            sum by (key) (increase(lockrun_runs_total{outcome=~"failed|timeout|not-started"}[10m])) > 0
+              or sum by (key) (lockrun_runs_total{outcome=~"failed|timeout|not-started"}
+                   unless lockrun_runs_total{outcome=~"failed|timeout|not-started"} offset 10m) > 0
+          )
+            unless on (key) (lockrun_last_exit_code != 0 and lockrun_job_healthy == 1 and lockrun_held > 0)
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: a run failed'

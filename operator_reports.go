@@ -187,8 +187,10 @@ func (c *call) furtherStores() [][]config.Store {
 		return [][]config.Store{survey.Backend: c.cfg.Backends[1:], survey.Record: record, survey.Fallback: fallback}
 	case "history":
 		return [][]config.Store{survey.Record: record, survey.Fallback: fallback}
-	case "metrics":
-		return [][]config.Store{survey.Record: record}
+	case "check", "metrics", "serve": // they judge the jobs that status shows
+		if c.cfg.Within == 0 {
+			return [][]config.Store{survey.Backend: c.cfg.Backends[1:], survey.Record: record}
+		}
 	}
 
 	return nil

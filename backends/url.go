@@ -66,8 +66,11 @@ func ParseURL(raw string) (*URL, error) {
 	if u.isDatabase() {
 		u.takeLoginParameters(query)
 	}
-	if u.Scheme == "mysql" && strings.LastIndex(hosts, "tcp(") == 0 { // as Go programs write it
-		hosts = strings.TrimSuffix(hosts[len("tcp("):], ")")
+	if u.Scheme == "mysql" {
+		hosts = u.takeGoAddress(hosts)
+	}
+	if u.hasSecondScheme(hosts) {
+		return nil, u.Wrong("it has a second scheme", "only host:port after "+u.Scheme+"://, and add ?tls=true for TLS")
 	}
 
 	if hosts != "" || hasLogin && !u.isDatabase() { // a database may have a socket instead
@@ -133,6 +136,31 @@ func (u *URL) takeLoginParameters(query string) {
 	for _, name := range []string{"user", "username", "password"} {
 		delete(u.Query, name)
 	}
+}
+
+// takeGoAddress reads tcp(host:port) and unix(/socket), as Go programs write them for MySQL. It returns the hosts.
+func (u *URL) takeGoAddress(hosts string) string {
+	if strings.LastIndex(hosts, "tcp(") == 0 {
+		return strings.TrimSuffix(hosts[len("tcp("):], ")")
+	}
+
+	socket, database, found := strings.Cut(u.Path, ")/")
+	if hosts != "unix(" || !found {
+		return hosts
+	}
+
+	u.Path = "/" + database
+	u.Query["socket"] = append(u.Query["socket"], socket)
+
+	return ""
+}
+
+// hasSecondScheme reports whether an address was pasted as etcd and Kafka print it, like etcd://https://host.
+func (u *URL) hasSecondScheme(hosts string) bool {
+	schemes := []string{"http:", "https:", "plaintext:", "ssl:", "sasl_plaintext:", "sasl_ssl:"}
+	pasted := slices.Contains(schemes, strings.ToLower(hosts)) && strings.HasPrefix(u.Path, "//")
+
+	return pasted && (u.Scheme == "etcd" || u.Scheme == "kafka")
 }
 
 func validScheme(s string) bool {

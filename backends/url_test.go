@@ -84,6 +84,8 @@ func TestBadHosts(t *testing.T) {
 		"zookeeper://h1,,h2/x":         "a host is not like name",
 		"zookeeper://h1,/x":            "a host is not like name",
 		"zookeeper://h1:abc/x":         "the port of a host is not a number",
+		"etcd://https://h1:2379/x":     "it has a second scheme; write only host:port after etcd://",
+		"kafka://SASL_SSL://b:9092/x":  "it has a second scheme",
 		"zookeeper://:2181/x":          "a host is not like name",
 		"zookeeper://fe80::1:2181/x":   "[address]:port",
 		"zookeeper://u:p@h1,,h2/x":     "if that is a part of the password, encode",

@@ -107,6 +107,7 @@ func TestMySQLTLS(t *testing.T) {
 	}
 
 	connects(t, "mariadb://root@/lockrun?socket="+m.Socket(), "")
+	connects(t, "mysql://root@unix("+m.Socket()+")/lockrun", "")
 }
 
 // The user postgres may connect with or without TLS, strict only with it, and client only with a certificate.
@@ -139,6 +140,7 @@ func TestPostgresLogins(t *testing.T) {
 		{url: "postgres://client@ADDR/lockrun", want: "allow the user"},
 		{url: "postgres://client@ADDR/lockrun?ca=GOOD&cert=GOOD&key=KEY"},
 		{url: "postgres://client@ADDR/lockrun?sslcert=GOOD&sslkey=KEY"},
+		{url: "postgres://client@ADDR/lockrun?sslmode=verify-ca&sslrootcert=GOOD&sslcert=GOOD&sslkey=KEY"},
 		{url: "ANY?channel_binding=require", want: "SCRAM"},
 		{url: "ANY?require_auth=scram-sha-256", want: "SCRAM"},
 		{url: "ANY?tls=true", want: "ca=FILE"},

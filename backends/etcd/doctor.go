@@ -49,7 +49,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	}
 
 	if size <= 0 || quota <= 0 {
-		return backends.Checked(s, "size", "not checked: the server's /metrics show no quota", nil)
+		return backends.Checked(s, "size", "not checked: cannot read the quota from the server's /metrics", nil)
 	}
 
 	cause := fmt.Sprintf("the database uses %.0f%% of its quota of %.0f MiB", 100*size/quota, quota/(1<<20))

@@ -25,6 +25,10 @@ var ErrNotHeld = errors.New("not held")
 // it must not be treated as an outage.
 var ErrVersion = errors.New("it was written by another version of lockrun")
 
+// ErrLogin means that the server refused user or password. That is permanent, unless a login has worked before: in a rotation,
+// the password file may change a little later than the server.
+var ErrLogin = errors.New("the login was refused")
+
 // HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
 type HeldError struct {
 	Key         string

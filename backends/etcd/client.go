@@ -104,7 +104,7 @@ func (s *Store) wantsLogin(a *backends.Answer) bool {
 		s.user != "" && strings.Contains(text, "user name is empty")
 }
 
-// explain corrects the remedy where etcdctl would work, and only the gateway does not.
+// explain marks a refused login. It corrects the remedy where etcdctl would work, and only the gateway does not.
 func (s *Store) explain(err error) error {
 	known, ok := errors.AsType[*backends.Error](err)
 	if !ok {
@@ -113,6 +113,8 @@ func (s *Store) explain(err error) error {
 
 	better := *known
 	switch text := known.Err.Error(); {
+	case strings.Contains(text, "authentication failed"):
+		better.Err = backends.InWords(text, backends.ErrLogin)
 	case strings.Contains(text, "CommonName"):
 		better.Remedy = "use a client certificate without a common name, and log in with user and password"
 	case s.TLS != nil && strings.Contains(text, "answered 503") && !strings.Contains(text, "etcdserver:"):

@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"errors"
 	"fmt"
 	"net/http/httptrace"
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -30,6 +32,10 @@ func TestAdministrationStopsNoJob(t *testing.T) {
 	backendtest.Renew(t, held)
 
 	administer("user/changepw", object{"name": "root", "password": "rotated"})
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
+
 	rotate("rotated")
 	if err := s.Watch(t.Context(), "k/k", "outdated"); err != nil {
 		t.Errorf("Watch = %v", err)

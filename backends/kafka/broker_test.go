@@ -3,6 +3,7 @@ package kafka
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -134,6 +135,9 @@ func testJobUser(t *testing.T, k *testserver.Kafka) {
 
 	s, rotate := driver.OpenWithPasswordFile(t, "kafka://job256@"+rest, "outdated")
 	backendtest.Refuses(t, s, backendtest.Permanent, "login was refused")
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
 
 	rotate("4")
 	backendtest.Acquire(t, s, "job")

@@ -65,6 +65,9 @@ func (c code) Error() string {
 	return cmp.Or(advice[c].cause, fmt.Sprintf("the broker answers with error %d", int16(c)))
 }
 
+// Is makes a wrong user or password a backends.ErrLogin.
+func (c code) Is(target error) bool { return c == badLogin && target == backends.ErrLogin }
+
 // explain adds which broker it was, and what to do.
 func (l *link) explain(ctx context.Context, err error) error {
 	var c code

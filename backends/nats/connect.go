@@ -161,8 +161,8 @@ func explain(ctx context.Context, server string, err error) error {
 		err = &backends.Error{Err: errors.New("JetStream does not answer"),
 			Remedy: "enable it, and check that most of the servers are running; on a leaf node, name its domain with domain="}
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = backends.Permanent("it does not accept the login",
-			"check user, password and credentials; a user without a password counts as a token")
+		err = &backends.Error{Err: backends.InWords("it does not accept the login", backends.ErrLogin), Permanent: true,
+			Remedy: "check user, password and credentials; a user without a password counts as a token"}
 	case errors.Is(err, nats.ErrPermissionViolation):
 		_, what, _ := strings.Cut(err.Error(), "violation: ")
 		err = backends.Permanent(what, "allow the user to do that")

@@ -1,6 +1,7 @@
 package nats
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -45,10 +46,13 @@ func TestRotatedPassword(t *testing.T) {
 	s, rotate := driver.OpenWithPasswordFile(t, "nats://job@"+server.Addr()+"/b", "outdated")
 	held := backendtest.Acquire(t, s, "k")
 
-	rotate("rotated")
 	server.Reload("outdated", "rotated")
 	backendtest.Await(t, "the server to hang up", s.conn.Load().IsClosed)
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
 
+	rotate("rotated")
 	backendtest.Renew(t, held)
 }
 

@@ -70,6 +70,10 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		return e
 	}
 
+	if refused(err, "WRONGPASS") {
+		e.Err = backends.InWords(addr+": "+text, errors.Join(err, backends.ErrLogin))
+	}
+
 	for _, a := range advice {
 		if strings.Contains(text, a.says) {
 			e.Remedy, e.Permanent = a.remedy, a.permanent

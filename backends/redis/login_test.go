@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -91,12 +92,15 @@ func TestRotatedPassword(t *testing.T) {
 	defer s.Close()
 	held := backendtest.Acquire(t, s, "k")
 
+	server.Must("ACL", "SETUSER", "u", "<first", ">second")
+	server.Must("CLIENT", "KILL", "USER", "u")
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
+
 	if err := os.Rename(passwordFile(t, "second"), u.PasswordFile); err != nil {
 		t.Fatal(err)
 	}
-	server.Must("ACL", "SETUSER", "u", "<first", ">second")
-	server.Must("CLIENT", "KILL", "USER", "u")
-
 	backendtest.Renew(t, held)
 }
 

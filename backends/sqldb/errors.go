@@ -28,7 +28,10 @@ const (
 // notOurs are errors about columns and their types.
 const notOurs = string(wrongTable) + " 1054 1347 42703 42804 42809 42883"
 
-const isReadOnly = "1290 1792 1836 25006"
+const (
+	isReadOnly = "1290 1792 1836 25006"
+	wrongLogin = "1045 1698 28P01"
+)
 
 // refusal is an error that the server answered.
 type refusal struct {
@@ -37,6 +40,11 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string { return r.text }
+
+// Is makes a wrong user or password a backends.ErrLogin.
+func (r *refusal) Is(target error) bool {
+	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies)
+}
 
 func refused(number, text string) error {
 	return &refusal{code(number), text + " (error " + number + ")"}
@@ -72,7 +80,7 @@ var remedies = []struct {
 }{
 	{"1146 42P01", "run lockrun init", true},
 	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; lockrun init needs CREATE, or run what lockrun init --print shows", true},
-	{"1045 1698 28P01", "check user and password; if the user requires TLS, add tls=true", true},
+	{wrongLogin, "check user and password; if the user requires TLS, add tls=true", true},
 	{"1130 28000 3159", "allow the user to connect from this host; if the server asks for TLS, add tls=true", true},
 	{string(noTLS), "enable TLS on the server, or stop asking for it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
 	{string(weakLogin), "use TLS and a SCRAM password, or change channel_binding or require_auth", true},

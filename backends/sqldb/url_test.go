@@ -1,6 +1,7 @@
 package sqldb_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -189,12 +190,15 @@ func (d *database) testRotation(t *testing.T) {
 	defer s.Close()
 	held := backendtest.Acquire(t, s, "k")
 
-	if err := os.WriteFile(u.PasswordFile, []byte("rotated\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	d.exec(fmt.Sprintf(d.password, "rotated"))
 	defer d.exec(fmt.Sprintf(d.password, "secret"))
 	proxy.HangUp()
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
 
+	if err := os.WriteFile(u.PasswordFile, []byte("rotated\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	backendtest.Renew(t, held)
 }

@@ -20,7 +20,8 @@ func (s *Store) refused(c code) error {
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"
 	case c == codeNoAuth && s.login:
-		e.Err, e.Remedy = errors.New("access is denied to this user"), "check user and password: the nodes belong to whoever ran lockrun init"
+		e.Err = backends.InWords("access is denied to this user", backends.ErrLogin)
+		e.Remedy = "check user and password: the nodes belong to whoever ran lockrun init"
 	case c == codeNoAuth:
 		e.Err, e.Remedy = errors.New("access is denied without a login"), "write zookeeper://user@... and name a password_file"
 	}

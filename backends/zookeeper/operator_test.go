@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -23,6 +24,9 @@ func testRotatedPassword(t *testing.T, server *testserver.ZooKeeper) {
 
 	s, rotate := driver.OpenWithPasswordFile(t, withLogin(server.URL("/rotated"), "me"), "old")
 	backendtest.Refuses(t, s, backendtest.Permanent, "check user and password")
+	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
+		t.Errorf("before the file has changed: %v", err)
+	}
 
 	rotate("new")
 	backendtest.Acquire(t, s, "k")

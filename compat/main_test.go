@@ -208,6 +208,12 @@ func (j job) end() result {
 	return j.result(j.cmd, out)
 }
 
+// stopped waits until lockrun has ended the job.
+func (j job) stopped() result {
+	_, _ = io.Copy(io.Discard, j.stdout)
+	return j.end()
+}
+
 func (j job) kill() result {
 	_ = j.cmd.Process.Kill()
 	return j.end()

@@ -214,6 +214,57 @@ func TestSQLiteNoticesADeadOldHolder(t *testing.T) {
 	today.exits(0, "history --json").says("crashed")
 }
 
+func TestSQLiteUnlocksAnOldJob(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t))
+	job := old.start("-k k --ttl 1h --heartbeat 50ms --hold-at-least 1h").running()
+	token := today.exits(0, "status --json k").objects()[0]["token"]
+
+	today.exits(75, fmt.Sprintf("release -k k --token %.0f", token))
+	today.exits(0, "unlock --force k")
+	job.stopped().wants(79)
+
+	today.readsWhole([]object{{"token": token, "outcome": "unlocked"}})
+	today.exits(0, "-k k -- printenv LOCKRUN_ATTEMPT").prints("2")
+}
+
+func TestSQLiteIsUpgradedUnderAScript(t *testing.T) {
+	t.Parallel()
+	for _, options := range []string{"", "--while-pid " + samples["while-pid"]} {
+		old, today := hosts(t, oldest, sqliteURL(t))
+		lease := " -k k --token " + old.exits(0, "acquire -k k --run-id 1 --ttl 1h "+options).stdout
+
+		today.exits(0, "renew -v"+lease).says("for 1h")
+		today.exits(75, "-k k -- true")
+		today.exits(0, "release"+lease)
+
+		today.exits(76, "-k k --run-id 1 -- true")
+		today.exits(0, "-k k -- true").prints("")
+		today.exits(0, "history --json --outcome succeeded").says(`"run_id":"1"`)
+		today.exits(0, "history --json --outcome crashed,lost").prints("")
+	}
+}
+
+func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t))
+	lease := " -k k --token " + old.exits(0, "acquire -k k --ttl 1h").stdout
+	today.exits(0, "renew --ttl 2h"+lease)
+
+	old.exits(0, "renew --ttl 3h"+lease) // as its minder would
+	if left := today.exits(0, "status --json k").objects()[0]["expires_in_s"].(float64); left <= 2*3600 {
+		t.Errorf("%.0f seconds are left of three hours", left)
+	}
+
+	old.exits(0, "renew --ttl 1s"+lease) // as if that time had passed
+	old.await(`"free"`, "status --json k")
+
+	today.exits(75, "-k k -- true")
+	today.exits(0, "history --json --outcome crashed").prints("")
+	today.exits(0, "release"+lease)
+	today.exits(0, "-k k -- true").prints("")
+}
+
 // The old release named a run after the nearest tick, here the one in two hours.
 func TestATickThatWasNamedDifferently(t *testing.T) {
 	t.Parallel()

@@ -99,12 +99,26 @@ func (b *backend) requireMigrated(ctx context.Context, d *document) error {
 
 // operate is change for such a command.
 func (b *backend) operate(ctx context.Context, key string, decide decision) error {
-	return b.change(ctx, key, "", false, func(d *document, at moment) error {
+	err := b.change(ctx, key, "", false, func(d *document, at moment) error {
 		if err := b.requireMigrated(ctx, d); err != nil {
 			return err
 		}
 		return decide(d, at)
 	})
+	if err != nil || b.layout.heldByOldJob(key) == nil {
+		return err
+	}
+
+	b.layout.expire() // an old job has to learn of an unlock now
+	return b.upgrade(ctx)
+}
+
+// expire makes the next upgrade look again.
+func (s *layoutState) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.next = time.Time{}
 }
 
 // checkLayout returns layout0.ErrUnmigrated if lockrun migrate is due. key is about to be granted, unless it is "".

@@ -147,6 +147,12 @@ func (m *migration) finish(ctx context.Context) error {
 
 // migrateKey leaves a key to an old job that holds it. An embedded store is in use meanwhile, so it gets what there is.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
+	if m.embedded() && !m.DryRun {
+		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
+			return err
+		}
+	}
+
 	held := k.Held()
 	if held != nil {
 		m.busy[k.Name] = held

@@ -149,11 +149,7 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 }
 
 func (m *merger) readLog(ctx context.Context) (log *runLog, all []entry, err error) {
-	var d *document
-	err = m.change(ctx, func(is *document, _ moment) error {
-		d = is
-		return errSame
-	})
+	d, err := m.current(ctx)
 	if err != nil {
 		return nil, nil, err
 	}

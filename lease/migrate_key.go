@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -57,6 +56,15 @@ func (m *merger) change(ctx context.Context, edit decision) error {
 		d.Did = "migrated"
 		return nil
 	})
+}
+
+// current reads the key's document.
+func (m *merger) current(ctx context.Context) (d *document, err error) {
+	err = m.change(ctx, func(is *document, _ moment) error {
+		d = is
+		return errSame
+	})
+	return d, err
 }
 
 // marks archives run ids. Those in the key's document are merged there, both before and after, since a run may move
@@ -182,7 +190,7 @@ func (m *merger) state(ctx context.Context) error {
 		d.mergePause(m.old.Pause, at)
 
 		if m.origin == "" {
-			d.Slots = slices.DeleteFunc(d.Slots, func(l slot) bool { return strings.HasPrefix(l.Owner, oldOwner) && !l.Released })
+			d.Slots = slices.DeleteFunc(d.Slots, func(l slot) bool { return l.mirrorsOldLease() })
 			d.Layout.Checked = !busy
 		}
 		for _, l := range m.old.Leases {
@@ -206,30 +214,4 @@ func (d *document) mergePause(old *layout0.Pause, at moment) {
 
 	d.endPause(at)
 	d.Pause = &pause{By: old.By, Reason: old.Reason, At: old.At, Until: old.Until}
-}
-
-// oldOwner begins the owner of a slot that stands for an old lease.
-const oldOwner = "layout0-"
-
-// mergeLease adds a slot for a minimum hold, or one that shows a live lease to waiters and reports.
-func (d *document) mergeLease(old layout0.Lease, at moment) {
-	owner := fmt.Sprint(oldOwner, old.Token)
-	if !old.Live && !at.now.Before(old.Hold) || d.find(func(l *slot) bool { return l.Owner == owner }) != nil {
-		return
-	}
-
-	l := slot{
-		N: old.Slot, Owner: owner, Token: old.Token, Attempt: old.Attempt, RunID: old.RunID,
-		Holder: old.Holder, Host: old.Host, PID: old.PID, At: old.At, Renewed: old.At, Expires: old.Expires,
-		For: old.Expires.Sub(old.At), Hold: old.Hold, Released: !old.Live, Recorded: true,
-	}
-	if old.Live {
-		l.Limit = 1
-	}
-	for d.find(func(other *slot) bool { return other.N == l.N }) != nil {
-		l.N++
-	}
-
-	d.Slots = append(d.Slots, l)
-	slices.SortFunc(d.Slots, func(a, b slot) int { return a.N - b.N })
 }

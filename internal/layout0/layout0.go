@@ -63,6 +63,9 @@ type Embedded interface {
 	// Preview reports whether the store is open for reading only. Then Fence shuts nobody out, and what is merged goes
 	// into a copy that only this process sees.
 	Preview() bool
+
+	// End takes a lease from its holder, who finds that out at its next heartbeat. It writes no record.
+	End(ctx context.Context, key string, token int64) error
 }
 
 // Staged is a Source that occupies the place of today's documents. Until Finish, its store answers [ErrUnmigrated].
@@ -113,6 +116,10 @@ type Lease struct {
 	Expires, Hold time.Time
 	Live          bool // when it was read
 	Recorded      bool // it was released, or its end is in the history for another reason
+
+	// These only matter in an Embedded source, which is in use while the lease lives.
+	Loose bool // a script may renew and release it by its token
+	TTL   time.Duration
 }
 
 // Record is a run or a refusal.

@@ -1,0 +1,72 @@
+package compat
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+// routes has what a release may serve, and the names in each answer that other programs read.
+var routes = map[string]*regexp.Regexp{
+	"": nil, "job?key=k&last=7d": nil, "healthz": nil, "style.css": nil,
+	"metrics": seriesNames, "api/status": fieldNames, "api/history?key=k&n=1": fieldNames, "any/prefix/api/status": fieldNames,
+}
+
+// listen starts a command that serves until the test ends, and returns its root URL.
+func (h host) listen(verb string) string {
+	h.t.Helper()
+	cmd := h.command(verb + " -v --listen 127.0.0.1:0")
+	cmd.Stderr = nil
+	stderr, err := cmd.StderrPipe()
+	check(h.t, err)
+
+	check(h.t, cmd.Start())
+	h.t.Cleanup(func() { _ = cmd.Wait() })
+
+	line, _ := bufio.NewReader(stderr).ReadString('\n')
+	root := regexp.MustCompile(`http://[\d.:]+/`).FindString(line)
+	if root == "" {
+		h.t.Fatalf("%s: lockrun %s said %q", h.name, verb, line)
+	}
+	return root
+}
+
+func get(t *testing.T, url string) (status int, kind, body string) {
+	t.Helper()
+	answer, err := http.Get(url)
+	check(t, err)
+	defer answer.Body.Close()
+
+	text, err := io.ReadAll(answer.Body)
+	check(t, err)
+	kind, _, _ = strings.Cut(answer.Header.Get("Content-Type"), ";")
+	return answer.StatusCode, kind, string(text)
+}
+
+func TestRoutes(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases.All {
+		verb, paths := "serve", routes
+		if r == oldest {
+			verb, paths = "metrics", map[string]*regexp.Regexp{"metrics": seriesNames}
+		}
+		tr := newTrial(t, r)
+		old, today := tr.old.listen(verb), tr.today.listen(verb)
+
+		for path, names := range paths {
+			wantStatus, wantKind, want := get(t, old+path)
+			status, kind, got := get(t, today+path)
+			if wantStatus != http.StatusOK || status != wantStatus || kind != wantKind {
+				t.Errorf("/%s was %d %s in %s, and is %d %s", path, wantStatus, wantKind, r.Commit, status, kind)
+			}
+			if names != nil {
+				keepsNames(t, "/"+path, names, want, got)
+			}
+		}
+	}
+}

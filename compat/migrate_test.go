@@ -327,3 +327,27 @@ func TestRedisRights(t *testing.T) {
 	today.exits(0, "migrate")
 	today.obeysData()
 }
+
+// oldRights are those that the oldest release's manual gave to jobs.
+const oldRights = `on >secret ~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel
+	+sadd +smembers +lpush +lrange +lindex +ltrim +rpop +zadd +zrem +zcard +zscore +zrange +zrevrange +zrangebyscore
+	+zremrangebyrank +zremrangebyscore +select +client|setname +cluster|slots`
+
+func TestTheOldRightsOnRedis(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	allow := func(rules string) { server.Must(strings.Fields("ACL SETUSER jobs " + rules)...) }
+
+	for i, scheme := range []string{"redis", "redis+cluster"} {
+		allow(oldRights)
+		prefix := fmt.Sprintf("?prefix=lockrun:%d:", i)
+		old, _ := hosts(t, oldest, "redis://jobs:secret@"+server.Addr()+prefix)
+		_, today := hosts(t, oldest, scheme+"://jobs:secret@"+server.Addr()+prefix)
+		old.exits(0, "-k k --run-id 1 -- true")
+
+		_, missing, _ := strings.Cut(today.exits(69, "migrate").stderr, "ACL SETUSER jobs ")
+		allow(strings.ReplaceAll(missing, "'", ""))
+		today.exits(0, "migrate").says("keys: 1")
+		today.exits(76, "-k k --run-id 1 -- true")
+	}
+}

@@ -88,9 +88,15 @@ func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 	}
 
 	got, err := o.onAllTags(ctx, "GET", "keys")
+	if err == nil && refused(asError(got[0]), "the 'get' command") { // the old release's users lack it
+		got, err = o.onAllTags(ctx, "EXISTS", "keys")
+	}
+
 	for _, answer := range got {
 		switch no, failed := answer.(error); {
-		case answer == nil, refused(no, "NOPERM"): // a user who is confined to some keys
+		case refused(no, "to run the"):
+			err = &backends.Error{Err: no, Remedy: o.store.grant(nil), Permanent: true}
+		case answer == nil, answer == int64(0), refused(no, "NOPERM"): // a user who is confined to some keys
 		case !failed, refused(no, "WRONGTYPE"):
 			return true, nil
 		default:

@@ -81,7 +81,7 @@ func (g *game) deleteEntry(open backends.OpenFunc, b *blow) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 
-	names, _ := store.List(ctx, "w/"+b.key+"/")
+	names, _ := store.List(ctx, "q/"+b.key+"/")
 	names = append(names, lease.KeyName(b.key))
 	_ = store.Delete(ctx, names[b.IntN(len(names))])
 }

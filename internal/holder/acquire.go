@@ -20,6 +20,11 @@ const (
 
 	// replacerRecheck is how often a replacer looks whether it still waits for a holder to stop, and not for a pause to end.
 	replacerRecheck = 5 * time.Second
+
+	// In a rotation, the password file may change later than the server. So a waiter tries a refused login again, but slowly:
+	// some servers block a host that keeps failing.
+	loginPause = 5 * time.Second
+	maxLogins  = 24
 )
 
 // Answer is the result of Acquire.
@@ -64,6 +69,7 @@ type asker struct {
 	spent   bool                // the limit for that refusal had passed when it came
 	waiting bool
 	outage  bool // OnOutage was called
+	logins  int  // refused since the last answer
 }
 
 func (a *asker) acquire(ctx context.Context) (*Lease, error) {
@@ -78,6 +84,10 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 		switch {
 		case ctx.Err() != nil && (err == nil || unknown(err)):
 			return nil, cmp.Or(a.withdraw(), err, ctx.Err())
+		case errors.Is(err, backends.ErrLogin) && a.outlasts(err):
+			a.logins++
+			a.reportOutage(err)
+			backends.Sleep(ctx, min(loginPause, a.left()))
 		case unknown(err) && a.outlasts(err):
 			a.reportOutage(err)
 			backends.Sleep(ctx, min(delays.Next(), a.left()))
@@ -88,6 +98,7 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 			return lease, err
 		default:
 			a.refusal = refusal
+			a.logins = 0
 			a.limit = a.limitFor(refusal)
 			a.spent = a.left() == 0
 			a.wait(ctx, delays.Next())
@@ -171,8 +182,9 @@ func (a *asker) outlasts(err error) bool {
 
 	seen := a.refusal != nil || errors.Is(err, backends.ErrThrottled)
 	patient := a.OnOutage != nil || a.req.Standby && sameRun(a.refusal)
+	mayPass := !backends.IsPermanent(err) || errors.Is(err, backends.ErrLogin) && a.logins < maxLogins
 
-	return seen && patient && !backends.IsPermanent(err) && a.left() > 0
+	return seen && patient && mayPass && a.left() > 0
 }
 
 func (a *asker) reportOutage(err error) {

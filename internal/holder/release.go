@@ -40,12 +40,17 @@ func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error
 		if timeout <= 0 || ctx.Err() != nil || !l.insists(end, err) {
 			return at, err
 		}
+
+		if errors.Is(err, backends.ErrLogin) { // it was refused at once
+			backends.Sleep(ctx, min(loginPause, timeout))
+		}
 	}
 }
 
 // insists reports whether a release that has ended with err is worth more time.
 func (l *Lease) insists(end backends.End, err error) bool {
-	if !unknown(err) || backends.IsPermanent(err) || caught.Is(err) || l.options.Timeout != 0 {
+	permanent := backends.IsPermanent(err) && !errors.Is(err, backends.ErrLogin)
+	if !unknown(err) || permanent || caught.Is(err) || l.options.Timeout != 0 {
 		return false
 	}
 

@@ -77,7 +77,7 @@ var Options = []Option{
 		Help: "name of the lock, up to 255 bytes. Case-sensitive"},
 	{Name: "backend", Short: "b", at: func(c *Config) any { return &c.backendNames }, verbs: vStore, Many: true, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store that keeps the lock. If you repeat it, all of the stores must grant it"},
-	{Name: "record", at: func(c *Config) any { return &c.recordName }, verbs: vFirst | vMigrate | vForget | vPrune, Arg: "URL|NAME", Def: "none",
+	{Name: "record", at: func(c *Config) any { return &c.recordName }, verbs: vFirst | vCheck | vServe | vMigrate | vForget | vPrune, Arg: "URL|NAME", Def: "none",
 		Help: "also copy the record of each run to this store"},
 	{Name: "ttl", at: func(c *Config) any { return &c.TTL }, verbs: vLease | vRenew, Arg: "D|auto", Def: "60s",
 		Help: "how long a crashed host blocks the job. A job survives a store outage of nearly half this time. With `auto`, it is derived from past runs"},

@@ -134,6 +134,9 @@ func (s *resolver) resolveOption(o *Option) {
 	if o.Name == "key" && len(found[0].values) > 1 {
 		s.reject(exitUsage, "--key is given twice, but a run takes one lock; leave one of them out")
 	}
+	if o.Name == "command" && len(found[0].values) > 1 {
+		s.reject(exitUsage, "-c is given twice, but a run has one line; join them, like -c 'first && second'")
+	}
 	if _, list := o.at(s.cfg).(*[]string); list || !o.Many {
 		found = found[:1]
 	}

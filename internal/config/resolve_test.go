@@ -208,6 +208,7 @@ func TestProblems(t *testing.T) {
 	}{
 		{"", "", exitUsage, []string{`nothing to do; write lockrun --key KEY`}},
 		{"-k a -k b -- x", "", exitUsage, []string{`--key is given twice, but a run takes one lock`}},
+		{"-k a -c x -c y", "", exitUsage, []string{`-c is given twice, but a run has one line`}},
 		{"check k", "", exitUsage, []string{`no time limit given; add one like --succeeded-within`}},
 		{"renew -k k --token 1 --ttl auto", "", exitUsage, []string{`--ttl auto is for new leases; leave it out`}},
 		{"status --json=maybe", "", exitUsage, []string{`--json "maybe" is neither true nor false`}},

@@ -40,6 +40,10 @@ func ParseURL(raw string) (*URL, error) {
 		return &URL{Scheme: "sqlite", Path: strings.TrimPrefix(raw, "sqlite:"), Query: url.Values{}}, nil
 	}
 
+	if isTableARN(raw) {
+		return nil, &UsageError{What: "backend URL", Why: "it is an ARN", Remedy: "write dynamodb://TABLE?region=REGION&account=NUMBER"}
+	}
+
 	scheme, rest, found := strings.Cut(strings.TrimPrefix(raw, "jdbc:"), "://")
 	if !found || !validScheme(scheme) {
 		return nil, noScheme(raw)
@@ -84,6 +88,11 @@ func ParseURL(raw string) (*URL, error) {
 func isSQLiteName(raw string) bool {
 	oneSlash := strings.HasPrefix(raw, "sqlite:/") && !strings.HasPrefix(raw, "sqlite://")
 	return oneSlash && utf8.ValidString(raw) && !strings.ContainsFunc(raw, isControl) && !strings.Contains(raw, "?")
+}
+
+// isTableARN reports whether raw is a table of DynamoDB as AWS names it, with or without our scheme.
+func isTableARN(raw string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(raw, "dynamodb://"), "arn:") && strings.Contains(raw, ":dynamodb:")
 }
 
 // noScheme says how to write what is not a URL.

@@ -227,3 +227,13 @@ func FuzzParseURL(f *testing.F) {
 		}
 	})
 }
+
+func TestAnARNGetsTheRightSpelling(t *testing.T) {
+	const arn = "arn:aws:dynamodb:eu-west-1:123456789012:table/locks"
+
+	for _, raw := range []string{arn, "dynamodb://" + arn} {
+		if _, err := ParseURL(raw); err == nil || !strings.Contains(err.Error(), "dynamodb://TABLE?region=") {
+			t.Errorf("%s: %v", raw, err)
+		}
+	}
+}

@@ -46,10 +46,10 @@ func (b *backend) awaitSilence(ctx context.Context) error {
 	return nil
 }
 
-// everyName is batches with listWhole for a store that has no pages.
+// everyName is backends.Batches, with listWhole for a store that has no pages.
 func (b *backend) everyName(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	if _, pages := b.store.(backends.Pager); pages {
-		return b.batches(ctx, prefix, size)
+		return backends.Batches(ctx, b.store, prefix, size, b.timeout)
 	}
 
 	return sequence(func(emit func([]string) error) error {

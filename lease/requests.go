@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"iter"
 	"slices"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -97,13 +95,4 @@ func (b *backend) removeIfSame(ctx context.Context, it backends.Item) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	return remover.Remove(ctx, it.Name, it.Version)
-}
-
-// batches is backends.Batches for a store that has just answered. One that cannot page needs long for a large folder.
-func (b *backend) batches(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
-	timeout := b.timeout
-	if _, pages := b.store.(backends.Pager); !pages {
-		timeout = max(timeout, 30*time.Minute)
-	}
-	return backends.Batches(ctx, b.store, prefix, size, timeout)
 }

@@ -1,5 +1,5 @@
-// Package etcd keeps documents as keys of etcd. It uses etcd's JSON gateway, since the gRPC client would cost
-// every start of lockrun 4 ms.
+// Package etcd keeps documents as keys of etcd. It uses etcd's JSON gateway, since the gRPC client would slow
+// every start of lockrun, on any store.
 //
 // The value of a key begins with the document's version, a random word in a line of its own. A write is a transaction on the
 // condition that this word is still there. etcd's revisions would not do: they restart if the servers lose their data.

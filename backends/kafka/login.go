@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// login is a SASL login. kafka-go's SCRAM library would add 0.15 ms to every start of lockrun.
+// login is a SASL login. kafka-go's SCRAM library would slow every start of lockrun, on any store.
 type login struct {
 	mechanism, user, password string
 }

@@ -351,3 +351,28 @@ func TestTheOldRightsOnRedis(t *testing.T) {
 		today.exits(76, "-k k --run-id 1 -- true")
 	}
 }
+
+// Those rights do not let today's lockrun read anything. That is no outage while an old job may hold the key.
+func TestTheOldRightsAreNoOutage(t *testing.T) {
+	t.Parallel()
+	q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})
+	for _, server := range q.Servers {
+		server.Must(strings.Fields("ACL SETUSER jobs " + oldRights)...)
+	}
+
+	for _, url := range []string{q.URL(), q.Servers[0].URL()} {
+		old, today := hosts(t, oldest, strings.Replace(url, "://", "://jobs:secret@", 1))
+		old.exits(0, "-k k -- true")
+		today.exits(69, "-k k --on-unavailable run -- true").says("+get").says("lockrun migrate")
+	}
+}
+
+// The old release told only the record store of run ids.
+func TestRunIDsOfTheRecordStore(t *testing.T) {
+	t.Parallel()
+	old, today := hosts(t, oldest, sqliteURL(t), "LOCKRUN_RECORD="+sqliteURL(t))
+	old.exits(1, "-k k --run-id 1 -- false")
+	old.exits(0, "-k k --run-id 2 -- true")
+
+	today.readsWhole(old.history(), "backend", "started_at", "ended_at", "duration_s")
+}

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -38,6 +39,22 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 		return nil
 	}
 	return &oldKeys{store: s, timeout: timeout}
+}
+
+// blameOldRights makes a version error of a refused GET if there is old data. The old release's users lack that right,
+// and its jobs may be running.
+func (s *Store) blameOldRights(ctx context.Context, err error) error {
+	refusal, explained := errors.AsType[*backends.Error](err)
+	old := s.Layout0(time.Minute) // ctx has the deadline
+	if !explained || old == nil || !refused(err, "the 'get' command") {
+		return err
+	}
+	if found, _ := old.Found(ctx); !found {
+		return err
+	}
+
+	return &backends.Error{Err: backends.InWords(refusal.Err.Error(), backends.ErrVersion),
+		Remedy: refusal.Remedy + "; then run lockrun migrate", Permanent: true}
 }
 
 func oldTag(key string) int {

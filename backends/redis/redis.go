@@ -117,7 +117,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		}
 		got, err := s.do(ctx, tag, commands...)
 		if err != nil {
-			return err
+			return s.blameOldRights(ctx, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()

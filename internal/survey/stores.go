@@ -310,8 +310,15 @@ func unite(first, more []backends.Record) []backends.Record {
 			apart := min(r.StartedAt.Sub(first[i].StartedAt).Abs(), r.EndedAt.Sub(first[i].EndedAt).Abs())
 			return r.Token != 0 && r.Token == first[i].Token || apart < clocksApart
 		}
-		if !slices.ContainsFunc(known[processOf(r)], same) {
+		matches := known[processOf(r)]
+		match := slices.IndexFunc(matches, same)
+		if match < 0 {
 			first = append(first, r)
+			continue
+		}
+
+		if own := &first[matches[match]]; own.RunID == "" && r.RunID != "" && own.Token == r.Token {
+			own.RunID, own.Attempt = r.RunID, r.Attempt // 73b7790 told only the record store
 		}
 	}
 	slices.SortStableFunc(first, backends.NewestFirst)

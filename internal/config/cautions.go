@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// caution notes a valid setting that may run a job twice, or not at all. The remedy follows a semicolon.
+// caution notes a valid setting that may do silent harm, like running a job twice or not at all. The remedy follows a
+// semicolon.
 func (s *resolver) caution(format string, a ...any) {
 	s.cfg.Cautions = append(s.cfg.Cautions, fmt.Sprintf(format, a...))
 }

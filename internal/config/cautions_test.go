@@ -50,6 +50,14 @@ func TestCautions(t *testing.T) {
 	}
 }
 
+func TestMetricsWarnsOfAnAddressThatMayBeMeantForServe(t *testing.T) {
+	for line, want := range map[string]int{"metrics": 1, "metrics --listen :9171": 0, "serve": 0} {
+		if got := good(t, line, "LOCKRUN_LISTEN=:9170").Cautions; len(got) != want {
+			t.Errorf("%s: got %q", line, got)
+		}
+	}
+}
+
 func TestInnerRunIgnoresTheOuterRunsOptions(t *testing.T) {
 	c := good(t, "--key k --run-id r -- x", "LOCKRUN_OWNER=x", "LOCKRUN_RERUN=1", "LOCKRUN_REPLACE=1",
 		"LOCKRUN_STANDBY=1h", "LOCKRUN_COMMAND=y", "LOCKRUN_METRICS_FILE=m")

@@ -50,6 +50,9 @@ func (s *resolver) fillDefaults() {
 		c.Limit = 20
 	case v.is(vServe) && c.Listen == "":
 		c.Listen = defaultListen
+	case v.is(vMetrics) && c.Listen != "" && s.chosen["listen"].level != fromFlag: // it may be meant for serve
+		s.caution("%s makes lockrun metrics keep serving instead of printing once; "+
+			"give the address as --listen, and only to the command that should serve", s.chosen["listen"].from)
 	case v.is(vStop) && !s.given("wait"):
 		c.Wait = defaultStopWait
 	case v.is(vCheck) && len(c.Keys) == 0 && !s.flagged("succeeded-within"):

@@ -44,6 +44,7 @@ var companions = map[string]string{
 	"fallback": "--on-unavailable fallback", "retry-delay": "--retries 1",
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
+	"pushgateway":       "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
 }
 
 // samples has values for options, by their names or by what the help calls their values.

@@ -17,7 +17,7 @@ func (b *bench) migration() {
 	keys := max(1, b.records/10/(2*runs))
 
 	b.header(fmt.Sprint("migrate ", 2*runs*keys, " records"), "peak memory")
-	for _, store := range []string{"SQLite", "Redis", "Kafka"} {
+	for _, store := range []string{"SQLite", "Redis", "MariaDB", "ZooKeeper", "Kafka"} {
 		b.row(store, func(t tb) string {
 			url := storeURL(t, store)
 			must(t, releases.FillLayout0(url, keys, runs))

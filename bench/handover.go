@@ -53,13 +53,7 @@ func lineUp(t tb, wrap wrapper, n int, queued func() int) (drain sampler) {
 	first := hold(t, wrap)
 	waiters := newCommand(t, wrap.around("/bin/true"))
 	waiters.start(n)
-
-	for began := time.Now(); queued() < n; time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > patience {
-			waiters.fail("did not join the queue")
-		}
-	}
-	time.Sleep(2 * settle())
+	waiters.awaitQueue(n, queued)
 
 	return func() time.Duration {
 		began := time.Now()
@@ -69,4 +63,14 @@ func lineUp(t tb, wrap wrapper, n int, queued func() int) (drain sampler) {
 
 		return time.Since(began)
 	}
+}
+
+// awaitQueue returns once queued reports n waiters, and they have had time to come to rest.
+func (c *command) awaitQueue(n int, queued func() int) {
+	for began := time.Now(); queued() < n; time.Sleep(100 * time.Millisecond) {
+		if time.Since(began) > patience {
+			c.fail("did not join the queue")
+		}
+	}
+	time.Sleep(2 * settle())
 }

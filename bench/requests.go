@@ -9,8 +9,10 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -54,30 +56,70 @@ func mean(counts []int) float64 {
 	return float64(sum) / float64(len(counts))
 }
 
-// queues counts all requests while a queue drains, and divides them by its length.
+// queues counts the requests of a handover in a long queue and in a short one.
 func (b *bench) queues() {
 	long, short := 2*b.queue, b.queue/5
-	b.header("requests per handover", fmt.Sprint(long, " waiters"), fmt.Sprint(short, " waiters"), "ratio")
+	b.header("store", "requests", fmt.Sprint(long, " waiters"), fmt.Sprint(short, " waiters"), "ratio")
 
 	for _, store := range []string{"Redis", "etcd", "MariaDB"} {
-		b.row(store, func(t tb) string {
+		b.rows(store, func(t tb) {
 			direct := storeURL(t, store)
 			proxied, requests := countingProxy(t, direct)
-			wrap := b.waitingOn(t, proxied)
-			inTurns(20, wholeRun(t, wrap)) // so that both queues archive records
+			q := countedQueue{t: t, wrap: b.waitingOn(t, proxied), queued: queueLength(t, direct), requests: requests}
+			inTurns(20, wholeRun(t, q.wrap)) // so that both queues archive records
 
-			perHandover := func(waiters int) float64 {
-				drain := lineUp(t, wrap, waiters, queueLength(t, direct))
-				before := requests()
-				drain()
-
-				return float64(requests()-before) / float64(waiters)
+			compare := func(name string, many, few float64) {
+				b.print(store, name, fmt.Sprintf("%.1f", many), fmt.Sprintf("%.1f", few), ratio(many, few))
 			}
-
-			many, few := perHandover(long), perHandover(short)
-			return cells(fmt.Sprintf("%.1f", many), fmt.Sprintf("%.1f", few), ratio(many, few))
+			compare("of one handover", q.fewest(long, short/2), q.fewest(short, short/2))
+			compare("per run, with renewals", q.perRun(long), q.perRun(short))
 		})
 	}
+}
+
+// countedQueue is a key whose requests are counted.
+type countedQueue struct {
+	t                tb
+	wrap             wrapper
+	queued, requests func() int
+}
+
+// perRun counts all requests while a queue drains, and divides them by its length.
+func (q countedQueue) perRun(waiters int) float64 {
+	drain := lineUp(q.t, q.wrap, waiters, q.queued)
+	before := q.requests()
+	drain()
+
+	return float64(q.requests()-before) / float64(waiters)
+}
+
+// fewest ends some jobs one by one, and returns the fewest requests that one of these handovers took. The others have met
+// a renewal, which depends on the time and not on the handover.
+func (q countedQueue) fewest(waiters, handovers int) float64 {
+	const aftermath = 50 * time.Millisecond // in which the next waiter moves up
+
+	runs := newHolder(q.t, q.wrap)
+	runs.start(1 + waiters)
+	runs.awaitJob()
+	runs.awaitQueue(waiters, q.queued)
+
+	var counts []int
+	for range handovers {
+		time.Sleep(settle())
+		before := q.requests()
+
+		runs.finish()
+		runs.awaitJob()
+		time.Sleep(aftermath)
+		counts = append(counts, q.requests()-before)
+	}
+
+	for range 1 + waiters - handovers {
+		runs.finish()
+	}
+	runs.wait(1+waiters, 0)
+
+	return float64(slices.Min(counts))
 }
 
 // queueLength returns a function that counts the runs that wait in a store.

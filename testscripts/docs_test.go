@@ -217,6 +217,8 @@ func (d *document) redis() {
 }
 
 func (d *document) stores() {
+	d.env = append(d.env, "LOCKRUN_FALLBACK=sqlite://"+filepath.Join(d.dir, "fallback.db")) // root's default is the host's own
+
 	server := testserver.StartRedis(d.t, testserver.RedisConfig{Password: "a secret"})
 	d.on("redis://redis.example:6379", "redis://"+server.Addr(), "/etc/lockrun/redis.pass", d.password(), "/var/lib/lockrun", d.dir)
 }

@@ -201,7 +201,7 @@ func final(err error) bool {
 	return isDone || isHeld && no.Final
 }
 
-// Probe implements backends.Prober.
+// Probe implements backends.Prober. It may be called while the same run waits.
 func (b *backend) Probe(ctx context.Context, r backends.Request) error {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err
@@ -217,7 +217,13 @@ func (b *backend) Probe(ctx context.Context, r backends.Request) error {
 		if err := b.restoreCopied(ctx, d, r, at); err != nil {
 			return err
 		}
-		return cmp.Or(b.refusal(ctx, d, r, b.waiterOf(r.Owner), at), errSame)
+
+		w := b.waiterOf(r.Owner).snapshot(r, at)
+		err := b.refusal(ctx, d, r, w, at)
+		if no, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil {
+			no.Place = b.position(ctx, d, w, at)
+		}
+		return cmp.Or(err, errSame)
 	}))
 }
 

@@ -227,3 +227,29 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 		t.Errorf("%d documents and %d claims are kept", len(b.written), len(b.claims))
 	}
 }
+
+// A run reports its wait from another goroutine, also while it renews its place. The race detector checks that.
+func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		l := acquired(t, host(s), request(""))
+		served := queueUp(t, s, 2, time.Millisecond)
+
+		b, r := host(s), request("")
+		granted := make(chan backends.Lease)
+		go func() { granted <- await(t.Context(), b, r) }()
+
+		for range 5 {
+			time.Sleep(freePace.beat)
+
+			no, isHeld := errors.AsType[*backends.HeldError](b.Probe(t.Context(), r))
+			if !isHeld || no.Place != 3 {
+				t.Errorf("the third waiter got %#v", no)
+			}
+		}
+
+		must(t, l.Release(t.Context(), success))
+		served()
+		must(t, (<-granted).Release(t.Context(), success))
+	})
+}

@@ -71,6 +71,16 @@ func (b *backend) waiterOf(owner string) *waiter {
 	return w
 }
 
+// snapshot returns a waiter with the same ticket, for use beside the run's own requests. It reads only what never changes.
+func (w *waiter) snapshot(r backends.Request, at moment) *waiter {
+	if w == nil {
+		return nil
+	}
+
+	return &waiter{name: w.name, owner: w.owner, pace: w.pace, seen: at.now,
+		place: place{Replace: r.Replace, ticket: path.Base(w.name)}}
+}
+
 // join draws a ticket. It is higher than all that can be seen, since a store's clock may have only whole seconds.
 func (b *backend) join(ctx context.Context, d *document, r backends.Request, at moment) (*waiter, error) {
 	ahead, err := b.listAhead(ctx, d, nil)

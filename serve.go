@@ -7,6 +7,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"os"
 	"os/signal"
 	"syscall"
 	"time"
@@ -44,12 +45,26 @@ func (c *call) serve(ctx context.Context) error {
 	}
 	c.announce(l.Addr())
 
+	page := c.pageOptions()
+	page.Hosts = c.admittedHosts(l.Addr())
+
 	s := &http.Server{
-		Handler: web.New(ctx, c.pageOptions()), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
+		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
 		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	return s.Serve(l)
+}
+
+// admittedHosts limits the page's names if it listens on loopback. This host's name, and the one in --listen, are not foreign.
+func (c *call) admittedHosts(addr net.Addr) web.Hosts {
+	a, ok := addr.(*net.TCPAddr)
+	if !ok || !a.IP.IsLoopback() {
+		return web.Hosts{}
+	}
+
+	self, _ := os.Hostname()
+	return web.Hosts{Port: a.Port, Names: append([]string{self, c.cfg.Listen}, c.cfg.AllowHosts...)}
 }
 
 func (c *call) announce(addr net.Addr) {

@@ -77,6 +77,8 @@ type Config struct {
 	JobFlags  []string      // crontab: the options of run, as arguments
 	Conflicts []Problem     // doctor: why a run would reject these settings
 
+	AllowHosts []string // serve
+
 	ConfigFile           string
 	Help, Quiet, Verbose bool
 	LogFormat            string   // text, json

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -208,6 +209,14 @@ func checkSchedule(text string) error {
 func checkHTTP(text string) error {
 	if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return errors.New("is not a URL like https://host/path")
+	}
+	return nil
+}
+
+// checkHostName lets a port pass, since people copy it from the address bar.
+func checkHostName(text string) error {
+	if !regexp.MustCompile(`^([\w.-]+|\[[\w:.]+\])(:\d+)?$`).MatchString(text) {
+		return errors.New("is not a host name; write one like jobs.example.com, and repeat the option for more")
 	}
 	return nil
 }

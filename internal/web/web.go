@@ -31,6 +31,7 @@ type Options struct {
 	Zone    *time.Location                // in which times are shown
 	Prefix  string                        // only keys that begin with it
 	Groups  []string                      // prefixes; the keys of each are shown as one job
+	Hosts   Hosts                         // by which names it may be asked for
 
 	// MetricsOnly leaves out the page and the records, which may show more than the metrics do.
 	MetricsOnly bool
@@ -68,8 +69,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_, name := path.Split(r.URL.Path)
-	if s.reader.o.MetricsOnly && name != "metrics" && name != "healthz" {
+	switch {
+	case name == "metrics" || name == "healthz": // scrapers and probes know the host by many names
+	case s.reader.o.MetricsOnly:
 		pointToMetrics(w, name)
+		return
+	case !s.reader.o.Hosts.admits(r.Host):
+		refuseHost(w)
 		return
 	}
 

@@ -1,0 +1,49 @@
+package web
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+)
+
+func TestHostsThatAreAdmitted(t *testing.T) {
+	hosts := Hosts{Port: 9170, Names: []string{"Jobs.Example", "other.example.:9170"}}
+	for header, want := range map[string]bool{
+		"127.0.0.1:9170": true, "[::1]:9170": true, "192.0.2.1:9170": true, "": true,
+		"localhost:9170": true, "LOCALHOST.:9170": true, "jobs.localhost:9170": true,
+		"jobs.example:9170": true, "jobs.example.:9170": true, "other.example:9170": true,
+		"proxy.example": true, "proxy.example:8443": true,
+
+		"rebind.example:9170": false, "rebind.example.:9170": false, "rebind.example:09170": false,
+		"localhost.rebind.example:9170": false, "127.0.0.1.rebind.example:9170": false,
+		"notlocalhost:9170": false, "a.jobs.example:9170": false,
+	} {
+		if hosts.admits(header) != want {
+			t.Errorf("%q is admitted: %v", header, !want)
+		}
+	}
+
+	if (Hosts{Port: 80}).admits("rebind.example") {
+		t.Error("a name without a port is admitted on port 80")
+	}
+	if !(Hosts{}).admits("any.example:9170") {
+		t.Error("a name is refused beyond loopback")
+	}
+}
+
+func TestOnlyProbesTakeAForeignHost(t *testing.T) {
+	o := optionsFor(newShop(morning))
+	o.Hosts = Hosts{Port: 9170}
+	h := New(t.Context(), o)
+
+	for path, want := range map[string]int{
+		"/metrics": 200, "/healthz": 200, "/prefix/metrics": 200,
+		"/": 403, "/job?key=a": 403, "/api/status": 403, "/api/history": 403, "/events": 403, "/metrics/../api/history": 403,
+	} {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://rebind.example:9170"+path, nil))
+		if w.Code != want {
+			t.Errorf("%s: %d, want %d", path, w.Code, want)
+		}
+	}
+}

@@ -30,6 +30,7 @@ type ending struct {
 	cutShort   bool // a signal, a stop, the timeout or a lost lease made the command fail
 	survivors  bool // some processes could not be killed, so the lease must not be released
 	unlocked   bool // an operator broke the lease
+	taken      bool // another run has, or has had, this tick or run id
 	unrecorded bool // a signal or a wrong option ended it before there was a run to record
 }
 
@@ -74,6 +75,7 @@ func (c *claim) refused(err error) ending {
 	if e.code == codeDone {
 		e.Outcome = backends.Done
 	}
+	e.taken = runTaken(err)
 
 	warning := c.refusalWarning(err)
 	switch {
@@ -97,6 +99,14 @@ func (c *claim) refused(err error) ending {
 	}
 
 	return e
+}
+
+// runTaken reports whether a request was refused because of another run with its tick or run id, running or ended.
+func runTaken(err error) bool {
+	if held, ok := errors.AsType[*backends.HeldError](err); ok && !held.Paused {
+		return strings.HasPrefix(held.Reason, backends.SameRun) || held.Final && held.Reason != backends.Replaced
+	}
+	return codeOf(err) == codeDone
 }
 
 // unavailable ends a run whose store did not answer.

@@ -38,7 +38,10 @@ func (c *claim) report(e ending, observers *observe.Observers) {
 	if !e.unrecorded {
 		observers.Measured(rec, c.measures(e))
 	}
-	observers.Ended(rec, pingPath(e), c.signals.Signals)
+	if !e.taken { // the run that has the tick reports it, and a ping from every host would exceed the service's rate limit
+		observers.PingEnd(rec, pingPath(e))
+	}
+	observers.Ended(rec, c.signals.Signals)
 }
 
 // measures returns what only this process knows about the run, for --metrics-file and --pushgateway.
@@ -114,7 +117,7 @@ func pingPath(e ending) string {
 	switch {
 	case e.Outcome == backends.Succeeded:
 		return ""
-	case e.Outcome == backends.Skipped, e.Outcome == backends.Done, e.code == codeSkipped:
+	case e.Outcome == backends.Skipped, e.code == codeSkipped:
 		return "/log"
 	case e.Outcome == backends.Lost, e.Outcome == backends.Unavailable:
 		return "/fail"

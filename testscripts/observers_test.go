@@ -51,6 +51,8 @@ func TestPing(t *testing.T) {
 	down := []string{"--backend", "redis://127.0.0.1:1/0", "--backend-timeout", "200ms"}
 	h.hold("held", 0)
 	h.lockrun(0, "--key", "once", "--run-id", "r", "--", "true")
+	h.lockrun(1, "--key", "failed", "--run-id", "r", "--", "false")
+	h.lockrun(0, "acquire", "--key", "running", "--run-id", "r", "--ttl", "1h")
 	for _, c := range []struct {
 		code int
 		args []string
@@ -62,7 +64,10 @@ func TestPing(t *testing.T) {
 		{0, []string{"--key", "k", "--timeout", "50ms", "--exit-code", "timeout=0", "--", "sleep", "1000"}, "/start /124"}, // what it is called changes nothing
 		{127, []string{"--key", "k", "--", "/nonexistent"}, "/127"},
 		{0, []string{"--key", "held", "--exit-code", "skipped=0", "--", "true"}, "/log"},
-		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, "/log"},
+		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, ""}, // the run that had the id has reported it
+		{75, []string{"--key", "failed", "--run-id", "r", "--standby", "1m", "--", "true"}, ""},
+		{75, []string{"--key", "running", "--run-id", "r", "--", "true"}, ""},
+		{75, []string{"--key", "running", "--run-id", "other", "--", "true"}, "/log"},
 		{0, append(down, "--key", "k", "--exit-code", "unavailable=0", "--", "true"), "/fail"},
 		{75, append(down, "--key", "k", "--on-unavailable", "skip", "--", "true"), "/log"},
 		{79, []string{"--key", "gone", "--ttl", "30s", "--heartbeat", "50ms", "--", "sh", "-c", "lockrun unlock gone --force; exec sleep 1000"}, "/start /fail"},

@@ -31,6 +31,7 @@ type Observers struct {
 
 	startPing     <-chan struct{} // closed when it is over; nil if there was none
 	stopStartPing context.CancelFunc
+	endPing       <-chan struct{} // like startPing
 	measured      <-chan struct{} // closed when the metrics are written; nil if there are none
 
 	mu    sync.Mutex
@@ -112,23 +113,31 @@ func (o *Observers) Lost(cause error) {
 	}
 }
 
-// Ended reports the end of the run, and waits for all observers. pingPath is appended to the URL of the ping. A signal that
-// asks lockrun to exit leaves them one more second.
-func (o *Observers) Ended(rec backends.Record, pingPath string, signals *supervise.Signals) {
+// PingEnd starts the ping of the end, with path appended to its URL. It must come before Ended.
+func (o *Observers) PingEnd(rec backends.Record, path string) {
+	if o.cfg.Ping == "" {
+		return
+	}
+
+	o.endPing = o.start(o.ctx, "the ping of the end", func(ctx context.Context) error {
+		// If the start arrived last, the job would seem to be still running.
+		if o.startPing != nil && !closedWithin(o.startPing, o.cfg.HookTimeout/2) {
+			o.stopStartPing()
+			<-o.startPing
+		}
+		return ping(ctx, o.cfg.Ping, path, recordJSON(rec))
+	})
+}
+
+// Ended reports the end of the run, and waits for all observers. A signal that asks lockrun to exit leaves them one more second.
+func (o *Observers) Ended(rec backends.Record, signals *supervise.Signals) {
 	o.startHooks(eventOf(rec.Outcome), rec, o.startedHooks()) // they may need what the hook for started has made
 	pending := o.startedHooks()
 	if o.measured != nil {
 		pending = append(pending, o.measured)
 	}
-	if o.cfg.Ping != "" {
-		pending = append(pending, o.start(o.ctx, "the ping of the end", func(ctx context.Context) error {
-			// If the start arrived last, the job would seem to be still running.
-			if o.startPing != nil && !closedWithin(o.startPing, o.cfg.HookTimeout/2) {
-				o.stopStartPing()
-				<-o.startPing
-			}
-			return ping(ctx, o.cfg.Ping, pingPath, recordJSON(rec))
-		}))
+	if o.endPing != nil {
+		pending = append(pending, o.endPing)
 	}
 	for _, done := range pending {
 		for signals.Await(done, nil) != 0 {

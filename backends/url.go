@@ -97,7 +97,7 @@ func isTableARN(raw string) bool {
 
 // noScheme says how to write what is not a URL.
 func noScheme(raw string) error {
-	remedy := "write scheme://host/path, or the name of a [backends.NAME] of the configuration file"
+	remedy := "write scheme://host/path"
 	switch {
 	case strings.Contains(raw, "tcp("), strings.Contains(raw, "unix("):
 		remedy = "write mysql://user@host:3306/database"

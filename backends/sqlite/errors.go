@@ -41,7 +41,10 @@ func (s *Store) explain(err error) error {
 		return err
 	}
 	dir, e := filepath.Dir(s.file()), &backends.Error{Err: err, Permanent: true}
+	limit := s.adviceForLimit(err)
 	switch c := code(err); {
+	case limit != "":
+		e.Remedy, e.Permanent = limit, false
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
 		e.Err, e.Permanent = backends.InWords("another process keeps the database locked", err), false
 		e.Remedy = "fuser -v " + s.path + " lists the processes that have it open"
@@ -68,6 +71,47 @@ func (s *Store) explain(err error) error {
 		e.Remedy = "give the file and its folder to the group of their users (chgrp GROUP, chmod 660 and 2770), or name another file"
 	}
 	return e
+}
+
+// adviceForLimit names the limit of this process that has caused err, or returns "". SQLite reports a limit like a fault of
+// the disk, or like a lack of rights.
+func (s *Store) adviceForLimit(err error) string {
+	c := code(err)
+	if errors.Is(err, unix.EMFILE) || (c == codeCantOpen || c == codeIOErr) && s.outOfDescriptors() {
+		return "this process may not open enough files; raise its limit (ulimit -n, or LimitNOFILE= in a systemd unit)"
+	}
+	if errors.Is(err, unix.EFBIG) || (c == codeFull || c == codeIOErr) && s.nearSizeLimit() {
+		return "this process may not write files this large; raise its limit (ulimit -f, or LimitFSIZE= in a systemd unit)"
+	}
+	return ""
+}
+
+// outOfDescriptors tries to open as many files as a connection needs, since a failed one has closed its own again.
+func (s *Store) outOfDescriptors() bool {
+	for range 4 {
+		fd, err := unix.Open(filepath.Dir(s.file()), unix.O_RDONLY|unix.O_CLOEXEC|unix.O_DIRECTORY, 0)
+		if err != nil {
+			return errors.Is(err, unix.EMFILE)
+		}
+		defer unix.Close(fd)
+	}
+	return false
+}
+
+// nearSizeLimit reports whether one more write could take a file of the database past the limit.
+func (s *Store) nearSizeLimit() bool {
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_FSIZE, &limit) != nil {
+		return false
+	}
+
+	needed := uint64(1 << 20)
+	for _, path := range []string{s.file(), s.file() + "-wal"} {
+		if info, err := os.Stat(path); err == nil {
+			needed += uint64(info.Size())
+		}
+	}
+	return uint64(limit.Cur) < needed
 }
 
 // whyNoTable says why the table is not there.

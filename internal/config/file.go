@@ -27,6 +27,8 @@ type configFile struct {
 	problems []Problem
 }
 
+func (f *configFile) broken() bool { return len(f.problems) > 0 }
+
 // namedBackend is a [backends.NAME] table.
 type namedBackend struct {
 	url          string

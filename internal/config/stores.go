@@ -97,6 +97,10 @@ func (s *resolver) secondStore(option, raw string) *Store {
 // store resolves the URL or name given in an option.
 func (s *resolver) store(option, raw string) Store {
 	set := s.chosen[option]
+	if s.rejectAddress(set.exit(), set.from, raw) {
+		return Store{URL: raw}
+	}
+
 	if isURL(raw) {
 		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag {
 			s.cfg.Warnings = append(s.cfg.Warnings, "everybody on this host can read the password in --"+option+" (with ps); use a password_file")
@@ -106,11 +110,16 @@ func (s *resolver) store(option, raw string) Store {
 	names := map[string]bool{}
 	for _, f := range s.files {
 		if b, ok := f.backends[raw]; ok {
+			s.rejectAddress(exitConfig, b.from, b.url)
 			return Store{URL: b.url, Name: raw, PasswordFile: b.passwordFile, Password: s.readPassword(b), From: b.from}
 		}
 		for name := range f.backends {
 			names[name] = true
 		}
+	}
+
+	if slices.ContainsFunc(s.files, (*configFile).broken) { // that is reported, and the name may be in there
+		return Store{URL: raw}
 	}
 
 	if s.verb.is(vCrontab) && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
@@ -128,6 +137,15 @@ func (s *resolver) store(option, raw string) Store {
 	}
 	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, shown, known)
 	return Store{URL: raw}
+}
+
+// rejectAddress reports whether raw is an address in another program's notation, and says what to write.
+func (s *resolver) rejectAddress(exit, from, raw string) bool {
+	advice := adviceForAddress(raw)
+	if advice != "" {
+		s.reject(exit, "%s: lockrun does not take an address in this form; %s", from, advice)
+	}
+	return advice != ""
 }
 
 // readPassword reads a password file, without the line breaks that editors add.

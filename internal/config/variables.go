@@ -20,6 +20,15 @@ func Variable(env []string, name string) string {
 // nested reports whether env is that of a job.
 func nested(env []string) bool { return Variable(env, "LOCKRUN_OWNER") != "" }
 
+// outerSchedule tells a lockrun inside a job which value of LOCKRUN_SCHEDULE was the enclosing run's. Unlike a run id, a
+// schedule is also something that a job sets for the runs that it starts, and to ignore that one would repeat their ticks.
+const outerSchedule = "LOCKRUN_ENCLOSING_SCHEDULE"
+
+// inherited reports whether the value of an option's variable belongs to the enclosing run.
+func inherited(o *Option, value string, env []string) bool {
+	return nested(env) && (o.outer || o.Name == "schedule" && value == Variable(env, outerSchedule))
+}
+
 // variableSettings returns the options that are set in env. For a repeatable option, each line is a value.
 func variableSettings(env []string) layer {
 	found := layer{}
@@ -30,7 +39,7 @@ func variableSettings(env []string) layer {
 			continue
 		}
 		o := optionByKey(strings.ToLower(name))
-		if o == nil || o.variable() != variable || o.outer && nested(env) {
+		if o == nil || o.variable() != variable || inherited(o, value, env) {
 			continue
 		}
 		values := strings.FieldsFunc(value, func(r rune) bool { return r == '\n' && o.Many })
@@ -42,6 +51,10 @@ func variableSettings(env []string) layer {
 // ChildEnv returns the job's environment: env without secrets, plus grant. It drops inherited values of the grant's variables, because
 // programs disagree on which duplicate wins.
 func ChildEnv(env, grant []string) []string {
+	if expr := Variable(env, "LOCKRUN_SCHEDULE"); expr != "" {
+		grant = append(slices.Clip(grant), outerSchedule+"="+expr)
+	}
+
 	out := make([]string, 0, len(env)+len(grant))
 	for _, kv := range env {
 		name, value, _ := strings.Cut(kv, "=")

@@ -12,8 +12,8 @@ import (
 
 // explain completes a syntax error. If expr is another scheduler's spelling, it translates it, and keeps its zone.
 func explain(err error, expr string) error {
-	if same := strings.Trim(expr, `"' `); strings.ContainsAny(expr, `"'`) && valid(same) {
-		return fmt.Errorf("has quotes inside the value; write '%s'", same)
+	if same := withoutQuotes(expr); same != expr && valid(same) {
+		return fmt.Errorf("has quotes inside the value; write '%s'", strings.TrimSpace(same))
 	}
 
 	zone, words := split(strings.TrimPrefix(expr, "OnCalendar="))
@@ -37,10 +37,17 @@ func explain(err error, expr string) error {
 		return fmt.Errorf("ends with a year, as in Quartz or EventBridge; write '%s'", inZone(same))
 	}
 
+	if len(strings.Fields(expr)) == 1 && !strings.HasPrefix(text, "@") { // the shell has split it
+		return errors.New("is not a cron expression: it is a single word; put the whole expression in quotes, like '0 1 * * *'")
+	}
 	if errors.As(err, new(advice)) {
 		return fmt.Errorf("is not a cron expression: %w", err)
 	}
 	return fmt.Errorf("is not a cron expression: %w; write it like '0 1 * * *' or @daily", err)
+}
+
+func withoutQuotes(expr string) string {
+	return strings.NewReplacer(`"`, "", "'", "", "“", "", "”", "", "‘", "", "’", "").Replace(expr)
 }
 
 func valid(expr string) bool {

@@ -23,6 +23,7 @@ import (
 	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -55,6 +56,42 @@ var drivers = map[string]backends.OpenFunc{
 
 // opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
 type opener func(cfg *config.Config) (backends.Backend, error)
+
+// stores returns the stores that the configuration names. None of them is open yet.
+func (c *call) stores() *storeset.Set {
+	set := &storeset.Set{Timeout: c.cfg.BackendTimeout}
+	add := func(st config.Store, roles storeset.Role) {
+		m := storeset.Lazy(roles, func() (backends.Backend, error) { return c.openMember(st, roles) })
+		m.Shown, m.Embedded = backends.Redact(st.URL), st.URL == ""
+		if m.Embedded {
+			m.Shown = "sqlite"
+		}
+		set.Members = append(set.Members, m)
+	}
+
+	for _, st := range c.cfg.Backends {
+		add(st, storeset.Backend)
+	}
+
+	record, fallback := c.cfg.Record, c.cfg.Fallback
+	if record != nil && fallback != nil && record.Same(*fallback) {
+		add(*record, storeset.Record|storeset.Fallback)
+		return set
+	}
+
+	if record != nil {
+		add(*record, storeset.Record)
+	}
+	if fallback != nil {
+		add(*fallback, storeset.Fallback)
+	}
+	return set
+}
+
+// openMember opens one store of the set.
+func (c *call) openMember(st config.Store, _ storeset.Role) (backends.Backend, error) {
+	return c.openOne(st)
+}
 
 // openBackend opens the stores that cfg names. Verbs that do not touch a lease use only the first one.
 func openBackend(cfg *config.Config) (backends.Backend, error) {

@@ -59,6 +59,7 @@ type Record struct {
 	Backend   string
 	Zone      string // see Request.Zone
 	Signal    string // see End.Signal
+	Owner     string // see Request.Owner; "" if an earlier release wrote the record. JSON leaves it out
 }
 
 // Keep bounds what a store keeps of each key. Stores clean up as part of writing.
@@ -100,6 +101,7 @@ type State struct {
 	Pause      *State      // of a key that is held and paused
 	Pauses     []PastPause // the last few that have ended, oldest first
 
+	Owner     string   // of the lease; see Request.Owner. JSON leaves it out
 	Schedule  string   // of the holder; see Request.Schedule
 	Zone      string   // see Request.Zone
 	Stoppable bool     // see Request.Stoppable

@@ -135,10 +135,10 @@ func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 	}
 
 	if e.Revision != p.revision {
-		d.Runs = new(p.since(false).Add(-clocksApart))
+		d.Runs = new(p.since(false).Add(-ClocksApart))
 	}
 	if f.rescan(e, p) {
-		d.Refusals = new(p.since(true).Add(-clocksApart))
+		d.Refusals = new(p.since(true).Add(-ClocksApart))
 	}
 
 	return d

@@ -285,8 +285,8 @@ func Collect[T any](values iter.Seq2[T, error]) (all []T, _ error) {
 	return all, nil
 }
 
-// clocksApart is how far the times that two stores give to one event may differ.
-const clocksApart = 5 * time.Second
+// ClocksApart is how far the times that two stores give to one event may differ.
+const ClocksApart = 5 * time.Second
 
 // unite adds the records of runs that first does not have.
 func unite(first, more []backends.Record) []backends.Record {
@@ -308,7 +308,7 @@ func unite(first, more []backends.Record) []backends.Record {
 	for _, r := range more {
 		same := func(i int) bool { // in containers a pid comes again soon
 			apart := min(r.StartedAt.Sub(first[i].StartedAt).Abs(), r.EndedAt.Sub(first[i].EndedAt).Abs())
-			return r.Token != 0 && r.Token == first[i].Token || apart < clocksApart
+			return r.Token != 0 && r.Token == first[i].Token || apart < ClocksApart
 		}
 		matches := known[processOf(r)]
 		match := slices.IndexFunc(matches, same)

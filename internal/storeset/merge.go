@@ -1,0 +1,148 @@
+package storeset
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// merger adds what the further stores know to the entries of the main one. All stores yield their keys in the same order.
+type merger struct {
+	set     *Set
+	cursors []*cursor
+}
+
+// cursor walks through the survey of a further store.
+type cursor struct {
+	*Member
+	entry  *backends.Entry // nil at the end
+	next   func() (*backends.Entry, error, bool)
+	failed func(error)
+}
+
+func (c *cursor) advance() {
+	var err error
+	c.entry, err, _ = c.next()
+	if err != nil {
+		c.failed(err)
+	}
+}
+
+func (g *merger) add(m *Member, next func() (*backends.Entry, error, bool), failed func(error)) {
+	c := &cursor{Member: m, next: next, failed: failed}
+	c.advance()
+	g.cursors = append(g.cursors, c)
+}
+
+// afterAllKeys is greater than any UTF-8.
+const afterAllKeys = "\xff"
+
+// yieldBefore yields the keys before end, which the main store does not know.
+func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool) bool {
+	for {
+		e := &backends.Entry{Key: end}
+		for _, c := range g.cursors {
+			if c.entry != nil && c.entry.Key < e.Key {
+				e.Key, e.At = c.entry.Key, c.entry.At
+			}
+		}
+		if e.Key == end {
+			return true
+		}
+
+		ours := slices.ContainsFunc(g.cursors, func(c *cursor) bool {
+			return c.entry != nil && c.entry.Key == e.Key && (c.Roles != Fallback || g.set.usesFallback(c.entry))
+		})
+
+		e.States = []backends.State{{Key: e.Key, State: backends.Free}}
+		g.merge(e)
+		if ours && e.Known && !yield(e, nil) {
+			return false
+		}
+	}
+}
+
+// merge adds what the further stores know about a key. Health is judged afterwards, so all reports agree.
+func (g *merger) merge(e *backends.Entry) *backends.Entry {
+	for _, c := range g.cursors {
+		if c.entry == nil || c.entry.Key != e.Key {
+			continue
+		}
+
+		e.Known = e.Known || c.entry.Known
+		e.Revision += c.entry.Revision
+		e.Recent = unite(e.Recent, c.entry.Recent)
+		e.Records = unite(e.Records, c.entry.Records)
+		e.States = mergeStates(e.States, c.Member, c.entry.States)
+		c.advance()
+	}
+
+	return e
+}
+
+// mergeStates shows a key as held or paused if it is so in any store, since no run would get it.
+func mergeStates(own []backends.State, m *Member, other []backends.State) []backends.State {
+	pause := pauseIn(own)
+	if pause == nil && pauseIn(other) != nil {
+		pause = new(m.noted(*pauseIn(other)))
+	}
+
+	var leases []backends.State
+	if own[0].State == backends.Held {
+		leases = own
+	}
+	for _, l := range other {
+		known := slices.ContainsFunc(leases, func(s backends.State) bool { return SameRun(s, l) })
+		if l.State == backends.Held && m.Is(Leases) && !known {
+			leases = append(leases, m.noted(l))
+		}
+	}
+
+	switch {
+	case len(leases) > 0:
+		for i := range leases {
+			addPause(&leases[i], pause)
+		}
+		return leases
+	case pause != nil && own[0].State == backends.Free:
+		return []backends.State{*pause}
+	}
+	return own
+}
+
+// pauseIn returns the pause of a key, or nil.
+func pauseIn(states []backends.State) *backends.State {
+	if states[0].State == backends.Paused {
+		return &states[0]
+	}
+	return states[0].Pause
+}
+
+// addPause notes on a lease the pause that another store has.
+func addPause(l, pause *backends.State) {
+	if pause == nil || l.Pause != nil {
+		return
+	}
+
+	why := &backends.HeldError{Holder: pause.Holder, Paused: true, Reason: pause.Reason}
+	if pause.ExpiresAt != nil {
+		why.Until = *pause.ExpiresAt
+	}
+
+	l.Pause = pause
+	l.AlsoPaused(why)
+}
+
+// noted adds to the reason of a state which store has it.
+func (m *Member) noted(s backends.State) backends.State {
+	where := "on "
+	if m.Is(Fallback) {
+		where = "in the fallback "
+	} else if m.Is(Record) {
+		where = "in the record store "
+	}
+
+	s.Reason = strings.TrimPrefix(s.Reason+"; "+where+m.Name(), "; ")
+	return s
+}

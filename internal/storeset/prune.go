@@ -1,0 +1,52 @@
+package storeset
+
+import (
+	"context"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// PruneRequest says what to prune. The functions may be nil.
+type PruneRequest struct {
+	backends.PruneOptions
+
+	Begin func(store string) // before the first call of Progress or OnIdle for this store
+	End   func(store string, sum backends.Pruned)
+}
+
+// Prune removes what is past its retention in each store. It needs the backends and the record store. If one of them is
+// down, it removes nothing.
+func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
+	v := s.Visit(Backend | Record)
+
+	if len(s.Members) > 1 {
+		v.Each(Any, func(_ *Member, b backends.Backend) error {
+			_, err := backends.Within(ctx, s.Timeout, b.Now)
+			return err
+		})
+	}
+	if v.Err() != nil {
+		return v.Err()
+	}
+
+	v.Each(Any, func(_ *Member, b backends.Backend) error { return r.pruneIn(ctx, b) })
+	return v.Err()
+}
+
+func (r PruneRequest) pruneIn(ctx context.Context, b backends.Backend) error {
+	cleaner, err := ability[backends.Cleaner](b)
+	if err != nil {
+		return err
+	}
+
+	if r.Begin != nil {
+		r.Begin(b.Name())
+	}
+
+	sum, err := cleaner.Prune(ctx, r.PruneOptions)
+	if err == nil && r.End != nil {
+		r.End(b.Name(), sum)
+	}
+
+	return err
+}

@@ -1,0 +1,62 @@
+package storeset
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Unlock breaks the leases of the run with this token, or of all runs for token 0, in every store that answers. It
+// returns one lease of each such run, also with an error, or ErrNotHeld. It needs the backends.
+func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string) (broken []backends.State, _ error) {
+	v := s.Visit(Backend)
+
+	for _, h := range v.holders(ctx, key, token) {
+		ended := v.breakLeases(ctx, h, reason)
+		if len(ended) > 0 {
+			broken = append(broken, ended[0].State)
+			v.recordUnlock(ctx, ended, reason)
+		}
+	}
+
+	if len(broken) == 0 && v.Err() == nil {
+		return nil, backends.ErrNotHeld
+	}
+	return broken, v.Err()
+}
+
+// breakLeases returns the leases that it has ended. It goes in reverse order, so that whoever gets the first store's lease
+// finds the others free.
+func (v *Visit) breakLeases(ctx context.Context, h holder, reason string) (ended holder) {
+	for _, l := range slices.Backward(h) {
+		v.Ask(l.member, func(b backends.Backend) error {
+			return v.set.request(ctx, func(ctx context.Context) error {
+				states, err := b.Break(ctx, l.Key, l.Token, reason)
+				if err == nil {
+					ended = slices.Insert(ended, 0, lease{states[0], l.member})
+				}
+				return answered(err)
+			})
+		})
+	}
+
+	return ended
+}
+
+// recordUnlock tells the record store of a broken lease, since its holder may be gone.
+func (v *Visit) recordUnlock(ctx context.Context, ended holder, reason string) {
+	l := ended[0]
+	if l.Ended || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {
+		return
+	}
+
+	rec := backends.Record{
+		Key: l.Key, RunID: l.RunID, Schedule: l.Schedule, Zone: l.Zone, Attempt: l.Attempt,
+		Owner: l.Owner, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: l.Slot,
+		Outcome: backends.Unlocked, Reason: reason, StartedAt: *l.AcquiredAt, Backend: l.member.Name(),
+	}
+	v.Each(Record, func(_ *Member, b backends.Backend) error {
+		return v.set.request(ctx, func(ctx context.Context) error { return b.Record(ctx, rec) })
+	})
+}

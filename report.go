@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -36,7 +37,8 @@ func (c *claim) report(e ending, observers *observe.Observers) {
 	c.writeResult(rec, e.exitCode(c.cfg), e.Reason)
 	c.copyEnding(e)
 	if !e.unrecorded {
-		observers.Measured(rec, c.measures(e))
+		defaultStore, _ := sqlite.DefaultPath(os.Getenv, os.Geteuid()) // the observers say so if they miss it
+		observers.Measured(rec, c.measures(e), defaultStore)
 	}
 	if !e.taken { // the run that has the tick reports it, and a ping from every host would exceed the service's rate limit
 		observers.PingEnd(rec, pingPath(e))
@@ -45,11 +47,8 @@ func (c *claim) report(e ending, observers *observe.Observers) {
 }
 
 // measures returns what only this process knows about the run, for --metrics-file and --pushgateway.
-func (c *claim) measures(e ending) observe.Measures {
-	m := observe.Measures{Acquire: max(c.asked-c.req.Waited, 0), ReleaseFailed: e.releaseErr != nil}
-	if c.cfg.Pushgateway != "" {
-		m.DefaultStore, _ = sqlite.DefaultPath(os.Getenv, os.Geteuid())
-	}
+func (c *claim) measures(e ending) metrics.Measures {
+	m := metrics.Measures{Acquire: max(c.asked-c.req.Waited, 0), ReleaseFailed: e.releaseErr != nil}
 	if c.lease != nil {
 		m.RenewFailures = c.lease.FailedRenewals()
 		m.FellBack = c.outage != nil

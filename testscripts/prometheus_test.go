@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/metrics"
-	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -52,8 +51,8 @@ func readRepo(t *testing.T, name string) string {
 func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 	t.Parallel()
 	known := map[string]bool{} // true once an example has asked for it, or if none has to
-	for _, name := range observe.MetricNames() {
-		known[name] = true
+	for _, f := range metrics.Families {
+		known[f.Name] = true
 	}
 	for _, name := range metrics.Names() {
 		known[name] = false

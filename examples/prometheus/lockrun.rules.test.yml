@@ -616,3 +616,113 @@ tests:
       - {series: 'lockrun_renew_failures_total{key="k"}', values: '0x10 1x60'}
     alert_rule_test:
       - {eval_time: 12m, alertname: LockrunRenewalsFail, exp_alerts: []}
+
+  - name: "a missed scrape, and an outage of an hour, bring back no old run"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="crashed"}', values: &gaps '2x30 stale 2x30 stale _x60 2x30'}
+      - {series: 'lockrun_runs_total{key="k", outcome="lost"}', values: *gaps}
+      - {series: 'lockrun_runs_total{key="k", outcome="failed"}', values: *gaps}
+      - {series: 'lockrun_runs_total{key="k", outcome="unlocked"}', values: *gaps}
+      - {series: 'lockrun_runs_total{key="k", outcome="unavailable"}', values: *gaps}
+      - {series: 'lockrun_takeovers_total{key="k"}', values: *gaps}
+      - {series: 'lockrun_fallbacks_total{key="k"}', values: *gaps}
+      - {series: 'lockrun_release_failures_total{key="k"}', values: *gaps}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="timed", outcome="crashed"}', values: *gaps}
+    promql_expr_test:
+      - {eval_time: 150m, expr: 'count_over_time(ALERTS{alertname!="LockrunMetricsMissing"}[135m])', exp_samples: []}
+
+  - name: "a missed scrape does not end an alert, to raise it again"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_job_healthy{key="k"}', values: '0x199 stale 0x10'}
+      - {series: 'lockrun_last_success_timestamp_seconds{key="order-reconcile"}', values: '0x199 stale 0x10'}
+      - {series: 'lockrun_runs_total{key="k", outcome="lost"}', values: '0x196 1x2 stale 1x10'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="crashed"}', values: '_x197 11800x2 stale 11800x10'}
+    promql_expr_test:
+      - eval_time: 200m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="LockrunUnhealthy"}', value: 1}
+          - {labels: '{alertname="LockrunNoSuccess"}', value: 1}
+          - {labels: '{alertname="LockrunLeaseLost"}', value: 1}
+          - {labels: '{alertname="LockrunCrashed"}', value: 1}
+
+  - name: "a missed scrape does not make a failure of a service that was handed over"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="failed"}', values: '_x11 650x2 stale 650x20'}
+      - {series: 'lockrun_last_exit_code{key="k"}', values: '_x11 143x2 stale 143x20'}
+      - {series: 'lockrun_held{key="k"}', values: '1x13 stale 1x20'}
+      - {series: 'lockrun_job_healthy{key="k"}', values: '1x13 stale 1x20'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: LockrunFailed, exp_alerts: []}
+
+  - name: "a run that was lost during an outage is told afterwards"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="lost"}', values: '2x20 stale _x30 3x30'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="crashed"}', values: '1x20 stale _x30 1500x30'}
+    promql_expr_test:
+      - eval_time: 55m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="LockrunLeaseLost"}', value: 1}
+          - {labels: '{alertname="LockrunCrashed"}', value: 1}
+      - {eval_time: 65m, expr: ALERTS, exp_samples: []}
+
+  - name: "counts fall as old runs leave the history"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="failed"}', values: &falling '40x80 39-1x35'}
+      - {series: 'lockrun_runs_total{key="k", outcome="crashed"}', values: *falling}
+      - {series: 'lockrun_runs_total{key="k", outcome="skipped"}', values: *falling}
+      - {series: 'lockrun_runs_total{key="k", outcome="succeeded"}', values: '0x80 1+1x35'}
+      - {series: 'lockrun_takeovers_total{key="k"}', values: *falling}
+      - {series: 'lockrun_blocked_total{key="k"}', values: *falling}
+      - {series: 'lockrun_hold_duration_seconds_sum{key="k"}', values: '9000x80 8999-1x35'}
+      - {series: 'lockrun_hold_duration_seconds_count{key="k"}', values: '80x116'}
+      - {series: 'lockrun_hold_duration_seconds_sum{key="longer"}', values: '9000x80 9001+1x35'}
+      - {series: 'lockrun_hold_duration_seconds_count{key="longer"}', values: '80x116'}
+    promql_expr_test:
+      - {eval_time: 115m, expr: 'count_over_time(ALERTS[100m])', exp_samples: []}
+
+  - name: "serve starts again under another name, and reads more of the history"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="crashed", instance="old"}', values: '2x30 stale'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="crashed", instance="old"}', values: '5x30 stale'}
+      - {series: 'lockrun_takeovers_total{key="k", instance="old"}', values: '2x30 stale'}
+      - {series: 'lockrun_held{key="k", instance="old"}', values: '0x30 stale'}
+      - {series: 'lockrun_runs_total{key="k", outcome="crashed", instance="new"}', values: '_x32 3x30'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="crashed", instance="new"}', values: '_x32 5x30'}
+      - {series: 'lockrun_takeovers_total{key="k", instance="new"}', values: '_x32 3x30'}
+      - {series: 'lockrun_held{key="k", instance="new"}', values: '_x32 0x30'}
+    promql_expr_test:
+      - {eval_time: 60m, expr: 'count_over_time(ALERTS{alertstate="firing"}[45m])', exp_samples: []}
+
+  - name: "a crash of two days ago is not told at the first scrape"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="crashed"}', values: '1x10'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="crashed"}', values: '-172800x10'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: LockrunCrashed, exp_alerts: []}
+
+  - name: "a new failure pushes an old one out of the history"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="failed"}', values: '3x60'}
+      - {series: 'lockrun_last_run_timestamp_seconds{key="k", outcome="failed"}', values: '1x29 1790x30'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LockrunFailed, exp_alerts: []}
+      - {eval_time: 30m, alertname: LockrunFailed, exp_alerts: *onlyK}
+      - {eval_time: 41m, alertname: LockrunFailed, exp_alerts: []}
+
+  - name: "a failure soon after a metrics file was started anew"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_runs_total{key="k", outcome="failed"}', values: '5x30 0 1x30'}
+    alert_rule_test:
+      - {eval_time: 31m, alertname: LockrunFailed, exp_alerts: []}
+      - {eval_time: 33m, alertname: LockrunFailed, exp_alerts: *onlyK}

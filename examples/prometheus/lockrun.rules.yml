@@ -5,9 +5,8 @@
 # and scrape "lockrun serve", which covers every host that shares the store (see docs/operating.md). Runs that could not reach
 # any store are not counted; LockrunUnhealthy catches those.
 #
-# A new counter has no earlier sample, so increase() would miss a key whose first run fails. The clause "or (... unless ...
-# offset 10m)" catches series that did not exist ten minutes ago. As a side effect, old failures alert once when Prometheus
-# first scrapes a store.
+# Two things must raise no alert. A missed scrape ends a series at once, so the rules look back for its last sample. And a
+# count that comes from the history falls when old runs leave it, which increase() would take for a restart.
 groups:
   # Optional limits for single jobs. LockrunUnhealthy needs none.
   - name: lockrun-expectations
@@ -15,7 +14,7 @@ groups:
       # Maximum time between successes, allowing for one failed run.
       # For a job of your own, leave out "and ...": then you also hear if it never runs.
       - record: lockrun:expected_interval_seconds
-        expr: vector(7200) and on () {__name__=~"lockrun_.+", key="order-reconcile"}
+        expr: vector(7200) and on () last_over_time({__name__=~"lockrun_.+", key="order-reconcile"}[5m])
         labels: {key: order-reconcile}
       # Maximum time a run should hold its lease, averaged over an hour. Other jobs get 30 minutes.
       - record: lockrun:hold_bound_seconds
@@ -24,8 +23,33 @@ groups:
 
   - name: lockrun
     rules:
+      # A key has a series here for ten minutes after Prometheus has learnt of a run with a bad outcome.
+      #
+      # serve and metrics say when the last such run ended. It is new unless some instance had said so before, or it is over a
+      # day old. So the first scrape of a store tells of its last day, once.
+      - record: lockrun:recent_trouble
+        expr: |
+          max by (key, outcome) (max_over_time(lockrun_last_run_timestamp_seconds{outcome!~"succeeded|skipped|done"}[10m])) > time() - 86400
+            unless max by (key, outcome) (max_over_time(lockrun_last_run_timestamp_seconds{outcome!~"succeeded|skipped|done"}[10m]))
+              <= max by (key, outcome) (max_over_time(lockrun_last_run_timestamp_seconds{outcome!~"succeeded|skipped|done"}[1d] offset 10m))
+        labels: {known_by: time}
+
+      # Metrics files and earlier releases only count. A run is new if the count has risen, or has begun above 0.
+      - record: lockrun:recent_trouble
+        expr: |
+          max by (key, outcome) (
+            (
+              lockrun_runs_total{outcome!~"succeeded|skipped|done"} > min_over_time(lockrun_runs_total{outcome!~"succeeded|skipped|done"}[10m])
+                or last_over_time(lockrun_runs_total{outcome!~"succeeded|skipped|done"}[5m]) > 0
+                  unless last_over_time(lockrun_runs_total{outcome!~"succeeded|skipped|done"}[5m])
+                    <= last_over_time(lockrun_runs_total{outcome!~"succeeded|skipped|done"}[1d] offset 10m)
+            )
+              unless last_over_time(lockrun_last_run_timestamp_seconds[5m])
+          )
+        labels: {known_by: count}
+
       - alert: LockrunUnhealthy
-        expr: min by (key) (lockrun_job_healthy) == 0
+        expr: min by (key) (last_over_time(lockrun_job_healthy[5m])) == 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -39,7 +63,8 @@ groups:
             sum by (key) (increase(lockrun_blocked_total[5m]))
               or sum by (key) (increase(lockrun_runs_total{outcome="skipped"}[5m]))
           )
-            / sum by (key) (increase(lockrun_runs_total[5m])) > 0.05
+            / (sum by (key) (increase(lockrun_runs_total[5m])) > 0) > 0.05
+            unless on (key) (resets(lockrun_blocked_total[5m]) > 0 or resets(lockrun_runs_total{outcome="skipped"}[5m]) > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -50,11 +75,12 @@ groups:
         expr: |
           (
             sum by (key) (rate(lockrun_hold_duration_seconds_sum[1h]))
-              / sum by (key) (rate(lockrun_hold_duration_seconds_count[1h]))
+              / (sum by (key) (rate(lockrun_hold_duration_seconds_count[1h])) > 0)
           ) > on (key) group_left () (
             lockrun:hold_bound_seconds
-              or on (key) (1800 + 0 * sum by (key) (lockrun_hold_duration_seconds_count))
+              or on (key) (1800 + 0 * sum by (key) (rate(lockrun_hold_duration_seconds_count[1h])))
           )
+            unless on (key) resets(lockrun_hold_duration_seconds_sum[1h]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -62,36 +88,34 @@ groups:
           description: 'Compare with lockrun history {{ $labels.key }}, and the TTL with lockrun doctor --key {{ $labels.key }}.'
 
       - alert: LockrunUnlocked
-        expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome="unlocked"}[10m])) > 0
-            or sum by (key) (lockrun_runs_total{outcome="unlocked"} unless lockrun_runs_total{outcome="unlocked"} offset 10m) > 0
+        expr: count by (key) (lockrun:recent_trouble{outcome="unlocked"})
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: an operator broke the lease'
           description: 'lockrun history --outcome unlocked {{ $labels.key }} tells who.'
 
       - alert: LockrunLeaseLost
-        expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome="lost"}[10m])) > 0
-            or sum by (key) (lockrun_runs_total{outcome="lost"} unless lockrun_runs_total{outcome="lost"} offset 10m) > 0
+        expr: count by (key) (lockrun:recent_trouble{outcome="lost"})
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: a run lost its lease and was stopped'
           description: 'What it was doing is half done. lockrun history --outcome lost {{ $labels.key }} tells which run, and why.'
 
       - alert: LockrunCrashed
-        expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome="crashed"}[10m])) > 0
-            or sum by (key) (lockrun_runs_total{outcome="crashed"} unless lockrun_runs_total{outcome="crashed"} offset 10m) > 0
+        expr: count by (key) (lockrun:recent_trouble{outcome="crashed"})
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: a run vanished without giving its lease back'
           description: 'Its host died, or lockrun was killed. lockrun history --outcome crashed {{ $labels.key }} tells where.'
 
       - alert: LockrunTakeover
+        # In a metrics file, a count that begins above 0 is news. Beside lockrun_held it is the history, which serve has just read.
         expr: |
-          sum by (key) (increase(lockrun_takeovers_total[10m])) > 0
-            or sum by (key) (lockrun_takeovers_total unless lockrun_takeovers_total offset 10m) > 0
+          sum by (key) (
+            lockrun_takeovers_total > min_over_time(lockrun_takeovers_total[10m])
+              or lockrun_takeovers_total > last_over_time(lockrun_takeovers_total[1d] offset 10m)
+              or lockrun_takeovers_total > 0 unless last_over_time(lockrun_takeovers_total[1d] offset 10m) unless lockrun_held
+          )
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: another run took over after a crash'
@@ -100,21 +124,18 @@ groups:
       - alert: LockrunFailed
         # A service that was handed over does not count: it is healthy and runs, although its last exit code is not 0.
         expr: |
-          (
-            sum by (key) (increase(lockrun_runs_total{outcome=~"failed|timeout|not-started"}[10m])) > 0
-              or sum by (key) (lockrun_runs_total{outcome=~"failed|timeout|not-started"}
-                   unless lockrun_runs_total{outcome=~"failed|timeout|not-started"} offset 10m) > 0
-          )
-            unless on (key) (lockrun_last_exit_code != 0 and lockrun_job_healthy == 1 and lockrun_held > 0)
+          count by (key) (lockrun:recent_trouble{outcome=~"failed|timeout|not-started"})
+            unless on (key) (
+              last_over_time(lockrun_last_exit_code[10m]) != 0
+                and last_over_time(lockrun_job_healthy[10m]) == 1 and last_over_time(lockrun_held[10m]) > 0
+            )
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: a run failed'
           description: 'lockrun history --outcome failed,timeout,not-started {{ $labels.key }} tells its exit code.'
 
       - alert: LockrunUnavailable
-        expr: |
-          sum by (key) (increase(lockrun_runs_total{outcome="unavailable"}[10m])) > 0
-            or sum by (key) (lockrun_runs_total{outcome="unavailable"} unless lockrun_runs_total{outcome="unavailable"} offset 10m) > 0
+        expr: count by (key) (lockrun:recent_trouble{outcome="unavailable"})
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: a run did not start because the store of leases did not answer'
@@ -122,7 +143,7 @@ groups:
 
       - alert: LockrunNoSuccess
         expr: |
-          time() - max by (key) (lockrun_last_success_timestamp_seconds)
+          time() - max by (key) (last_over_time(lockrun_last_success_timestamp_seconds[5m]))
             > on (key) group_left () lockrun:expected_interval_seconds
         labels: {severity: critical}
         annotations:
@@ -157,7 +178,8 @@ groups:
       - alert: LockrunReleaseFailed
         expr: |
           sum by (key) (increase(lockrun_release_failures_total[10m])) > 0
-            or sum by (key) (lockrun_release_failures_total unless lockrun_release_failures_total offset 10m) > 0
+            or sum by (key) (lockrun_release_failures_total > 0
+                 unless lockrun_release_failures_total <= last_over_time(lockrun_release_failures_total[1d] offset 10m))
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: a lease could not be given back'
@@ -173,7 +195,8 @@ groups:
       - alert: LockrunFallback
         expr: |
           sum by (key) (increase(lockrun_fallbacks_total[10m])) > 0
-            or sum by (key) (lockrun_fallbacks_total unless lockrun_fallbacks_total offset 10m) > 0
+            or sum by (key) (lockrun_fallbacks_total > 0
+                 unless lockrun_fallbacks_total <= last_over_time(lockrun_fallbacks_total[1d] offset 10m))
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: runs use the fallback store'

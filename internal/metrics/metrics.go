@@ -1,4 +1,5 @@
-// Package metrics derives lockrun's metrics from run records and lease states, and writes them in Prometheus' text format.
+// Package metrics defines lockrun's metrics (table.go) and writes them in Prometheus' text format (text.go). A Set derives them
+// from the records and states in a store. Totals add up what the runs of one host report.
 package metrics
 
 import (
@@ -20,6 +21,7 @@ type Set struct {
 // series holds the metrics of one job. There may be 100,000, so it is small.
 type series struct {
 	runs               [16]uint32 // in the order of backends.Outcomes
+	endedAt            [16]uint32 // of the last run with each outcome, in whole seconds
 	wait, hold         histogram
 	takeovers, blocked uint32
 	succeededAt        float64 // 0 if unknown, like all times here
@@ -43,7 +45,7 @@ func (s *Set) Begin() {
 }
 
 // Add counts a key and its news towards a job.
-func (s *Set) Add(name string, e *backends.Entry, news []survey.News, healthy bool) {
+func (s *Set) Add(name string, e *backends.Entry, news []survey.News, good bool) {
 	if s.jobs == nil {
 		s.jobs, s.crashed = map[string]*series{}, map[string][]int64{}
 	}
@@ -66,7 +68,7 @@ func (s *Set) Add(name string, e *backends.Entry, news []survey.News, healthy bo
 		job.remember(&e.Recent[i])
 	}
 	job.takeovers += s.takeovers(e)
-	job.gauges.add(e, healthy)
+	job.gauges.add(e, good)
 }
 
 // End drops the jobs that a complete reading did not find. It returns a copy to print while the next one goes on.
@@ -86,19 +88,23 @@ func (job *series) count(n survey.News) {
 	if i := slices.Index(backends.Outcomes, n.Outcome); i >= 0 {
 		job.runs[i]++
 	}
+	job.remember(n.Record)
 	if n.Correction {
 		return
 	}
 
-	job.remember(n.Record)
-	job.wait.observe(waitBounds, n.Waited)
+	job.wait.observe(waitTime, n.Waited)
 	if n.Token != 0 {
-		job.hold.observe(holdBounds, n.EndedAt.Sub(n.StartedAt))
+		job.hold.observe(holdTime, n.EndedAt.Sub(n.StartedAt))
 	}
 }
 
-// remember keeps the last success and the last exit code.
+// remember keeps when each outcome last occurred, and the last exit code.
 func (job *series) remember(r *backends.Record) {
+	if i := slices.Index(backends.Outcomes, r.Outcome); i >= 0 {
+		job.endedAt[i] = max(job.endedAt[i], uint32(max(r.EndedAt.Unix(), 0)))
+	}
+
 	ended := seconds(r.EndedAt)
 	if r.ExitCode != nil && ended > job.exitedAt {
 		job.exitCode, job.exitedAt = *r.ExitCode, ended
@@ -123,9 +129,9 @@ func (s *Set) takeovers(e *backends.Entry) uint32 {
 	return uint32(before - len(left))
 }
 
-func (g *gauges) add(e *backends.Entry, healthy bool) {
+func (g *gauges) add(e *backends.Entry, good bool) {
 	g.read = true
-	g.unhealthy = g.unhealthy || !healthy
+	g.unhealthy = g.unhealthy || !good
 	g.waiters += uint32(len(e.States[0].Queue))
 
 	for _, s := range e.States {
@@ -146,8 +152,8 @@ const together = 30 * time.Second
 // blocked reports whether a run was skipped because an earlier one still had the lease. If several hosts start the same
 // run, all but one are skipped as well, but nothing is lost.
 func blocked(r *backends.Record, e *backends.Entry) bool {
-	held := r.Outcome == backends.Skipped && strings.HasPrefix(r.Reason, "held by ")
-	if !held || strings.HasSuffix(r.Reason, backends.SameRun) || strings.HasSuffix(r.Reason, backends.MinimumHold) {
+	refused := r.Outcome == backends.Skipped && strings.HasPrefix(r.Reason, "held by ")
+	if !refused || strings.HasSuffix(r.Reason, backends.SameRun) || strings.HasSuffix(r.Reason, backends.MinimumHold) {
 		return false
 	}
 

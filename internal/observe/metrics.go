@@ -13,23 +13,12 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
+	"github.com/lockrun/lockrun/internal/metrics"
 )
 
-// Measures are what a run knows of itself beyond its record.
-type Measures struct {
-	Acquire       time.Duration // the last attempt to take the lease, without waiting; 0 if there was none
-	RenewFailures int
-	ReleaseFailed bool // the release was not answered, or found the lease gone
-	FellBack      bool
-	TookOver      bool
-
-	// DefaultStore is the path of the embedded store, if it has one. Without --metrics-file, the totals for
-	// --pushgateway are kept beside it.
-	DefaultStore string
-}
-
 // Measured adds a finished run to --metrics-file, and sends its key's totals to --pushgateway. Ended waits for that.
-func (o *Observers) Measured(rec backends.Record, m Measures) {
+// defaultStore is the path of the embedded store, or "". Without --metrics-file, the totals are kept beside it.
+func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultStore string) {
 	if o.cfg.MetricsFile == "" && o.cfg.Pushgateway == "" {
 		return
 	}
@@ -37,11 +26,11 @@ func (o *Observers) Measured(rec backends.Record, m Measures) {
 	o.measured = o.start(o.ctx, "the metrics", func(ctx context.Context) error {
 		var file totalsFile
 		err := bounded(ctx, func() (err error) {
-			file, err = o.totalsFile(m.DefaultStore)
+			file, err = o.totalsFile(defaultStore)
 			if err != nil {
 				return err
 			}
-			return file.update(ctx, func(t *totals) { t.count(rec, m) })
+			return file.update(ctx, func(t *metrics.Totals) { t.Count(rec, m) })
 		})
 		if err != nil {
 			return fmt.Errorf("cannot count this run: %w", err)
@@ -92,7 +81,7 @@ func push(ctx context.Context, gateway string, file totalsFile, rec backends.Rec
 	}
 
 	group := "/metrics/job/lockrun" + groupLabel("key", rec.Key) + groupLabel("instance", rec.Host)
-	r := request{method: http.MethodPut, contentType: "text/plain; version=0.0.4", body: t.text(keyLabel(rec.Key))}
+	r := request{method: http.MethodPut, contentType: "text/plain; version=0.0.4", body: t.TextOf(rec.Key)}
 	return r.send(ctx, gateway, group)
 }
 

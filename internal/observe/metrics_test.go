@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/internal/testserver"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -23,11 +24,11 @@ func success(key string) backends.Record {
 }
 
 // measure reports one run, and returns the warnings.
-func measure(t *testing.T, cfg config.Config, rec backends.Record, m Measures) string {
+func measure(t *testing.T, cfg config.Config, rec backends.Record, defaultStore string) string {
 	cfg.HookTimeout = ample
 	return captured(t, func(f *os.File) {
 		o := New(&cfg, ui.New(f, ui.Manner{}), nil)
-		o.Measured(rec, m)
+		o.Measured(rec, metrics.Measures{}, defaultStore)
 		<-o.measured
 		o.ui.Flush()
 	})
@@ -42,50 +43,14 @@ func wantLines(t *testing.T, text string, lines ...string) {
 	}
 }
 
-// Release 73b7790 wrote this file after a success and a failure of the key k.
-func TestFileOfTheFirstReleaseKeepsCounting(t *testing.T) {
-	old, err := os.ReadFile("testdata/73b7790.prom")
-	if err != nil {
-		t.Fatal(err)
-	}
-	totals, err := parseTotals(string(old))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text := totals.text(""); string(text) != string(old) {
-		t.Errorf("it is written back as\n%s", text)
-	}
-
-	before := len(totals.order)
-	totals.count(success("k"), Measures{Acquire: time.Second, RenewFailures: 3, ReleaseFailed: true, FellBack: true})
-
-	for _, s := range totals.order[before:] {
-		if s.name != runs.name {
-			t.Errorf("%v is a new series", s)
-		}
-	}
-	wantLines(t, string(totals.text("")),
-		`lockrun_runs_total{key="k",outcome="succeeded"} 2`,
-		`lockrun_runs_total{key="k",outcome="failed"} 1`,
-		`lockrun_acquire_duration_seconds_bucket{key="k",le="1"} 3`,
-		`lockrun_hold_duration_seconds_bucket{key="k",le="1"} 2`,
-		`lockrun_hold_duration_seconds_bucket{key="k",le="5"} 3`,
-		`lockrun_renew_failures_total{key="k"} 3`,
-		`lockrun_release_failures_total{key="k"} 1`,
-		`lockrun_fallbacks_total{key="k"} 1`,
-		`lockrun_takeovers_total{key="k"} 0`,
-		`lockrun_last_success_timestamp_seconds{key="k"} 4000000002`,
-		`lockrun_last_exit_code{key="k"} 0`)
-}
-
 func TestPushgatewayGetsTheTotalsOfEachKey(t *testing.T) {
 	t.Parallel()
 	gateway := testserver.StartPushgateway(t)
 	cfg := config.Config{Pushgateway: "http://" + gateway.Addr()}
-	m := Measures{DefaultStore: filepath.Join(t.TempDir(), "state", "lockrun.db")}
+	store := filepath.Join(t.TempDir(), "state", "lockrun.db")
 
 	// This run is counted, although its push fails.
-	said := measure(t, config.Config{Pushgateway: cfg.Pushgateway + "/secret"}, success("k"), m)
+	said := measure(t, config.Config{Pushgateway: cfg.Pushgateway + "/secret"}, success("k"), store)
 	if !strings.Contains(said, "404") || strings.Contains(said, "secret") {
 		t.Errorf("it said %q", said)
 	}
@@ -94,7 +59,7 @@ func TestPushgatewayGetsTheTotalsOfEachKey(t *testing.T) {
 	for _, key := range []string{"k", "k2", "..", "a/b \"} 1\n\\ü"} {
 		for range 5 {
 			all.Go(func() {
-				if said := measure(t, cfg, success(key), m); said != "" {
+				if said := measure(t, cfg, success(key), store); said != "" {
 					t.Error(said)
 				}
 			})

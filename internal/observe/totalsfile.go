@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/lockrun/lockrun/internal/metrics"
 )
 
 // maxTotalsSize is enough for more than ten thousand keys.
@@ -60,7 +62,7 @@ func isPlanted(path string) bool {
 func ownerOf(info os.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 
 // update changes the totals while no other run does.
-func (f totalsFile) update(ctx context.Context, change func(*totals)) error {
+func (f totalsFile) update(ctx context.Context, change func(*metrics.Totals)) error {
 	lock, err := f.lock("lock")
 	if err != nil {
 		return err
@@ -73,7 +75,7 @@ func (f totalsFile) update(ctx context.Context, change func(*totals)) error {
 	}
 
 	change(t)
-	text := t.text("")
+	text := t.Text()
 	switch {
 	case len(text) > maxTotalsSize:
 		return f.tooLarge()
@@ -117,10 +119,10 @@ func (f totalsFile) lock(suffix string) (*os.File, error) {
 	return file, nil
 }
 
-func (f totalsFile) read() (*totals, error) {
+func (f totalsFile) read() (*metrics.Totals, error) {
 	file, err := os.OpenFile(f.path, readOnly, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		return parseTotals("")
+		return metrics.ParseTotals("")
 	}
 	if err != nil {
 		return nil, err
@@ -135,7 +137,7 @@ func (f totalsFile) read() (*totals, error) {
 		return nil, f.tooLarge()
 	}
 
-	t, err := parseTotals(string(text))
+	t, err := metrics.ParseTotals(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("%s is damaged, or not lockrun's: %w; move it away, or name another file", f.path, err)
 	}

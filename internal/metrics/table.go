@@ -1,0 +1,101 @@
+package metrics
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Family is one metric. Its help and its buckets must not change: a collector refuses files that disagree on them, and some of
+// those were written by earlier releases.
+type Family struct {
+	Name       string
+	kind, help string
+	bounds     []float64 // of a histogram's buckets, in seconds
+}
+
+// The metrics. Set has those that follow from a store, and Totals those that a run knows of itself.
+var (
+	runs = &Family{Name: "lockrun_runs_total", kind: "counter",
+		help: "Runs by outcome, refused ones included."}
+	acquireTime = &Family{Name: "lockrun_acquire_duration_seconds", kind: "histogram",
+		help:   "Time from asking for the lease to the answer, without waiting for a held one.",
+		bounds: []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5}}
+	waitTime = &Family{Name: "lockrun_wait_duration_seconds", kind: "histogram",
+		help:   "Time that runs waited for a held lease.",
+		bounds: []float64{0, .1, 1, 5, 15, 60, 300, 900, 3600, 14400}}
+	holdTime = &Family{Name: "lockrun_hold_duration_seconds", kind: "histogram",
+		help:   "Time that leases were held, from the grant to the end of the run.",
+		bounds: []float64{.1, 1, 5, 15, 60, 300, 900, 1800, 3600, 7200, 14400, 43200, 86400}}
+	renewFailures = &Family{Name: "lockrun_renew_failures_total", kind: "counter",
+		help: "Renewals that were not answered, or refused."}
+	releaseFailures = &Family{Name: "lockrun_release_failures_total", kind: "counter",
+		help: "Releases that were not answered, or found the lease gone."}
+	takeovers = &Family{Name: "lockrun_takeovers_total", kind: "counter",
+		help: "Leases taken after the one before had ended without a release, as a crash leaves it."}
+	fallbacks = &Family{Name: "lockrun_fallbacks_total", kind: "counter",
+		help: "Runs under the lease of the fallback store, because the backend could not answer."}
+	blockedRuns = &Family{Name: "lockrun_blocked_total", kind: "counter",
+		help: "Runs skipped because an earlier run still had the lease."}
+	healthy = &Family{Name: "lockrun_job_healthy", kind: "gauge",
+		help: "0 if the job has failed, is late or is slow, and otherwise 1."}
+	lastSuccess = &Family{Name: "lockrun_last_success_timestamp_seconds", kind: "gauge",
+		help: "When the last successful run ended, by the clock of the backend."}
+	lastRun = &Family{Name: "lockrun_last_run_timestamp_seconds", kind: "gauge",
+		help: "When the last run with this outcome ended, by the store's clock."}
+	lastExitCode = &Family{Name: "lockrun_last_exit_code", kind: "gauge",
+		help: "Exit code of the last COMMAND that ended."}
+	held = &Family{Name: "lockrun_held", kind: "gauge",
+		help: "Slots of the key that are held now."}
+	expires = &Family{Name: "lockrun_expires_timestamp_seconds", kind: "gauge",
+		help: "When the first held lease expires unless it is renewed, by the store's clock."}
+	waiters = &Family{Name: "lockrun_waiters", kind: "gauge",
+		help: "Runs that are waiting for the lease."}
+)
+
+// Families lists all metrics, in the order in which they are written.
+var Families = []*Family{
+	runs, acquireTime, waitTime, holdTime, renewFailures, releaseFailures, takeovers, fallbacks, blockedRuns,
+	healthy, lastSuccess, lastRun, lastExitCode, held, expires, waiters,
+}
+
+// familyOf returns the metric of a sample's name, or nil if that is a newer lockrun's.
+func familyOf(sample string) *Family {
+	for _, f := range Families {
+		suffix, found := strings.CutPrefix(sample, f.Name)
+		if found && (suffix == "" || f.bounds != nil && slices.Contains([]string{"_bucket", "_sum", "_count"}, suffix)) {
+			return f
+		}
+	}
+	return nil
+}
+
+type histogram struct {
+	buckets [13]uint32 // cumulative, one for each bound
+	count   uint32
+	sum     float64
+}
+
+func (h *histogram) observe(f *Family, d time.Duration) {
+	v := max(d, 0).Seconds() // the clock may have been set back
+	h.sum += v
+	h.count++
+
+	for i, bound := range f.bounds {
+		if v <= bound {
+			h.buckets[i]++
+		}
+	}
+}
+
+// samples calls each with what follows the family's name, what follows the key's label, and the value.
+func (h *histogram) samples(f *Family, each func(suffix, label string, v float64)) {
+	for i, bound := range f.bounds {
+		each("_bucket", `,le="`+strconv.FormatFloat(bound, 'f', -1, 64)+`"`, float64(h.buckets[i]))
+	}
+
+	each("_bucket", `,le="+Inf"`, float64(h.count))
+	each("_sum", "", h.sum)
+	each("_count", "", float64(h.count))
+}

@@ -1,0 +1,86 @@
+package testscripts
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// The rules get what lockrun metrics prints while successes push failures out of a short history.
+func TestAlertsOnPrintedMetrics(t *testing.T) {
+	t.Parallel()
+	testserver.Need(t, "promtool")
+	h := example(t).with("LOCKRUN_HISTORY_KEEP=4")
+
+	var printed []string
+	runAndPrint := func(code int) {
+		h.lockrun(code, "--key", "k", "-c", fmt.Sprint("exit ", code))
+		printed = append(printed, h.lockrun(0, "metrics").stdout())
+	}
+
+	h.lockrun(1, "--key", "k", "-c", "exit 1")
+	h.lockrun(1, "--key", "k", "-c", "exit 1")
+	for _, code := range []int{1, 0, 0, 0} {
+		runAndPrint(code)
+	}
+	second := time.Now().Unix()
+	h.await("the next second", func() bool { return time.Now().Unix() > second })
+	runAndPrint(1) // it takes the place of the last old failure
+
+	for i, count := range []int{3, 3, 2, 1, 1} {
+		if want := fmt.Sprintf(`lockrun_runs_total{key="k",outcome="failed"} %d`, count); !strings.Contains(printed[i], want) {
+			t.Fatalf("print %d lacks %s", i, want)
+		}
+	}
+
+	// Each print stays for 15 minutes. The first one tells of its failures.
+	type object = map[string]any
+	failed := func(at string, samples ...object) object {
+		return object{"eval_time": at, "expr": `count(ALERTS{alertname="LockrunFailed"})`, "exp_samples": samples}
+	}
+	firing := object{"labels": "{}", "value": 1}
+
+	cases, err := json.Marshal(object{"rule_files": []string{filepath.Join(repo, rulesFile)}, "tests": []object{{
+		"interval": "1m", "input_series": seriesOf(printed, 15),
+		"promql_expr_test": []object{failed("2m", firing), failed("17m"), failed("32m"), failed("47m"), failed("62m", firing)},
+	}}})
+	check(t, err)
+	write(t, h.file("cases.yml"), cases, 0o644)
+
+	if out, err := exec.Command("promtool", "test", "rules", h.file("cases.yml")).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+// seriesOf turns prints of metrics into promtool's input, in which each is scraped so many times.
+func seriesOf(printed []string, scrapes int) (series []map[string]string) {
+	values := map[string][]string{}
+	for i, text := range printed {
+		for line := range strings.Lines(text) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if name == "#" {
+				continue
+			}
+
+			if values[name] == nil {
+				values[name] = strings.Fields(strings.Repeat("stale ", len(printed)))
+			}
+			values[name][i] = value
+		}
+	}
+
+	for name, each := range values {
+		var all strings.Builder
+		for _, value := range each {
+			all.WriteString(strings.Repeat(value+" ", scrapes))
+		}
+		series = append(series, map[string]string{"series": name, "values": strings.TrimSpace(all.String())})
+	}
+	return series
+}

@@ -32,8 +32,6 @@ func (f *filter) checkWrapped(j *job) {
 	const remedy = "put the whole line into lockrun's -c '...'"
 
 	switch sh := j.shell; {
-	case len(j.command+j.input) > maxCommand:
-		f.fail(j.line, "the command is too long for cron (at most %d bytes); move it into a script", maxCommand)
 	case sh.err != nil && j.input != "":
 		f.note(j.line, `%v; cron ends the command at the first %%, so write \%%`, sh.err)
 	case sh.err != nil:

@@ -15,6 +15,9 @@ import (
 // maxCommand is the longest command that Debian's cron takes. Other crons cut a longer one off.
 const maxCommand = 998
 
+// maxExpanded is the longest command with the values of its variables: twice what Linux takes in one argument.
+const maxExpanded = 256 << 10
+
 // Options says how a crontab is read and wrapped.
 type Options struct {
 	System  bool     // the lines have a user column

@@ -1,12 +1,14 @@
 package crontab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -104,7 +106,7 @@ func (f *filter) parseJob(number int, line string, vars map[string]string) *job 
 	case err != nil:
 		err = fmt.Errorf("%s %w", ui.Quoted(j.times), err)
 	default:
-		err = j.checkColumns()
+		err = cmp.Or(j.checkLength(), j.checkColumns())
 	}
 	if err != nil {
 		f.fail(number, "%v", err)
@@ -114,6 +116,24 @@ func (f *filter) parseJob(number int, line string, vars map[string]string) *job 
 	j.shell = readShell(unescape(j.command), vars, f.Program)
 	return j
 }
+
+// checkLength comes before the shell parser, which needs kilobytes of stack for each level of nesting.
+func (j *job) checkLength() error {
+	size := len(j.command) + len(j.input)
+	if size > maxCommand {
+		return fmt.Errorf("the command is too long for cron (%d bytes, at most %d); move it into a script", size, maxCommand)
+	}
+
+	for _, use := range variableUse().FindAllStringSubmatch(j.command, -1) {
+		size += len(j.vars[use[1]])
+	}
+	if size > maxExpanded {
+		return fmt.Errorf("the command is too long with its variables (%d bytes, at most %d); move them into a script", size, maxExpanded)
+	}
+	return nil
+}
+
+var variableUse = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{?(\w+)`) })
 
 // checkColumns finds a line that cron would not read as its author meant it.
 func (j *job) checkColumns() error {

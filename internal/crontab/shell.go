@@ -40,9 +40,13 @@ type shellLine struct {
 
 func (s shellLine) wrapped() bool { return len(s.calls) > 0 }
 
+// maxValues is how many bytes of variables are read for one line. They may be parsed in turn, as the line of sh -c.
+const maxValues = 4 << 10
+
 type shellReader struct {
 	shellLine
 	vars    map[string]string
+	spent   int    // of maxValues
 	lockrun string // its path, which may end in another name
 }
 
@@ -174,10 +178,22 @@ func (r *shellReader) text(parts []syntax.WordPart) (text string) {
 		case *syntax.DblQuoted:
 			text += r.text(p.Parts)
 		case *syntax.ParamExp:
-			text += cmp.Or(r.vars[p.Param.Value], unknown)
+			text += r.value(p.Param.Value)
 		default:
 			text += unknown
 		}
 	}
 	return text
+}
+
+// value returns a variable's value, as far as it is known and fits into maxValues.
+func (r *shellReader) value(name string) string {
+	value := r.vars[name]
+	if left := maxValues - r.spent; len(value) > left {
+		r.spent = maxValues
+		return value[:left] + unknown
+	}
+
+	r.spent += len(value)
+	return cmp.Or(value, unknown)
 }

@@ -60,6 +60,13 @@ func holdReadLock(path string) {
 	}
 }
 
+// hasProofs reports whether the kernel has such locks. Before the file exists, the system is all there is to go by.
+func (s *Store) hasProofs() bool {
+	mu.Lock()
+	defer mu.Unlock()
+	return canLock(pins[s.path].file)
+}
+
 // anyHolder reports whether any holder is alive.
 func (s *Store) anyHolder() bool {
 	mu.Lock()

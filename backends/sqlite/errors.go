@@ -47,7 +47,7 @@ func (s *Store) explain(err error) error {
 		e.Remedy, e.Permanent = limit, false
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
 		e.Err, e.Permanent = backends.InWords("another process keeps the database locked", err), false
-		e.Remedy = "fuser -v " + s.path + " lists the processes that have it open"
+		e.Remedy = listUsers + s.path + " lists the processes that have it open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if there is enough, see the kernel's log for the disk", false
 	case c == codeError, c == codeCorrupt, c == codeNotADB:

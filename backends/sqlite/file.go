@@ -71,7 +71,7 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 		return a, err
 	case <-time.After(200 * time.Millisecond):
 		return answer{}, &backends.Error{Err: backends.InWords("the file did not answer in time", ctx.Err()),
-			Remedy: "check the kernel's log for disk errors, and run fuser -v " + s.path}
+			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path}
 	}
 }
 

@@ -1,12 +1,38 @@
 package sqlite
 
 import (
+	"errors"
+	"io/fs"
 	"os"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-const hasProofs = true
+// listUsers is the command that lists the processes that have a file open.
+const listUsers = "fuser -v "
+
+// namespaceOffset returns how far this process's boot clock is ahead of the host's.
+var namespaceOffset = sync.OnceValues(func() (_ time.Duration, known bool) {
+	if !boottime.CountsSuspend() {
+		return 0, false
+	}
+
+	offsets, err := os.ReadFile("/proc/self/timens_offsets")
+	if errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Stat("/proc/self/") // if that is there, the kernel has no time namespaces
+		return 0, err == nil
+	}
+	return bootOffset(string(offsets))
+})
+
+// canLock is false in a sandbox that refuses locks of open files.
+func canLock(f *os.File) bool {
+	return f == nil || unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &unix.Flock_t{Type: unix.F_RDLCK}) == nil
+}
 
 // lock locks n bytes for as long as anybody has this open file.
 func lock(f *os.File, at, n int64) error {

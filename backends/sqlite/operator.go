@@ -57,7 +57,7 @@ func (s *Store) value(ctx context.Context, text string) (string, error) {
 func (s *Store) checkSpace() error {
 	var st unix.Statfs_t
 	err := unix.Statfs(filepath.Dir(s.file()), &st)
-	if err == nil && uint64(st.Bavail)*uint64(st.Bsize) < 16<<20 {
+	if err == nil && !hasRoom(st.Bavail, st.Bsize) {
 		return unix.ENOSPC
 	}
 	return nil
@@ -102,7 +102,7 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 
 func (s *Store) checkDeadHolders() backends.Check {
 	check := backends.Checked(s, "dead holders", "the next run notices them at once", nil)
-	if !hasProofs {
+	if !s.hasProofs() {
 		check.Cause = "on this system their leases last until they expire"
 		check.Remedy = "keep --ttl short"
 	}

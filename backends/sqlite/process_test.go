@@ -17,6 +17,7 @@ import (
 )
 
 // helper makes the test binary one run of lockrun: PATH KEY, and "hold" if it keeps the lease until it is killed.
+// With "inspect" it only reads.
 const helper = "LOCKRUN_SQLITE_TEST"
 
 func TestMain(m *testing.M) {
@@ -26,7 +27,21 @@ func TestMain(m *testing.M) {
 	syscall.Umask(0o077) // the least friendly one
 	fmt.Println("ready")
 	_, _ = io.Copy(io.Discard, os.Stdin)
+	if os.Args[3] == "inspect" {
+		fmt.Println(inspect(os.Args[1]))
+		return
+	}
 	fmt.Println(play(os.Args[1], os.Args[2], os.Args[3] == "hold"))
+}
+
+// inspect returns the error of a read, and what doctor says about dead holders.
+func inspect(path string) string {
+	s := &Store{path: path, turn: make(chan struct{}, 1)}
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+
+	_, _, err := s.Load(ctx)
+	return fmt.Sprint(err, "; ", s.checkDeadHolders().Cause)
 }
 
 func play(path, key string, hold bool) string {
@@ -77,10 +92,18 @@ func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
 		t.Fatal(err)
 	}
 	defer self.Close()
-	p.ExtraFiles, p.Env, p.SysProcAttr = []*os.File{self}, append(os.Environ(), helper+"=1"), &syscall.SysProcAttr{Credential: who}
+	p.ExtraFiles, p.SysProcAttr = []*os.File{self}, &syscall.SysProcAttr{Credential: who}
+	p.start(t, p.Start)
+	return p
+}
+
+// start returns when the helper waits for its turn.
+func (p *proc) start(t *testing.T, launch func() error) {
+	t.Helper()
+	p.Env = append(os.Environ(), helper+"=1")
 	in, err1 := p.StdinPipe()
 	out, err2 := p.StdoutPipe()
-	if err := errors.Join(err1, err2, p.Start()); err != nil {
+	if err := errors.Join(err1, err2, launch()); err != nil {
 		t.Fatal(err)
 	}
 	p.in, p.out = in, bufio.NewScanner(out)
@@ -88,7 +111,6 @@ func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
 	if line := p.line(); line != "ready" {
 		t.Fatalf("the helper says %q", line)
 	}
-	return p
 }
 
 func (p *proc) line() string { p.out.Scan(); return p.out.Text() }

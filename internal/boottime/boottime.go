@@ -9,8 +9,11 @@ import (
 )
 
 // Now is the time since the host was started. It may be called at any time and by any goroutine, and costs one system
-// call. Where the system has no clock that counts suspend (FreeBSD), time spent suspended is missing.
+// call. Time spent suspended is missing unless CountsSuspend.
 func Now() time.Duration { return now() }
+
+// CountsSuspend is false on FreeBSD, and in a sandbox that refuses Linux's boot clock.
+func CountsSuspend() bool { return countsSuspend() }
 
 // BootID is a random name of this boot: two readings differ if and only if the host was restarted in between. It is
 // empty where the system has none.

@@ -7,12 +7,25 @@ import (
 	"unsafe"
 )
 
-const clockBoottime = 7
+const clockMonotonic, clockBoottime = 1, 7
 
 func now() time.Duration {
+	t, ok := read(clockBoottime)
+	if !ok {
+		t, _ = read(clockMonotonic) // or no deadline would ever come
+	}
+	return t
+}
+
+func countsSuspend() bool {
+	_, ok := read(clockBoottime)
+	return ok
+}
+
+func read(clock uintptr) (time.Duration, bool) {
 	var ts syscall.Timespec
-	syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&ts)), 0)
-	return time.Duration(ts.Nano())
+	_, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clock, uintptr(unsafe.Pointer(&ts)), 0)
+	return time.Duration(ts.Nano()), errno == 0
 }
 
 func readBootID() string {

@@ -1,4 +1,4 @@
-//go:build unix && !linux
+//go:build unix && !linux && !darwin
 
 package boottime
 
@@ -10,11 +10,10 @@ import (
 
 func now() time.Duration {
 	var ts unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) // it counts sleep on macOS
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts)
 	return time.Duration(ts.Nano())
 }
 
-func readBootID() string {
-	id, _ := unix.Sysctl("kern.bootsessionuuid") // macOS has it
-	return id
-}
+func countsSuspend() bool { return false }
+
+func readBootID() string { return "" }

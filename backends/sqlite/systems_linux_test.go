@@ -1,0 +1,108 @@
+package sqlite
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testserver/seccomp"
+)
+
+func TestNetworksOfOtherSystems(t *testing.T) {
+	for fsType, want := range map[string]string{
+		"nfs": "NFS", "smbfs": "SMB", "fusefs.sshfs": "FUSE", "macfuse": "FUSE",
+		"apfs": "", "zfs": "", "ufs": "", "nullfs": "", "tmpfs": "",
+	} {
+		if got := networkNamed(fsType); got != want {
+			t.Errorf("%s is %q, want %q", fsType, got, want)
+		}
+	}
+}
+
+func TestRoomOnEachSystem(t *testing.T) {
+	if hasRoom(int64(-5000), uint64(4096)) {
+		t.Error("FreeBSD's overfull disk has room")
+	}
+	if hasRoom(uint64(100), uint32(4096)) || !hasRoom(uint64(1<<62), uint32(4096)) {
+		t.Error("the free space is misjudged")
+	}
+}
+
+func TestBootOffset(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"monotonic           5         0\nboottime         1000         7\n": 1000*time.Second + 7,
+		"monotonic           0         0\nboottime           -2 500000000\n": -1500 * time.Millisecond,
+		"1 5 0\n7 60 0\n": time.Minute,
+	} {
+		if got, found := bootOffset(text); !found || got != want {
+			t.Errorf("%q: got %v, %v", text, got, found)
+		}
+	}
+}
+
+// startVia starts a helper for the key k, with these words before it.
+func startVia(t *testing.T, refusals []seccomp.Refusal, path, mode string, words ...string) *proc {
+	t.Helper()
+	exe, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	p := &proc{Cmd: exec.Command("env", append(words, exe, path, "k", mode)...)}
+	p.start(t, func() error { return seccomp.Do(refusals, p.Start) })
+	return p
+}
+
+// A time namespace moves the boot clock and keeps the boot id. The lease lasts an hour.
+func TestTimeNamespace(t *testing.T) {
+	ahead := func(d time.Duration) []string {
+		return []string{"unshare", "--user", "--map-root-user", "--time", fmt.Sprint("--boottime=", int(d.Seconds()))}
+	}
+	if out, err := exec.Command("env", append(ahead(time.Hour), "true")...).CombinedOutput(); err != nil {
+		t.Skipf("no time namespace can be made here: %s", out)
+	}
+
+	for name, c := range map[string]struct{ holder, other []string }{
+		"the second run is ahead": {nil, ahead(24 * time.Hour)},
+		"the holder is behind":    {ahead(time.Hour), ahead(24 * time.Hour)},
+		"the holder is ahead":     {ahead(24 * time.Hour), nil},
+	} {
+		path := file(t)
+		if line := startVia(t, nil, path, "hold", c.holder...).run(); line != "held" {
+			t.Fatalf("%s: the holder says %q", name, line)
+		}
+
+		if line := startVia(t, nil, path, "", c.other...).run(); line != "skipped" {
+			t.Errorf("%s: beside the holder, a run says %q", name, line)
+		}
+
+		_, now, err := opened(t, path, backends.Options{}).Load(t.Context())
+		if off := time.Until(now); err != nil || off.Abs() > time.Minute {
+			t.Errorf("%s: outside, the store's clock is off by %v: %v", name, off, err)
+		}
+	}
+}
+
+// On macOS, and in some sandboxes, there is a boot id but no proof of life. The store's clock is never set there.
+func TestWithoutProofs(t *testing.T) {
+	path := file(t)
+	if line := startVia(t, seccomp.FileLocks, path, "hold").run(); line != "held" {
+		t.Fatalf("the holder says %q", line)
+	}
+	if line := startVia(t, seccomp.FileLocks, path, "").run(); line != "skipped" {
+		t.Errorf("beside the holder, a run says %q", line)
+	}
+
+	sql(t, path, "BEGIN IMMEDIATE")
+	said := startVia(t, seccomp.FileLocks, path, "inspect").run()
+	if !strings.HasPrefix(said, "<nil>") {
+		t.Errorf("a read waits for a writer: %s", said)
+	}
+	if !strings.Contains(said, "last until they expire") {
+		t.Errorf("doctor says %s", said)
+	}
+}

@@ -23,7 +23,7 @@ var bareSteps = []struct {
 	{"", "status k", 1, "free"},
 	{"", "history --json k", 0, `"outcome":"succeeded"`},
 	{"", "doctor", 0, "/proc is not mounted"},
-	{"", "--key k --hook succeeded=true JOB", 0, "the hook for succeeded: it cannot be started"},
+	{"", "--key k --hook succeeded=true JOB", 0, "the hook for succeeded: cannot execute /bin/sh"},
 	{"", "--key s --schedule @yearly JOB", 0, jobRan},
 	{"", "--key s --schedule @yearly JOB", 76, "^$|which is done"},
 	{"TZ=Europe/Berlin", "--key z --schedule @yearly JOB", 0, jobRan},

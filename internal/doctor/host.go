@@ -1,18 +1,18 @@
 package doctor
 
 import (
-	"runtime"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // checkHost reports what this system can and cannot protect a job from.
 func (e *Exam) checkHost() {
-	e.checkSuspend(runtime.GOOS)
+	e.checkSuspend(boottime.CountsSuspend())
 	e.checkNTP(kernelClock())
-	missing := supervise.Unprotected()
+	missing := append(supervise.Unprotected(), supervise.TryGuard()...)
 	for _, m := range missing {
 		e.pass("host", "supervision", m.What, m.Remedy)
 	}
@@ -21,8 +21,8 @@ func (e *Exam) checkHost() {
 	}
 }
 
-func (e *Exam) checkSuspend(system string) {
-	if system == "linux" || system == "darwin" {
+func (e *Exam) checkSuspend(counted bool) {
+	if counted {
 		e.pass("host", "clock", "lease timers keep running during suspend", "")
 	} else {
 		e.pass("host", "clock", "lease timers may stop during suspend", "do not suspend this host while a job runs")

@@ -12,8 +12,8 @@ func TestHostClockFindings(t *testing.T) {
 	e.checkNTP(false, 0, errors.New("EPERM"))
 	e.checkNTP(true, 12*time.Millisecond, nil)
 	e.checkNTP(false, 0, nil)
-	e.checkSuspend("freebsd")
-	e.checkSuspend("linux")
+	e.checkSuspend(false)
+	e.checkSuspend(true)
 	for i, want := range []string{
 		"whether NTP sets this host's clock: EPERM []", "clock within 12ms []", "not synchronised [run chrony",
 		"may stop during suspend [do not suspend", "keep running during suspend []",

@@ -14,7 +14,7 @@ import (
 const (
 	highestPriority = -20
 
-	// groupPatience is how long a killed group is waited for without /proc. Zombies that nobody reaps count as its
+	// groupPatience is how long a killed group is waited for if /proc does not show it. Zombies that nobody reaps count as its
 	// members, so it may never end.
 	groupPatience = 250 * time.Millisecond
 )
@@ -22,11 +22,19 @@ const (
 // SeesProcesses reports whether processes can be found outside the command's group.
 func SeesProcesses() bool { return hasProc && proctable.Available() }
 
+// Mark returns the variable that the processes of this owner's job inherit; "" if there is no owner.
+func Mark(owner string) string {
+	if owner == "" {
+		return ""
+	}
+	return "LOCKRUN_OWNER=" + owner
+}
+
 // job is the job's processes, as far as the guard knows them.
 type job struct {
 	Assignment
-	orphaned bool                // lockrun has died
-	members  []proctable.Process // as of the last scan
+	orphaned bool // lockrun has died
+	family   proctable.Family
 	struckAt time.Duration
 }
 
@@ -41,18 +49,10 @@ func (j *job) scanFor(variable string) {
 	}
 
 	self := syscall.Getpid()
-	known := make(map[int]time.Duration, len(j.members))
-	for _, p := range j.members {
-		known[p.PID] = p.Start
-	}
-
-	j.members = proctable.Trees(func(p proctable.Process) bool {
-		start, seen := known[p.PID]
+	j.family.Scan(func(p proctable.Process) bool {
 		switch {
 		case p.PID == 1, p.PID == self, p.PID == j.Lockrun:
 			return false
-		case seen && start == p.Start:
-			return true
 		case j.Command != 0 && (p.PID == j.Command || p.Group == j.Command):
 			return true
 		case !j.orphaned && p.Parent == j.Lockrun && p.Group != j.LockrunGroup: // an orphan that lockrun adopted
@@ -91,17 +91,14 @@ func (j *job) killRest() bool {
 	if j.Command != 0 && syscall.Kill(-j.Command, syscall.SIGKILL) == syscall.ESRCH {
 		j.Command = 0
 	}
+	groupLeft := j.Command != 0 && boottime.Now() < j.struckAt+groupPatience
 	if !SeesProcesses() {
-		return j.Command != 0 && boottime.Now() < j.struckAt+groupPatience
+		return groupLeft
 	}
 
-	variable := ""
-	if j.Owner != "" {
-		variable = "LOCKRUN_OWNER=" + j.Owner
-	}
-	j.scanFor(variable)
+	j.scanFor(Mark(j.Owner))
 	j.signal(syscall.SIGKILL)
-	return len(j.members) > 0
+	return len(j.family.Members) > 0 || groupLeft && proctable.Hides()
 }
 
 func (j *job) signal(sig syscall.Signal) {
@@ -109,7 +106,7 @@ func (j *job) signal(sig syscall.Signal) {
 		syscall.Kill(-j.Command, sig)
 	}
 
-	for _, p := range j.members {
+	for _, p := range j.family.Members {
 		if !isGuard(p) {
 			p.Signal(sig)
 		}
@@ -135,7 +132,7 @@ func (j *job) returnTerminal() {
 	}
 
 	inGroup := func(p proctable.Process) bool { return p.Group == group }
-	if group == j.Command || slices.ContainsFunc(j.members, inGroup) || syscall.Kill(-group, 0) == syscall.ESRCH {
+	if group == j.Command || slices.ContainsFunc(j.family.Members, inGroup) || syscall.Kill(-group, 0) == syscall.ESRCH {
 		SetForeground(tty, j.LockrunGroup)
 	}
 }

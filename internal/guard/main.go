@@ -49,9 +49,6 @@ func isFor(name string, env []string) bool {
 // SignalSet has bit N-1 for signal N.
 type SignalSet uint64
 
-// LastSignal is the highest signal that a SignalSet can hold.
-const LastSignal = syscall.Signal(64)
-
 // Has reports whether sig is in the set.
 func (s SignalSet) Has(sig syscall.Signal) bool { return s&(1<<(sig-1)) != 0 }
 

@@ -25,7 +25,7 @@ const (
 	orders       // so many bytes of orders follow
 	Deadline     // the job must be dead by this time of the boot clock
 	Scan         // look for the job's processes now
-	CommandEnded // the command was reaped, so its pid may be reused
+	CommandEnded // the command was reaped, and lockrun does not watch its group, so that number may be reused
 	StandDown    // exit without killing anything
 )
 

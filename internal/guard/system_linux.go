@@ -10,6 +10,9 @@ import (
 
 // These are raw system calls, because x/sys/unix and os/signal import strings and os.
 
+// LastSignal is the highest signal that this package's functions take.
+const LastSignal = syscall.Signal(64)
+
 const (
 	hasProc = true
 

@@ -15,6 +15,9 @@ import (
 
 const hasProc = false
 
+// LastSignal is the highest signal that this package's functions take. On macOS, signal.Ignored panics above it.
+const LastSignal = syscall.Signal(31)
+
 func ignore(sig syscall.Signal) { signal.Ignore(sig) }
 
 // Reset gives a signal its default action in the next program: exec resets the signals that are caught.

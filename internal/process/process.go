@@ -7,11 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"runtime"
-	"strconv"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -29,10 +24,7 @@ type Helper struct {
 // Start runs this program with the arguments, environment, stderr and attributes of cmd, and sends it the orders. Do not read
 // answer until Answered is closed. If the helper dies, answer keeps its value.
 func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
-	cmd.Path = "/proc/self/exe" // works even if an upgrade has replaced the file
-	if runtime.GOOS != "linux" {
-		cmd.Path, cmd.Err = os.Executable()
-	}
+	cmd.Path, cmd.Err = Executable()
 	stdin, inErr := cmd.StdinPipe()
 	stdout, outErr := cmd.StdoutPipe()
 	cmd.Err = cmp.Or(cmd.Err, inErr, outErr) // Start returns it, and closes the pipes
@@ -70,24 +62,4 @@ func Orders() *json.Decoder {
 func Answer(v any) {
 	text, _ := json.Marshal(v)
 	_ = ui.WriteRaw(1, string(text)+"\n")
-}
-
-// Detach replaces stdin, stdout and stderr with /dev/null, so that their readers do not wait for this process.
-func Detach() {
-	if null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0); err == nil {
-		defer null.Close()
-		for fd := range 3 {
-			_ = unix.Dup2(int(null.Fd()), fd)
-		}
-	}
-}
-
-// HideFiles keeps inherited descriptors from our children, which would otherwise hold the caller's lock files and pipes open.
-func HideFiles() {
-	open, _ := os.ReadDir("/dev/fd")
-	for _, e := range open {
-		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > 2 {
-			syscall.CloseOnExec(fd)
-		}
-	}
 }

@@ -42,7 +42,7 @@ type Script struct {
 func Follow(pid int, start string) *Script {
 	s := &Script{pid: pid, members: map[int]proctable.Process{}, lookedAt: boottime.Now()}
 
-	if p, ok := proctable.Read(pid); ok && p.Start.String() == start {
+	if p, ok := proctable.Read(pid); ok && (p.Hidden || p.Start.String() == start) {
 		s.session = p.Session
 		s.add(p)
 	}
@@ -64,7 +64,7 @@ func (s *Script) Working() bool {
 	var bereaved []int // groups in which a member has died
 	for _, old := range known {
 		p, ok := proctable.Read(old.PID)
-		if ok && p.Start == old.Start {
+		if ok && p.Is(old) {
 			s.add(p)
 		}
 		if !old.Lives() { // checked last, because it may have died while its children were read

@@ -19,6 +19,9 @@ type Process struct {
 
 	Start time.Duration // since the boot, in whole ticks; it tells processes with the same pid apart
 	Dead  bool          // it has exited, but was not reaped yet
+
+	// Hidden means that /proc does not show it; see Hides. Start is unknown, and Parent is known only in a list.
+	Hidden bool
 }
 
 // Tick is the resolution of Process.Start.
@@ -47,7 +50,7 @@ func Read(pid int) (Process, bool) {
 		fields[i], rest = cut(rest, ' ')
 	}
 	if len(fields[start]) == 0 {
-		return Process{}, false
+		return readHidden(pid)
 	}
 
 	// The state is that of the main thread, which may be a zombie while other threads run.
@@ -65,62 +68,91 @@ func Read(pid int) (Process, bool) {
 }
 
 // Living returns all processes that have not exited.
-func Living() []Process {
-	return slices.DeleteFunc(all(), func(p Process) bool { return p.Dead })
+func Living() []Process { return living(all(nil)) }
+
+func living(table []Process) []Process {
+	return slices.DeleteFunc(table, func(p Process) bool { return p.Dead })
 }
 
-func all() []Process {
+// InGroup returns the members of a process group, including the dead.
+func InGroup(group int) []Process {
+	return slices.DeleteFunc(all(nil), func(p Process) bool { return p.Group != group })
+}
+
+// all returns every process that can be found. A hidden one is found if it is known, or its parent is not hidden.
+func all(known []Process) []Process {
 	if !Available() {
 		return nil
 	}
 
 	names := readDir("/proc")
-	list := make([]Process, 0, len(names))
+	table := make([]Process, 0, len(names))
 	for _, name := range names {
 		if name[0] < '1' || name[0] > '9' {
 			continue
 		}
 		if p, ok := Read(number([]byte(name))); ok {
-			list = append(list, p)
+			table = append(table, p)
 		}
 	}
-	return list
+
+	if Hides() {
+		return withHidden(table, known)
+	}
+	return table
 }
 
-// Trees returns the living processes for which isRoot is true, and their descendants.
-func Trees(isRoot func(Process) bool) []Process {
-	var members []Process
-	found := map[int]bool{}
-
-	others := slices.DeleteFunc(Living(), func(p Process) bool {
-		if isRoot(p) {
-			members = append(members, p)
-			found[p.PID] = true
-		}
-		return found[p.PID]
-	})
-
-	for before := 0; before < len(members); {
-		before = len(members)
-		for _, p := range others {
-			if found[p.Parent] && !found[p.PID] {
-				members = append(members, p)
-				found[p.PID] = true
-			}
+func withHidden(table, known []Process) []Process {
+	parents := map[int]int{} // by pid; 0: unknown
+	for _, p := range known {
+		parents[p.PID] = 0
+	}
+	for _, p := range table {
+		children, _ := listedChildren(p.PID)
+		for _, child := range children {
+			parents[child] = p.PID
 		}
 	}
-	return members
+
+	for i, p := range table {
+		if p.Hidden { // hidepid=1 lists it
+			table[i].Parent = parents[p.PID]
+		}
+		delete(parents, p.PID)
+	}
+
+	for pid, parent := range parents {
+		if p, ok := Read(pid); ok {
+			p.Parent = parent
+			table = append(table, p)
+		}
+	}
+	return table
 }
 
 // childrenFile lists the children of a thread. Kernels without CONFIG_PROC_CHILDREN lack it.
 var childrenFile = "children"
 
 // Children returns the pids of a process's children, including the dead.
-func Children(pid int) (children []int) {
+func Children(pid int) []int {
+	children, ok := listedChildren(pid)
+	if ok {
+		return children
+	}
+
+	for _, p := range all(nil) {
+		if p.Parent == pid {
+			children = append(children, p.PID)
+		}
+	}
+	return children
+}
+
+func listedChildren(pid int) (children []int, ok bool) {
 	for _, thread := range readDir(pathOf(pid, "task")) {
 		list, err := readFile(pathOf(pid, "task/"+thread+"/"+childrenFile), nil)
 		if err != nil {
-			return scanForChildren(pid)
+			return nil, false
 		}
 
 		for len(list) > 0 {
@@ -129,22 +161,21 @@ func Children(pid int) (children []int) {
 			children = append(children, number(child))
 		}
 	}
-	return children
+	return children, true
 }
 
-func scanForChildren(pid int) (children []int) {
-	for _, p := range all() {
-		if p.Parent == pid {
-			children = append(children, p.PID)
-		}
+// Is reports whether two readings are of one process, and not of two with the same pid.
+func (p Process) Is(other Process) bool {
+	if p.Hidden || other.Hidden {
+		return p.PID == other.PID && p.Group == other.Group && p.Session == other.Session
 	}
-	return children
+	return p.PID == other.PID && p.Start == other.Start
 }
 
 // Lives reports whether this very process has not exited yet.
 func (p Process) Lives() bool {
 	now, ok := Read(p.PID)
-	return ok && !now.Dead && now.Start == p.Start
+	return ok && !now.Dead && now.Is(p)
 }
 
 // Signal checks first that the pid has not been reused.

@@ -70,3 +70,47 @@ func TestChildrenWithAndWithoutTheKernelsList(t *testing.T) {
 		}
 	}
 }
+
+func TestMountsThatHide(t *testing.T) {
+	const plain = "proc /proc proc rw,relatime 0 0\n"
+	with := func(options string) string { return "proc /proc proc rw," + options + " 0 0\n" }
+
+	for mounts, want := range map[string]bool{
+		plain:                             false,
+		with("hidepid=2"):                 true,
+		with("hidepid=noaccess"):          true,
+		with("gid=7,hidepid=invisible"):   true,
+		with("gid=26,hidepid=invisible"):  false,
+		with("gid=26,hidepid=ptraceable"): true,
+		plain + with("hidepid=2"):         true,
+		with("hidepid=2") + plain:         false,
+
+		plain + "proc /srv/jail/proc proc rw,hidepid=2 0 0\n": false,
+	} {
+		if got := hidesFrom([]byte(mounts), []int{26, 1000}); got != want {
+			t.Errorf("%q hides: %v", mounts, got)
+		}
+	}
+}
+
+func TestHiddenProcessIsKnownUntilItDies(t *testing.T) {
+	shown := startChild(t)
+	hidden, ok := readHidden(shown.PID)
+	if !ok || hidden.Dead || !hidden.Is(shown) {
+		t.Fatalf("%+v was read as %+v", shown, hidden)
+	}
+
+	other := hidden
+	other.Group++
+	if err := other.Signal(syscall.SIGKILL); err != syscall.ESRCH {
+		t.Errorf("a signal to an earlier process with this pid: %v", err)
+	}
+
+	hidden.Signal(syscall.SIGKILL)
+	for shown.Lives() {
+		time.Sleep(time.Millisecond)
+	}
+	if zombie, _ := readHidden(shown.PID); !zombie.Dead {
+		t.Errorf("a zombie was read as %+v", zombie)
+	}
+}

@@ -4,7 +4,14 @@ package supervise
 
 import "syscall"
 
-// childAttr has the kernel kill the command, though not what it started, when lockrun dies.
+// childAttr has the kernel kill the command, though not what it started, when lockrun dies. Asking a kernel that
+// refuses that would fail the start.
 func childAttr() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	attr := &syscall.SysProcAttr{Setpgid: true}
+	if allowsDeathSignal() {
+		attr.Pdeathsig = syscall.SIGKILL
+	}
+	return attr
 }
+
+func hasDeathSignal() bool { return childAttr().Pdeathsig != 0 }

@@ -5,3 +5,5 @@ package supervise
 import "syscall"
 
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+
+func hasDeathSignal() bool { return false }

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/internal/guard"
 	"github.com/lockrun/lockrun/internal/proctable"
 )
 
@@ -16,31 +17,54 @@ func (t *Tree) descendants() []proctable.Process {
 		return nil
 	}
 
-	// Children in lockrun's own group were started by lockrun, or before it; they are not part of the job.
-	return proctable.Trees(func(p proctable.Process) bool {
-		return p.Parent == t.self && p.Group != t.ownGroup && p.PID != t.guard.pid
+	mark := guard.Mark(t.job.Owner)
+	t.family.Scan(func(p proctable.Process) bool {
+		return t.isRoot(p) || !adopts() && mark != "" && t.isStray(p, mark)
 	})
+	return t.family.Members
 }
 
-// countLeft counts the descendants that outlive the command. We are a subreaper, so without children we have no
-// descendants. A scan of /proc alone could miss a process that forks and exits during the scan.
+func (t *Tree) isRoot(p proctable.Process) bool {
+	// Children in lockrun's own group were started by lockrun, or before it; they are not part of the job.
+	if p.Parent == t.self {
+		return p.Group != t.ownGroup && p.PID != t.guard.pid
+	}
+	return t.pid != 0 && p.Group == t.pid && t.signalsWholeGroup() // init may be in group 0
+}
+
+// isStray recognises an orphan of the job that init has adopted. A hook has the mark too, but still descends from lockrun.
+func (t *Tree) isStray(p proctable.Process, mark string) bool {
+	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(mark) {
+		return false
+	}
+
+	for found := true; found && p.PID != t.self; {
+		p, found = proctable.Read(p.Parent)
+	}
+	return p.PID != t.self
+}
+
+// countLeft counts the descendants that outlive the command. A subreaper without children has no descendants. That is
+// safer than a scan of /proc, which could miss a process that forks and exits during the scan.
 func (t *Tree) countLeft() int {
-	if !t.seesProcesses {
+	orphans := t.orphans()
+	t.groupEnded = t.groupEnded || !groupLives(t.pid)
+
+	switch {
+	case !t.seesProcesses:
 		return t.countBlind()
-	}
-	if len(t.orphans()) == 0 {
+	case len(orphans) > 0 || t.signalsWholeGroup():
+		return max(1, len(t.descendants()))
+	case adopts():
 		return 0
+	case len(t.descendants()) == 0:
+		return len(t.descendants()) // the first scan may have missed the child of one that exited
 	}
-	return max(1, len(t.descendants()))
+	return len(t.family.Members)
 }
 
 // countBlind works without /proc, and counts only to one.
 func (t *Tree) countBlind() int {
-	for pid := 1; pid > 0; {
-		pid, _ = wait4(-t.pid, nil, unix.WNOHANG)
-	}
-
-	t.groupEnded = t.groupEnded || unix.Kill(-t.pid, 0) == unix.ESRCH
 	if !t.groupEnded {
 		return 1
 	}
@@ -54,12 +78,19 @@ func (t *Tree) countBlind() int {
 	return 0
 }
 
+// watchesGroup reports whether lockrun may fail to find a member of the command's group, and so has to poll the group.
+func (t *Tree) watchesGroup() bool { return !t.seesProcesses || !adopts() || proctable.Hides() }
+
 // signalsWholeGroup reports whether the command's group is signalled by its number. That number may be reused once the
-// command is reaped and the group is empty, so members are then signalled one by one if they can be found.
-func (t *Tree) signalsWholeGroup() bool { return !t.ended || !t.seesProcesses && !t.groupEnded }
+// command is reaped and the group is empty, so members are then signalled one by one if all can be found.
+func (t *Tree) signalsWholeGroup() bool { return !t.ended || !t.groupEnded && t.watchesGroup() }
 
 // signalGroup signals the command's group, or what is left of it.
 func (t *Tree) signalGroup(sig syscall.Signal) {
+	if asksStop(sig) && t.seesProcesses && !adopts() {
+		t.family.Scan(t.isRoot) // a dead parent would no longer lead to its children
+	}
+
 	if t.signalsWholeGroup() {
 		err := unix.Kill(-t.pid, sig)
 		if err == unix.ESRCH && !t.ended { // the command has joined another group

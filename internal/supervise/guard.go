@@ -16,7 +16,7 @@ const maxGuardDeaths = 10
 // assign makes g the guard of this tree.
 func (t *Tree) assign(g helper) {
 	a := guard.Assignment{Lockrun: t.self, LockrunGroup: t.ownGroup, Owner: t.job.Owner}
-	if !t.ended || !t.seesProcesses {
+	if t.signalsWholeGroup() {
 		a.Command = t.pid
 	}
 	for _, f := range t.job.Keep {
@@ -35,15 +35,27 @@ func (t *Tree) assign(g helper) {
 	t.deadline.attach(g)
 }
 
-func (t *Tree) warnUnguarded(cause error) {
-	t.warnf("no guard could be started (%v): if lockrun is killed or frozen, the job may outlive its lease", cause)
-}
+const unguarded = "no guard could be started (%v): if lockrun is killed or frozen, the job may outlive its lease"
+
+func (t *Tree) warnUnguarded(cause error) { t.warnf(unguarded, cause) }
 
 // tellGuard never blocks.
 func (t *Tree) tellGuard(kind guard.Kind) {
 	if t.guard.pid != 0 {
 		t.guard.Send(kind, 0)
 	}
+}
+
+// reportLingering tells the guard that processes have outlived the command, and when to stop using the group's number.
+func (t *Tree) reportLingering() {
+	switch {
+	case !t.numberFree && !t.signalsWholeGroup():
+		t.numberFree = true
+		t.tellGuard(guard.CommandEnded)
+	case !t.lingering:
+		t.tellGuard(guard.Scan)
+	}
+	t.lingering = true
 }
 
 // replaceGuard starts another guard after one has died. It does not wait for it, because that could delay a kill.

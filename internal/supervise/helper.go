@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/guard"
+	"github.com/lockrun/lockrun/internal/process"
 )
 
 // helper is lockrun's handle on a guard or a gate. The zero value is none.
@@ -29,7 +30,7 @@ func startGuard() (helper, error) {
 func startGate() (helper, error) { return startHelper(guard.GateName, childAttr()) }
 
 func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
-	path, err := executable()
+	path, err := process.Executable()
 	if err != nil {
 		return helper{}, err
 	}

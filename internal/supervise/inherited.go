@@ -2,7 +2,11 @@
 
 package supervise
 
-import "github.com/lockrun/lockrun/internal/guard"
+import (
+	"syscall"
+
+	"github.com/lockrun/lockrun/internal/guard"
+)
 
 // processState is what a process inherits and Go's runtime then changes.
 type processState struct {
@@ -16,3 +20,13 @@ var inherited = readInherited()
 // WasClosed reports whether a standard descriptor was closed when lockrun started. Go's runtime opens /dev/null there,
 // so a build without cgo cannot tell.
 func WasClosed(fd int) bool { return fd >= 0 && inherited.closed&(1<<fd) != 0 }
+
+// signalsFor returns the signals of this system for which is returns true.
+func signalsFor(is func(syscall.Signal) bool) (set guard.SignalSet) {
+	for sig := syscall.Signal(1); sig <= guard.LastSignal; sig++ {
+		if is(sig) {
+			set.Add(sig)
+		}
+	}
+	return set
+}

@@ -2,20 +2,10 @@
 
 package supervise
 
-import (
-	"syscall"
+import "github.com/lockrun/lockrun/internal/guard"
 
-	"github.com/lockrun/lockrun/internal/guard"
-)
-
-// readInherited sees only what Go's runtime has left alone. Of the ignored signals those are HUP, INT and the signals
-// of job control.
+// readInherited sees only what Go's runtime has left alone. Of the ignored signals those are HUP, INT and, on Linux,
+// the signals of job control.
 func readInherited() processState {
-	state := processState{blocked: guard.Blocked()}
-	for sig := syscall.Signal(1); sig <= guard.LastSignal; sig++ {
-		if guard.Ignored(sig) {
-			state.ignored.Add(sig)
-		}
-	}
-	return state
+	return processState{ignored: signalsFor(guard.Ignored), blocked: guard.Blocked()}
 }

@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"fmt"
+	"runtime"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -29,15 +30,17 @@ func (t *Tree) reapCommand() {
 	for {
 		var st syscall.WaitStatus
 		pid, err := wait4(t.pid, &st, unix.WNOHANG|unix.WUNTRACED|unix.WCONTINUED)
-		switch {
-		case err != nil || pid != t.pid:
+		if err != nil || pid != t.pid {
 			return
-		case st.Stopped():
+		}
+
+		switch what, sig := changeOf(runtime.GOOS, st); what {
+		case childStopped:
 			t.stopped = true
-			t.onStop(st.StopSignal())
-		case st.Continued():
+			t.onStop(sig)
+		case childContinued:
 			t.stopped = false
-		default:
+		case childEnded:
 			t.ended, t.status = true, st
 			if t.cause == CauseNone && t.tty.interrupted(exitCode(st)) {
 				t.cause = CauseSignal

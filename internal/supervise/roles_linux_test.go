@@ -23,6 +23,7 @@ var roles = map[string]func(args []string){
 	"block":    roleBlock,
 	"headless": roleHeadless,
 	"prepare":  rolePrepare,
+	"lazy":     roleLazy,
 }
 
 // plan is what the role run, a lockrun without leases, is asked to do.

@@ -33,6 +33,7 @@ func (s *Starter) Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 		self:          os.Getpid(),
 		ownGroup:      unix.Getpgrp(),
 		seesProcesses: guard.SeesProcesses(),
+		startedAt:     boottime.Now(),
 	}
 	t.tty.open(t.ownGroup)
 	t.catchTSTP(true)

@@ -67,7 +67,7 @@ type helpers struct {
 func startHelpers() *helpers {
 	h := new(helpers)
 	h.started = onLastingThread(func() {
-		becomeSubreaper()
+		adopts()
 
 		h.guard, h.err = startGuard()
 		if h.err == nil {

@@ -88,10 +88,7 @@ func (t *Tree) over(now time.Duration) bool {
 			return true
 		}
 
-		if !t.lingering {
-			t.lingering = true
-			t.tellGuard(guard.CommandEnded)
-		}
+		t.reportLingering()
 		if unix.Kill(-t.pid, 0) == unix.ESRCH {
 			t.tty.giveBack() // or Ctrl-C would reach nobody
 		}
@@ -175,7 +172,7 @@ func (t *Tree) givesUp(now time.Duration) bool {
 	}
 
 	forbidden, all := t.countForbidden()
-	if !t.seesProcesses && unix.Kill(-t.pid, 0) == unix.EPERM {
+	if t.watchesGroup() && t.signalsWholeGroup() && unix.Kill(-t.pid, 0) == unix.EPERM {
 		forbidden = 1 // macOS says the same of zombies, but those are reaped by now
 	}
 

@@ -10,7 +10,8 @@
 //
 // # Limits
 //
-// On other systems the tree is only the process group; see [Unprotected]. On Linux a descendant survives a SIGKILL of
+// On other systems the tree is only the process group. If Linux refuses a subreaper, it is the group and what a scan
+// finds. [Unprotected] names such gaps. On Linux a descendant survives a SIGKILL of
 // lockrun if it has left the group, has dropped LOCKRUN_OWNER, and is newer than the guard's last scan (at most 15 s).
 // An unprivileged lockrun cannot kill a process of another user, such as a setuid program.
 //
@@ -24,8 +25,6 @@ import (
 	"os"
 	"syscall"
 	"time"
-
-	"github.com/lockrun/lockrun/internal/guard"
 )
 
 // Job is what to run and how.
@@ -91,12 +90,6 @@ type Result struct {
 	Left int // how many were left running, or could not be seen dead
 }
 
-// Gap is a protection that is missing where lockrun runs.
-type Gap struct {
-	What   string // what is not protected, in one sentence
-	Remedy string // how to fix it
-}
-
 // StartError means that the command was not started.
 type StartError struct {
 	Path string // what was to be executed
@@ -116,19 +109,3 @@ func (e *StartError) Error() string {
 
 // Unwrap returns the cause.
 func (e *StartError) Unwrap() error { return e.Err }
-
-// Unprotected lists the guarantees that this system cannot give.
-func Unprotected() []Gap {
-	const blind = "lockrun cannot find processes that leave the command's process group"
-
-	switch {
-	case portable:
-		return []Gap{{What: "on this system " + blind, Remedy: "run the job on Linux if that matters"}}
-	case !guard.SeesProcesses():
-		return []Gap{{
-			What:   "/proc is not mounted, or belongs to another PID namespace, so " + blind,
-			Remedy: "mount a /proc (unshare --mount-proc)",
-		}}
-	}
-	return nil
-}

@@ -3,7 +3,6 @@
 package supervise
 
 import (
-	"os"
 	"os/signal"
 	"syscall"
 
@@ -15,11 +14,13 @@ import (
 
 const portable = true
 
-func becomeSubreaper() {}
+func becomeSubreaper() bool { return false }
+
+func allowsSubreaper() bool { return false }
+
+func hidesProcesses() bool { return false }
 
 func hasAdopted() bool { return false }
-
-func executable() (string, error) { return os.Executable() }
 
 func hostIsBusy() bool { return false }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/guard"
+	"github.com/lockrun/lockrun/internal/proctable"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 
 	// groupPoll is how often Wait looks at a group whose members are not lockrun's children.
 	groupPoll = 20 * time.Millisecond
+
+	// scanPoll takes its place if each look is a scan of /proc.
+	scanPoll = 200 * time.Millisecond
 )
 
 // Tree is a job that was started.
@@ -50,8 +54,11 @@ type Tree struct {
 	left    int
 	gone    bool
 
-	lingering  bool // processes have outlived the command
-	groupEnded bool // the command's group was seen empty; only used without /proc
+	family     proctable.Family
+	startedAt  time.Duration // no descendant is older, except for the gate
+	lingering  bool          // processes have outlived the command
+	groupEnded bool          // the command's group was seen empty
+	numberFree bool          // the guard was told that the group's number may be reused
 
 	cause     Cause
 	signal    syscall.Signal // the first forwarded signal that asks for a stop
@@ -115,6 +122,8 @@ func (t *Tree) sleep() syscall.Signal {
 	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt())
 	if t.ended && !t.seesProcesses {
 		until = min(until, now+groupPoll)
+	} else if t.ended && t.watchesGroup() {
+		until = min(until, now+scanPoll)
 	}
 
 	term, kill := t.deadline.get()

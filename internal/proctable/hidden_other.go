@@ -1,0 +1,8 @@
+//go:build unix && !linux
+
+package proctable
+
+// Hides is false, because only Linux has hidepid.
+func Hides() bool { return false }
+
+func readHidden(int) (Process, bool) { return Process{}, false }

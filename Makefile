@@ -14,8 +14,12 @@ OUT ?= lockrun
 OVERLAY ?=
 
 # urfave_cli_no_docs leaves out a documentation generator that slows every start;
-# netgo and osusergo keep name look-ups out of libc, so that the binary can be linked statically.
-TAGS := urfave_cli_no_docs,sqlite_omit_load_extension,netgo,osusergo
+# netgo and osusergo keep name look-ups out of libc, so that the binary can be linked statically. On macOS only
+# the system knows the name servers of a VPN.
+TAGS := urfave_cli_no_docs,sqlite_omit_load_extension
+ifeq ($(filter darwin Darwin,$(or $(GOOS),$(shell uname -s))),)
+TAGS := $(TAGS),netgo,osusergo
+endif
 # With -trimpath, what was compiled in one clone need not be compiled again in another.
 export GOFLAGS := -trimpath -tags=$(TAGS)
 LDFLAGS := -s -w -X main.version=$(VERSION)
@@ -51,7 +55,7 @@ TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null 
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy vulncheck race purego cross bench dist package-test torture mutants clean help
+.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race purego cross bench dist package-test torture mutants clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -74,7 +78,7 @@ test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 
 test: needs lint race purego cross ## everything that has to pass
 
-lint: fmt vet staticcheck tidy ## what needs no test run
+lint: fmt vet staticcheck tidy actionlint ## what needs no test run
 
 needs: # what the tests use beside Go: installed where that is allowed, else named
 	@scripts/install-test-needs
@@ -99,24 +103,39 @@ tidy:
 	$(GO) mod tidy -diff
 	cd tools && $(GO) mod tidy -diff
 
+# Without the two optional linters, the result does not depend on what is installed.
+actionlint:
+	$(GO) tool -modfile=tools/go.mod actionlint -shellcheck= -pyflakes= .github/workflows/*.yml
+
 vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no part of make test
 	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
+# go test gives a package ten minutes, which a cold and busy machine can spend on SQLite alone. After this, the tests
+# find the variants of lockrun in Go's cache, and only link them.
+programs:
+	$(MAKE) -s build OUT=/dev/null
+	$(MAKE) -s build OUT=/dev/null OVERLAY=testdata/wrongclock/overlay.json
+	$(MAKE) -s static-pure OUT=/dev/null
+	$(GO) tool -modfile=tools/go.mod -n apidiff >/dev/null
+
+# The tests' own calls of go use the compiler of make build, so they need not compile SQLite again.
+SAME_CC := $(if $(BUILD_CC),-exec "env 'CC=$(BUILD_CC)'")
+
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
-race: # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
-	$(TEST) -race -count=1 -vet=off -p 3 $(TESTFLAGS) ./testscripts ./...
+race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
+	$(TEST) -race -count=1 -vet=off -p 3 $(SAME_CC) $(TESTFLAGS) ./testscripts ./...
 
 # The scripts in which lockrun is killed or frozen.
 GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_
 
-purego: # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
+purego: programs # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
 	CGO_ENABLED=0 $(TEST) -count=1 -short -vet=off $(TESTFLAGS) ./backends/sqlite ./internal/supervise
 	CGO_ENABLED=0 $(TEST) -count=1 -vet=off $(TESTFLAGS) -run 'TestScripts$$/($(GUARD_SCRIPTS))' ./testscripts
 	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/supervise
 
 cross: # other systems compile; on Windows the library does, and the command is refused by name
 	for to in darwin/arm64 freebsd/amd64 linux/arm64; do \
-		CGO_ENABLED=0 GOOS=$${to%/*} GOARCH=$${to#*/} $(GO) build -o /dev/null . ; done
+		$(MAKE) -s static-pure GOOS=$${to%/*} GOARCH=$${to#*/} OUT=/dev/null; done
 	GOOS=windows $(GO) build ./lease ./lock
 	{ ! GOOS=windows $(GO) build ./internal/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 

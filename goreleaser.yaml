@@ -42,7 +42,7 @@ builds:
     goarch: [amd64, arm64]
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
-    tags: *tags
+    tags: [urfave_cli_no_docs, sqlite_omit_load_extension] # netgo would bypass the resolver of macOS
     ldflags:
       - -s -w -X main.version={{ .Version }}
     mod_timestamp: "{{ .CommitTimestamp }}"

@@ -46,7 +46,7 @@ func TestBareRoot(t *testing.T) {
 	t.Parallel()
 	need(t, "root", "unshare", "musl-gcc")
 	words := strings.NewReplacer("JOB", "-- /lockrun version", "REDIS", testserver.StartRedis(t, testserver.RedisConfig{}).URL())
-	for _, how := range []string{"static-pure", "CC=musl-gcc"} {
+	for _, how := range []string{"static-pure", "build"} {
 		root := t.TempDir()
 		check(t, build(root+"/lockrun", how))
 		for _, asPID1 := range []uintptr{0, syscall.CLONE_NEWPID} {

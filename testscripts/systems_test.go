@@ -1,0 +1,54 @@
+package testscripts
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// GitHub runs this script on macOS and FreeBSD.
+func TestSmokeScript(t *testing.T) {
+	t.Parallel()
+	need(t, "ps")
+
+	h := newHost(t, "", "").with("TMPDIR=" + t.TempDir())
+	out, err := h.command(repo+"/scripts/smoke", h.binary).CombinedOutput()
+	if err != nil || !strings.HasSuffix(string(out), "smoke: ok\n") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// With the tag netgo, a store behind a VPN with split DNS is "no such host" on macOS.
+func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
+	t.Parallel()
+
+	var release struct {
+		Builds []struct{ Goos, Tags []string }
+	}
+	check(t, yaml.Unmarshal([]byte(readRepo(t, "goreleaser.yaml")), &release))
+
+	tags := map[string]string{}
+	for _, b := range release.Builds {
+		if strings.Contains(strings.Join(b.Goos, " "), "darwin") {
+			tags["goreleaser.yaml"] = strings.Join(b.Tags, ",")
+		}
+	}
+
+	said, err := exec.Command("make", "-s", "-C", repo, "static-pure", "GOOS=darwin", "GO=printenv GOFLAGS #").Output()
+	check(t, err)
+	tags["Makefile"] = regexp.MustCompile(`-tags=(\S+)`).FindStringSubmatch(string(said))[1]
+
+	for _, file := range []string{"goreleaser.yaml", "Makefile"} {
+		list := exec.Command("go", "list", "-tags="+tags[file], "-f", "{{.GoFiles}}", "net")
+		list.Env = append(os.Environ(), "GOOS=darwin", "CGO_ENABLED=0")
+
+		files, err := list.Output()
+		if tags[file] == "" || !strings.Contains(string(files), "cgo_unix_syscall.go") {
+			t.Errorf("%s has the tags %q, which leave out the system's resolver: %v", file, tags[file], err)
+		}
+	}
+}

@@ -74,7 +74,7 @@ check: fmt vet staticcheck ## the inner loop: the quick tests that need nothing 
 	$(TEST) -short -vet=off -p 4 $(TESTFLAGS) . ./lease ./backends ./backends/memory ./backends/quorum $$($(GO) list ./internal/... | grep -v /supervise)
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
-	$(TEST) -race -count=1 $(TESTFLAGS) ./backends/$*
+	$(TEST) -race -count=1 $(TESTFLAGS) ./backends/$*/...
 
 test: needs lint race purego cross ## everything that has to pass
 

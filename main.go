@@ -21,9 +21,13 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"io"
+	"log"
 	"os"
 	"runtime/debug"
 	_ "time/tzdata" // for images without a time zone database
+
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
@@ -34,6 +38,8 @@ import (
 )
 
 func main() {
+	silenceLibraries()
+
 	std := IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}
 	var err error
 	switch os.Args[0] {
@@ -47,6 +53,13 @@ func main() {
 	if err != nil { // a helper process without orders: its parent has died
 		os.Exit(codeUsage)
 	}
+}
+
+// silenceLibraries keeps net/http and go-redis off stderr, which belongs to the job. Their loggers are global, so the stores
+// must leave that to the program.
+func silenceLibraries() {
+	log.SetOutput(io.Discard)
+	logging.Disable()
 }
 
 // IO is what an invocation inherits from its parent.

@@ -2,6 +2,7 @@ package backends_test
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -52,6 +53,26 @@ func TestDriversDoNotKnowEachOther(t *testing.T) {
 			other, ok := strings.CutPrefix(dep, module+"/backends/")
 			if ok && other != driver && !strings.HasPrefix(other, driver+"/") || dep == module || dep == "testing" {
 				t.Errorf("%s depends on %s", name, dep)
+			}
+		}
+	}
+}
+
+// A program that imports one store links no other vendor's login.
+func TestEachStoreLinksOnlyItsOwnLogin(t *testing.T) {
+	users := map[string][]string{
+		"github.com/aws/":             {"objects", "objects/s3", "dynamo"},
+		"github.com/Azure":            {"objects", "objects/azblob"},
+		"golang.org/x/oauth2":         {"objects", "objects/gcs", "firestore"},
+		"go.yaml.in/":                 {"kubernetes"},
+		"github.com/segmentio/kafka-": {"kafka", "backendtest"},
+	}
+
+	for _, line := range goList(t, `{{.ImportPath}}:,{{join .Deps ","}}`, module+"/backends/...", module+"/lock") {
+		name, deps, _ := strings.Cut(line, ":")
+		for library, stores := range users {
+			if strings.Contains(deps, ","+library) && !slices.Contains(stores, strings.TrimPrefix(name, module+"/backends/")) {
+				t.Errorf("%s links %s", name, library)
 			}
 		}
 	}

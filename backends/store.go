@@ -64,6 +64,8 @@ var ErrConflict = errors.New("it was changed by somebody else")
 // Watcher is implemented by stores that can report changes. On other stores, waiting runs poll.
 type Watcher interface {
 	// Watch returns nil when the document may have another version than this one, and ctx's error when ctx ends first.
+	// After any other error the caller polls, so a store may refuse a watch that would cost too much. A watch never takes or
+	// breaks the connection that a renewal needs.
 	Watch(ctx context.Context, name, version string) error
 }
 
@@ -139,6 +141,9 @@ type Options struct {
 
 	// Timeout bounds whatever the store does without a context of its own, like dialling again. It is --backend-timeout.
 	Timeout time.Duration
+
+	// Connections limits the connections to each server, for a store that many goroutines share. With 0, the store decides.
+	Connections int
 
 	// Deprecated: only mysql.Open reads it; set URL.Password.
 	Password string

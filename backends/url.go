@@ -205,6 +205,9 @@ func (u *URL) checkHosts(login bool) error {
 		if u.isPostgres() && strings.HasPrefix(strings.ToUpper(name), "%2F") { // the folder of a socket
 			name = strings.ReplaceAll(name, "%", "")
 		}
+		if u.isPostgres() && name == "" && port != "" { // the host is in a parameter or a variable
+			name = "host"
+		}
 
 		n, err := strconv.Atoi(port)
 		address, isAddress := strings.CutPrefix(name, "[")

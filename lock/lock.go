@@ -39,7 +39,11 @@ var (
 // Skipped reports whether err is [ErrHeld] or [ErrDone]. An outage is never a skip.
 func Skipped(err error) bool { return errors.Is(err, ErrHeld) || errors.Is(err, ErrDone) }
 
-// Client is a connection to one store. It is safe for concurrent use.
+// connections is how many connections a client has at most to each server of its store.
+const connections = 10
+
+// Client uses one store. It is safe for concurrent use. All its runs share at most 10 connections to each server, and
+// renewals go before other requests.
 type Client struct {
 	store backends.Backend
 }
@@ -52,7 +56,7 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 		return nil, err
 	}
 
-	options := backends.Options{Timeout: backends.DefaultTimeout}
+	options := backends.Options{Timeout: backends.DefaultTimeout, Connections: connections}
 	store, err := driver(u, options)
 	if err != nil {
 		return nil, err

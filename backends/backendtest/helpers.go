@@ -19,7 +19,7 @@ type Driver[S backends.Store] func(*backends.URL, backends.Options) (backends.St
 // Open opens a store, and closes it when the test ends. Its timeout is so long that only a context ends a call.
 func (d Driver[S]) Open(t *testing.T, url string) S {
 	t.Helper()
-	return d.OpenWith(t, url, backends.Options{Timeout: time.Hour})
+	return d.OpenWith(t, url, backends.Options{Timeout: time.Hour, Connections: connections})
 }
 
 // OpenWith is Open with options.

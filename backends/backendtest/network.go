@@ -26,12 +26,15 @@ func RunNetwork(t *testing.T, p *testserver.Proxy, write string, fresh func(t *t
 			f(t, p, write, fresh(t))
 		})
 	}
+
+	SparesConnections(t, p, fresh(t))
 }
 
 // Reconnects is the part of RunNetwork that also fits a store with a protocol of its own.
 func Reconnects(t *testing.T, p *testserver.Proxy, write string, open Opener) {
 	testLostAnswer(t, p, write, open)
 	testIdle(t, p, write, open)
+	SparesConnections(t, p, open)
 }
 
 // testHanging is CON-01: the server accepts connections and says nothing.

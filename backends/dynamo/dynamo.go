@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/internal/conditions"
 )
 
@@ -28,7 +29,7 @@ type Store struct {
 const example = "dynamodb://table?region=eu-west-1"
 
 // Open does not use the network.
-func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := u.Only("region", "endpoint", "account", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}
@@ -41,7 +42,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("account does not have twelve digits", "account=123456789012")
 	}
 
-	service, err := cloudauth.AWS(u, "dynamodb")
+	service, err := awsauth.AWS(u, "dynamodb")
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +52,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 		s.target = "arn:" + service.Partition + ":dynamodb:" + s.region + ":" + account + ":table/" + s.table
 	}
 	s.Login, s.TLS, s.Help = service.Login, service.TLS, s.help
+	s.Connections = o.Connections
 	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: "trial/", Never: never}
 
 	return s, nil

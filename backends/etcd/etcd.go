@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Store is a backends.Store.
@@ -27,6 +28,7 @@ type Store struct {
 	at           atomic.Int32 // index of the URL in use
 	reached      atomic.Bool  // that member has answered
 	token        atomic.Value // a string, once logged in
+	watches      poll.Watches
 }
 
 // Open does not use the network.
@@ -45,6 +47,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	named.Path = cmp.Or(strings.TrimRight(u.Path, "/"), "/lockrun")
 	s := &Store{name: named.String(), prefix: named.Path + "/", user: u.User, password: u.CurrentPassword, timeout: o.WithDefaults().Timeout}
 	s.TLS, s.Sign, s.Help = config, s.sign, s.help
+	s.Connections = poll.ForRequests(o.Connections)
 	s.Direct = config == nil // a proxy would see the password; etcdctl ignores HTTP_PROXY too
 
 	scheme := "http://"

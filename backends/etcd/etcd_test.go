@@ -21,6 +21,10 @@ func TestStore(t *testing.T) {
 	})
 
 	t.Run("a handover", func(t *testing.T) { testHandover(t, server) })
+	t.Run("connections", func(t *testing.T) {
+		p := testserver.StartProxy(t, server.Addr())
+		backendtest.SparesConnections(t, p, driver.Opener(t, "etcd://"+p.Addr()+"/spared"))
+	})
 	t.Run("a deleted key", func(t *testing.T) { testDeletedKey(t, server) })
 	t.Run("a hanging member", func(t *testing.T) {
 		backendtest.PassesSilentServer(t, server.Addr(), func(hosts string) backends.Store { return driver.Open(t, "etcd://"+hosts) })

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Watch implements backends.Watcher.
@@ -14,8 +15,18 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	return err
 }
 
-// Next implements backends.Notifier. If a watch breaks, a read finds another member or logs in again, for a second one.
-func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, error) {
+// Next implements backends.Notifier.
+func (s *Store) Next(ctx context.Context, name, version string) (item backends.Item, err error) {
+	err = s.watches.Do(ctx, func() error {
+		item, err = s.next(ctx, name, version)
+		return err
+	})
+
+	return item, err
+}
+
+// next watches. If a watch breaks, a read finds another member or logs in again, for a second one.
+func (s *Store) next(ctx context.Context, name, version string) (backends.Item, error) {
 	if s.reached.Load() {
 		item, err := s.follow(ctx, name, version)
 		if err == nil || ctx.Err() != nil {
@@ -23,9 +34,9 @@ func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, 
 		}
 	}
 
-	items, _, err := s.Load(ctx, name)
-	if err != nil || items[0].Version != version {
-		return items[0], err
+	item, err := poll.Load(ctx, s.timeout, s, name)
+	if err != nil || item.Version != version {
+		return item, err
 	}
 
 	return s.follow(ctx, name, version)
@@ -43,8 +54,7 @@ type report struct {
 	}
 }
 
-// follow reads the document once the server has begun to watch. The watch occupies one connection, so that read also leaves a
-// second one ready for the write that follows the change.
+// follow reads the document once the server has begun to watch. The watch has a connection of its own.
 func (s *Store) follow(ctx context.Context, name, version string) (backends.Item, error) {
 	none := backends.Item{Name: name}
 
@@ -73,9 +83,9 @@ func (s *Store) follow(ctx context.Context, name, version string) (backends.Item
 		case r.Result.Canceled:
 			return none, &backends.Error{Err: errors.New("it ended the watch: " + r.Result.Reason), Remedy: "check its log"}
 		case r.Result.Created:
-			items, _, err := s.Load(ctx, name)
-			if err != nil || items[0].Version != version {
-				return items[0], err
+			item, err := poll.Load(ctx, s.timeout, s, name)
+			if err != nil || item.Version != version {
+				return item, err
 			}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/cloudauth/googleauth"
 	"github.com/lockrun/lockrun/internal/conditions"
 )
 
@@ -32,7 +33,7 @@ type Store struct {
 const example = "firestore://project/collection"
 
 // Open does not use the network.
-func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := u.Only("database", "credentials", "quota_project", "endpoint", "emulator"); err != nil {
 		return nil, err
 	}
@@ -48,6 +49,7 @@ func Open(u *backends.URL, _ backends.Options) (backends.Store, error) {
 	s.root = "projects/" + s.project + "/databases/" + database + "/documents"
 	s.parent = strings.Join(append([]string{s.root}, path[:last]...), "/")
 	s.Exact = true // answers have a readTime or a commitTime
+	s.Connections = o.Connections
 	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: "trial/", Never: never}
 
 	return s, s.connect(u)
@@ -75,7 +77,7 @@ func (s *Store) connect(u *backends.URL) error {
 	if strings.Trim(quotaProject, "abcdefghijklmnopqrstuvwxyz0123456789-.:") != "" {
 		return u.Wrong("quota_project is not a project's id", "its id, not its name")
 	}
-	s.Login = cloudauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore", quotaProject)
+	s.Login = googleauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore", quotaProject)
 
 	return nil
 }

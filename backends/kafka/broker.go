@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
+	"github.com/segmentio/kafka-go/protocol/metadata"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/hedge"
@@ -33,12 +33,12 @@ type session struct {
 	cluster    string           // its id
 	nodes      map[int32]string // the addresses of all brokers
 	controller string
-	partitions []replicated      // all of the topic
-	partition  replicated        // that has the log
-	settings   map[string]string // of the topic; none if the user may not see them
-	edges      []int64           // the start and the end of the log; -1 if this broker does not lead the partition
-	mechanisms []string          // for a login
-	challenge  string            // at the login
+	partitions []metadata.ResponsePartition // all of the topic
+	partition  metadata.ResponsePartition   // that has the log
+	settings   map[string]string            // of the topic; none if the user may not see them
+	edges      []int64                      // the start and the end of the log; -1 if this broker does not lead the partition
+	mechanisms []string                     // for a login
+	challenge  []byte                       // at the login
 }
 
 func (l *link) hangUp() {
@@ -92,7 +92,7 @@ func (l *link) dial(ctx context.Context) error {
 
 	l.hangUp()
 
-	return l.meet(ctx, l.nodes[l.partition.Leader])
+	return l.meet(ctx, l.nodes[l.partition.LeaderID])
 }
 
 // meetAny meets the broker that answers first, of those in the URL and those that the cluster has named.
@@ -133,13 +133,13 @@ func (l *link) meet(ctx context.Context, broker string) error {
 		l.edges = nil
 		err = l.send(ctx, l.about()...)
 	}
-	if err == nil && l.nodes[l.partition.Leader] == "" {
+	if err == nil && l.nodes[l.partition.LeaderID] == "" {
 		err = l.explain(ctx, noLeader)
 	}
 	if err == nil {
-		l.several.Store(len(l.partition.Replicas) > 1)
+		l.several.Store(len(l.partition.ReplicaNodes) > 1)
 		l.retention.Store(retentionOf(l.settings))
-		err = l.checkSettings(settings(0, 0)[:vital])
+		err = l.checkVital()
 	}
 	if err != nil {
 		l.hangUp()
@@ -174,10 +174,6 @@ func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeout(ctx, limit)
 }
 
-// correlationID is the correlation id of all requests. Checking it first keeps kafka-go from allocating whatever size a foreign answer
-// seems to have.
-const correlationID = 0x10c4
-
 // send writes all requests at once, and then reads the answers.
 func (l *link) send(ctx context.Context, all ...protocol.Message) (err error) {
 	ctx, cancel := l.oneTry(ctx)
@@ -186,17 +182,11 @@ func (l *link) send(ctx context.Context, all ...protocol.Message) (err error) {
 	conn.SetDeadline(time.Time{})
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	for i := 0; i < len(all) && err == nil; i++ {
-		err = protocol.WriteRequest(l.conn, all[i].ApiKey().MaxVersion(), correlationID, l.clientID, all[i])
+		err = protocol.WriteRequest(l.conn, versions[all[i].ApiKey()], correlationID, l.clientID, all[i])
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
-		var head []byte
-		var a protocol.Message
-		if head, err = l.conn.Peek(8); err == nil && binary.BigEndian.Uint32(head[4:]) != correlationID {
-			err = errNotKafka
-		}
-		if err == nil {
-			_, a, err = protocol.ReadResponse(l.conn, all[i].ApiKey(), all[i].ApiKey().MaxVersion())
-		}
+		var a any
+		a, err = readAnswer(l.conn, all[i].ApiKey())
 		if err == nil {
 			err = l.read(a)
 		}

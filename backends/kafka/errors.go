@@ -20,6 +20,7 @@ const (
 	noMechanism code = 33
 	topicExists code = 36
 	badLogin    code = 58
+	badRecord   code = 87
 	errNotKafka code = -100
 	errOwnTimes code = -101
 	errForeign  code = -102
@@ -53,7 +54,7 @@ var advice = map[code]struct {
 	56:          {"the broker cannot use its disk", "", false},
 	badLogin:    {"the login was refused", "check user, password and sasl=", true},
 	76:          {"the broker refuses the compression", "set compression.type=producer on the topic", true},
-	87:          {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", true},
+	badRecord:   {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", true},
 	errNotKafka: {"it does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the answer is incomplete", "", false},
 	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on it", true},

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/segmentio/kafka-go"
+
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testserver"
@@ -48,6 +50,53 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	refuses(t, k.URL("good")+"?tls=true", backendtest.Permanent, "does not speak TLS")
 	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "takes no logins on this port; leave")
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, "kafka://"+addr+"/good") })
+}
+
+// Compaction that is turned on under a job refuses new runs, and leaves that job its lease.
+func testLateCompaction(t *testing.T, k *testserver.Kafka) {
+	s := driver.Init(t, k.URL("late"))
+	held := backendtest.Acquire(t, s, "k")
+
+	items, _, err := s.Load(t.Context(), "k/k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = driver.Open(t, k.URL("late")).Swap(t.Context(), "k/k", items[0].Version, items[0].Data) // as a waiter does
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	k.Cluster().SetTopic("late", "cleanup.policy", "compact")
+	backendtest.Await(t, "the setting", func() bool {
+		_, _, err := s.Load(t.Context(), "c/k/1")
+		return err != nil
+	})
+	backendtest.Refuses(t, s, backendtest.Permanent, "cleanup.policy=delete")
+	refuses(t, k.URL("late"), backendtest.Permanent, "cleanup.policy=compact")
+
+	for range 2 {
+		k.Proxy.HangUp()
+		if err := held.Renew(backends.ForRenewal(t.Context()), time.Hour); err != nil {
+			t.Fatal(err)
+		}
+	}
+	backendtest.Release(t, held)
+}
+
+// A program that writes to Kafka with kafka-go can take leases there too.
+func testOwnWriter(t *testing.T, k *testserver.Kafka) {
+	backendtest.Acquire(t, driver.Init(t, k.URL("leases")), "k")
+	k.Cluster().CreateTopic("orders", nil)
+
+	transport := &kafka.Transport{}
+	defer transport.CloseIdleConnections()
+
+	writer := &kafka.Writer{Addr: kafka.TCP(k.Addr()), Topic: "orders", Transport: transport, BatchSize: 1, RequiredAcks: kafka.RequireAll}
+	defer writer.Close()
+
+	if err := writer.WriteMessages(t.Context(), kafka.Message{Value: []byte("order")}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestLogins(t *testing.T) {

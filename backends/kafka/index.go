@@ -18,6 +18,8 @@ type record struct {
 	mark
 	oldFields
 
+	filler bool // it is written with a key and without its mark, so that readers take it for another program's
+
 	settled bool  // Index is as of the record itself, and
 	doc     int64 // this is the last change of this name that counts
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Store is a backends.Store. It remembers what it has read.
@@ -27,7 +28,10 @@ type Store struct {
 	log      log
 	readOnly bool
 	guess    backends.Guess
-	busy     chan struct{} // full while somebody uses the fields below
+	life     context.Context // ends with Close
+	end      context.CancelFunc
+	watches  poll.Watches
+	busy     backends.Turns // taken by whoever uses the fields below
 	view     view
 	looked   time.Time // when the end of the log was last read
 	clock    time.Time // the leader's, at our last write
@@ -67,22 +71,17 @@ type answer struct {
 
 // exclusive calls do with exclusive use of the store. If the log has lost records, it drops the view and calls do again.
 func (s *Store) exclusive(ctx context.Context, do func() error) error {
-	select {
-	case s.busy <- struct{}{}:
-		defer func() { <-s.busy }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if ctx.Err() != nil { // both cases were ready
-		return ctx.Err()
-	}
-	s.view.trim()
-	err := do()
-	for try := 0; errors.Is(err, outOfRange) && try < 3; try++ {
-		s.forget()
-		err = do()
-	}
-	return err
+	return s.busy.Do(ctx, func() error {
+		s.view.trim()
+
+		err := do()
+		for try := 0; errors.Is(err, outOfRange) && try < 3; try++ {
+			s.forget()
+			err = do()
+		}
+
+		return err
+	})
 }
 
 func (s *Store) forget() { s.view, s.looked = view{have: map[int64]*record{}}, time.Time{} }
@@ -172,7 +171,19 @@ func clockRecord() *record {
 
 // look writes a record that changes nothing, to learn the leader's clock and the end of the log. Reading is not enough: a leader
 // that was replaced, and does not know it yet, still answers readers.
-func (s *Store) look(ctx context.Context) (time.Time, error) { return s.sync(ctx, clockRecord()) }
+//
+// A topic that compacts refuses that record, and only a renewal may get around that; see checkVital.
+func (s *Store) look(ctx context.Context) (time.Time, error) {
+	r := clockRecord()
+
+	now, err := s.sync(ctx, r)
+	if errors.Is(err, badRecord) && backends.IsRenewal(ctx) {
+		r.filler = true
+		return s.sync(ctx, r)
+	}
+
+	return now, err
+}
 
 // glance is look for a report, which decides nothing. It writes at most once a minute, and not at all without the right.
 func (s *Store) glance(ctx context.Context) (now time.Time, wrote bool, err error) {
@@ -312,6 +323,7 @@ func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(st
 		is = last.item(name)
 		switch {
 		case last != nil && last.ID == id:
+			s.inUse.Store(true)
 			return is, now, nil
 		case fits(is.Version): // perhaps again, if the last try came too late to count
 			id = next.ID
@@ -326,5 +338,7 @@ func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(st
 }
 
 func (s *Store) Close() error {
+	s.end()
+
 	return s.exclusive(context.Background(), func() error { s.hangUp(); return nil })
 }

@@ -3,29 +3,16 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/pbkdf2"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
-	"crypto/subtle"
-	"encoding/base64"
 	"errors"
-	"hash"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 
+	"github.com/segmentio/kafka-go/protocol/saslauthenticate"
+	"github.com/segmentio/kafka-go/protocol/saslhandshake"
+
 	"github.com/lockrun/lockrun/backends"
 )
-
-// login is a SASL login. kafka-go's SCRAM library would slow every start of lockrun, on any store.
-type login struct {
-	mechanism, user, password string
-}
-
-var hashes = map[string]func() hash.Hash{"SCRAM-SHA-256": sha256.New, "SCRAM-SHA-512": sha512.New}
 
 // account is the user of the URL.
 type account struct {
@@ -40,7 +27,7 @@ func accountOf(u *backends.URL) (*account, error) {
 	named := strings.ToUpper(u.Param("sasl"))
 
 	switch {
-	case named != "" && named != "PLAIN" && hashes[named] == nil:
+	case named != "" && named != "PLAIN" && algorithms[named] == nil:
 		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512 (IAM, OAuth and Kerberos are not supported)", usage)
 	case u.User == "" && named == "":
 		return nil, nil
@@ -93,13 +80,13 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string) error 
 		return err
 	}
 
-	if err := l.send(ctx, &handshakeRequest{Mechanism: mechanism}); err != nil {
+	if err := l.send(ctx, &saslhandshake.Request{Mechanism: mechanism}); err != nil {
 		return err
 	}
 
-	attempt := &login{mechanism: mechanism, user: l.account.user, password: l.account.password()}
-	err := attempt.prove(func(text string) (string, error) {
-		err := l.send(ctx, &loginRequest{Auth: []byte(text)})
+	attempt := login{mechanism: mechanism, user: l.account.user, password: l.account.password()}
+	err := attempt.prove(ctx, func(text []byte) ([]byte, error) {
+		err := l.send(ctx, &saslauthenticate.Request{AuthBytes: text})
 		return l.challenge, err
 	})
 	if err == nil {
@@ -107,54 +94,4 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string) error 
 	}
 
 	return l.explain(ctx, err)
-}
-
-// prove logs in. say sends a message to the broker and returns the answer.
-func (l *login) prove(say func(string) (string, error)) error {
-	if l.mechanism == "PLAIN" {
-		_, err := say("\x00" + l.user + "\x00" + l.password)
-		return err
-	}
-	return l.scram(rand.Text(), say)
-}
-
-// scram implements RFC 5802, without SASLprep.
-func (l *login) scram(nonce string, say func(string) (string, error)) error {
-	h := hashes[l.mechanism]
-	sign := func(key []byte, text string) []byte {
-		m := hmac.New(h, key)
-		m.Write([]byte(text))
-		return m.Sum(nil)
-	}
-	bare := "n=" + strings.NewReplacer("=", "=3D", ",", "=2C").Replace(l.user) + ",r=" + nonce
-	first, err := say("n,," + bare)
-	if err != nil {
-		return err
-	}
-	field := map[string]string{}
-	for f := range strings.SplitSeq(first, ",") {
-		name, value, _ := strings.Cut(f, "=")
-		field[name] = value
-	}
-	salt, _ := base64.StdEncoding.DecodeString(field["s"])
-	rounds, _ := strconv.Atoi(field["i"])
-	if !strings.HasPrefix(field["r"], nonce) || rounds < 1 || rounds > 1<<20 {
-		return errNotKafka
-	}
-	salted, err := pbkdf2.Key(h, l.password, salt, rounds, h().Size())
-	if err != nil {
-		return err
-	}
-	last := "c=biws,r=" + field["r"]
-	all := bare + "," + first + "," + last
-	client := sign(salted, "Client Key")
-	stored := h()
-	stored.Write(client)
-	proof := sign(stored.Sum(nil), all)
-	subtle.XORBytes(proof, proof, client)
-	final, err := say(last + ",p=" + base64.StdEncoding.EncodeToString(proof))
-	if err == nil && final != "v="+base64.StdEncoding.EncodeToString(sign(sign(salted, "Server Key"), all)) {
-		return errImpostor
-	}
-	return err
 }

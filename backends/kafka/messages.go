@@ -13,13 +13,21 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
+	"github.com/segmentio/kafka-go/protocol/createtopics"
+	"github.com/segmentio/kafka-go/protocol/describeconfigs"
+	"github.com/segmentio/kafka-go/protocol/fetch"
+	"github.com/segmentio/kafka-go/protocol/listoffsets"
+	"github.com/segmentio/kafka-go/protocol/metadata"
+	"github.com/segmentio/kafka-go/protocol/produce"
+	"github.com/segmentio/kafka-go/protocol/saslauthenticate"
+	"github.com/segmentio/kafka-go/protocol/saslhandshake"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0/ledger"
 )
 
 // read keeps what an answer says, or returns the refusal in it.
-func (l *link) read(a protocol.Message) (err error) {
+func (l *link) read(a any) (err error) {
 	defer func() {
 		if recover() != nil { // a broker that starts or ends may answer without what was asked for
 			err = errEmpty
@@ -28,43 +36,34 @@ func (l *link) read(a protocol.Message) (err error) {
 	var c int16
 	var text string
 	switch a := a.(type) {
-	case *produceAnswer:
+	case *produce.Response:
 		p := a.Topics[0].Partitions[0]
-		c, l.now, l.appended = p.Code, time.UnixMilli(p.Time).UTC(), p.Offset
-		if c == 0 && p.Time < 0 {
+		c, l.now, l.appended = p.ErrorCode, time.UnixMilli(p.LogAppendTime).UTC(), p.BaseOffset
+		if c == 0 && p.LogAppendTime < 0 {
 			return errOwnTimes
 		}
 	case *fetchAnswer:
 		p := a.Topics[0].Partitions[0]
 		c, l.start, l.end, l.found = p.Code, p.Start, p.End, append(l.found, unpackBatches(p.Records)...)
-	case *offsetsAnswer:
+	case *listoffsets.Response:
 		l.edges = append(l.edges, a.Topics[0].Partitions[0].Offset)
-	case *metadataAnswer:
-		l.nodes = map[int32]string{}
-		for _, b := range a.Brokers {
-			l.nodes[b.ID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
-		}
-		l.cluster, l.partitions = a.Cluster, a.Topics[0].Partitions
-		for _, p := range l.partitions {
-			if p.Index == l.number {
-				l.partition = p
-			}
-		}
-		c, l.controller = a.Topics[0].Code, l.nodes[a.Controller]
-	case *configsAnswer:
+	case *metadata.Response:
+		l.readMetadata(a)
+		c = a.Topics[0].ErrorCode
+	case *describeconfigs.Response:
 		l.settings = map[string]string{}
-		for _, s := range a.Resources[0].Entries {
-			l.settings[s.Name] = s.Value
+		for _, s := range a.Resources[0].ConfigEntries {
+			l.settings[s.ConfigName] = s.ConfigValue
 		}
-	case *createAnswer:
-		c, text = a.Topics[0].Code, ": "+a.Topics[0].Message
-	case *handshakeAnswer:
-		c, l.mechanisms = a.Code, a.Mechanisms
+	case *createtopics.Response:
+		c, text = a.Topics[0].ErrorCode, ": "+a.Topics[0].ErrorMessage
+	case *saslhandshake.Response:
+		c, l.mechanisms = a.ErrorCode, a.Mechanisms
 		if len(a.Mechanisms) > 0 {
 			text = ", only " + strings.ToLower(strings.Join(a.Mechanisms, ", "))
 		}
-	case *loginAnswer:
-		c, l.challenge = a.Code, string(a.Auth)
+	case *saslauthenticate.Response:
+		c, l.challenge = a.ErrorCode, a.AuthBytes
 	}
 	if c == 0 {
 		return nil
@@ -72,17 +71,34 @@ func (l *link) read(a protocol.Message) (err error) {
 	return fmt.Errorf("%w%s", code(c), text)
 }
 
+func (l *link) readMetadata(a *metadata.Response) {
+	l.nodes = map[int32]string{}
+	for _, b := range a.Brokers {
+		l.nodes[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+	}
+
+	l.cluster, l.controller, l.partitions = a.ClusterID, l.nodes[a.ControllerID], a.Topics[0].Partitions
+	for _, p := range l.partitions {
+		if p.PartitionIndex == l.number {
+			l.partition = p
+		}
+	}
+}
+
 // about returns the requests for the topic's brokers, offsets and settings.
 func (l *link) about() []protocol.Message {
 	edgeAt := func(which int64) protocol.Message {
-		return &offsetsRequest{Replica: -1, Topics: inTopic(l.topic, edge{Partition: l.number, Time: which})}
+		partitions := []listoffsets.RequestPartition{{Partition: l.number, Timestamp: which}}
+		return &listoffsets.Request{ReplicaID: -1, Topics: []listoffsets.RequestTopic{{Topic: l.topic, Partitions: partitions}}}
 	}
-	s := resource{Type: 2, Name: l.topic, Names: []string{"max.message.bytes"}}
+
+	topic := describeconfigs.RequestResource{ResourceType: 2, ResourceName: l.topic, ConfigNames: []string{"max.message.bytes"}}
 	for _, c := range settings(0, 0) {
-		s.Names = append(s.Names, c[0])
+		topic.ConfigNames = append(topic.ConfigNames, c[0])
 	}
-	return []protocol.Message{&metadataRequest{Topics: []string{l.topic}}, edgeAt(-2), edgeAt(-1),
-		&configsRequest{Resources: []resource{s}}}
+
+	return []protocol.Message{&metadata.Request{TopicNames: []string{l.topic}}, edgeAt(-2), edgeAt(-1),
+		&describeconfigs.Request{Resources: []describeconfigs.RequestResource{topic}}}
 }
 
 // exchange implements log.
@@ -98,9 +114,7 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	var fetches []protocol.Message
 	for _, s := range read {
 		most := int32(min(s.to-s.from, 32))<<11 + 1 // not more, since kafka-go takes 64 KB of memory for each record
-		fetch := l.fetch(l.number, s.from, most)
-		fetch.MaxWait = int32(s.wait.Milliseconds())
-		fetches = append(fetches, fetch)
+		fetches = append(fetches, l.fetch(s, most))
 	}
 
 	if write == nil {
@@ -111,17 +125,20 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	return l.produce(ctx, write, fetches)
 }
 
-// fetch returns the request for records from an offset on. It needs no fetch session, and any leader may answer.
-func (l *link) fetch(partition int32, offset int64, maxBytes int32) *fetchRequest {
-	return &fetchRequest{Replica: -1, MinBytes: 1, MaxBytes: maxBytes, SessionEpoch: -1,
-		Topics: inTopic(l.topic, wanted{Partition: partition, LeaderEpoch: -1, Offset: offset, MaxBytes: maxBytes})}
+// fetch returns the request for records from the start of a span on. It needs no fetch session, and any leader may answer.
+func (l *link) fetch(s span, maxBytes int32) *fetch.Request {
+	partitions := []fetch.RequestPartition{{Partition: l.number, CurrentLeaderEpoch: -1, FetchOffset: s.from, PartitionMaxBytes: maxBytes}}
+
+	return &fetch.Request{ReplicaID: -1, MaxWaitTime: int32(s.wait.Milliseconds()), MinBytes: 1, MaxBytes: maxBytes, SessionEpoch: -1,
+		Topics: []fetch.RequestTopic{{Topic: l.topic, Partitions: partitions}}}
 }
 
 // produce appends a record, and fetches from a log that has it. Kafka serves a connection's requests in order, so that takes
 // one round trip. Redpanda may serve a fetch before the record is replicated.
 func (l *link) produce(ctx context.Context, write *record, fetches []protocol.Message) (answer, error) {
 	set := protocol.RecordSet{Version: 2, Attributes: protocol.Gzip, Records: &packer{record: write}}
-	request := &produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, produced{Partition: l.number, Records: set})}
+	partitions := []produce.RequestPartition{{Partition: l.number, RecordSet: set}}
+	request := &produce.Request{Acks: -1, Timeout: 2500, Topics: []produce.RequestTopic{{Topic: l.topic, Partitions: partitions}}}
 
 	err := l.ask(ctx, append([]protocol.Message{request}, fetches...)...)
 	now, offset := l.now, l.appended
@@ -153,6 +170,9 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 	p := &protocol.Record{Time: r.time, Value: protocol.NewBytes(r.data), Headers: []protocol.Header{{Key: "lockrun", Value: header}}}
 	if r.name != "" { // a topic that compacts refuses records without a key, and it would lose documents
 		p.Key = protocol.NewBytes([]byte(r.name))
+	}
+	if r.filler {
+		p.Key, p.Headers = protocol.NewBytes([]byte("clock")), nil
 	}
 	return p, err
 }

@@ -3,38 +3,62 @@ package kafka
 import (
 	"testing"
 
-	"github.com/segmentio/kafka-go/protocol"
+	"github.com/segmentio/kafka-go/protocol/createtopics"
+	"github.com/segmentio/kafka-go/protocol/describeconfigs"
+	"github.com/segmentio/kafka-go/protocol/listoffsets"
+	"github.com/segmentio/kafka-go/protocol/metadata"
+	"github.com/segmentio/kafka-go/protocol/produce"
+	xdg "github.com/xdg-go/scram"
 )
 
-// The exchange is the example of RFC 7677.
+// scramServer hashes the password as it is, as Kafka's ScramFormatter does. forge may change its answers.
+func scramServer(password string, iterations int, forge func(string) string) func([]byte) ([]byte, error) {
+	server, _ := xdg.SHA256.NewServer(func(user string) (xdg.StoredCredentials, error) {
+		client, err := xdg.SHA256.NewClientUnprepped(user, password, "")
+		stored := client.GetStoredCredentials(xdg.KeyFactors{Salt: "salt", Iters: 4096})
+		stored.Iters = iterations
+
+		return stored, err
+	})
+	exchange := server.NewConversation()
+
+	return func(text []byte) ([]byte, error) {
+		answer, err := exchange.Step(string(text))
+		return []byte(forge(answer)), err
+	}
+}
+
 func TestScram(t *testing.T) {
-	l := &login{"SCRAM-SHA-256", "user", "pencil"}
-	texts := []string{
-		"n,,n=user,r=rOprNGfwEbeRWgbNEkqO",
-		"r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096",
-		"c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=",
-		"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=",
+	honest := func(answer string) string { return answer }
+	impostor := func(answer string) string {
+		if answer[0] == 'v' {
+			return "v=AAAA"
+		}
+		return answer
 	}
-	run := func(last string) error {
-		at := 0
-		return l.scram("rOprNGfwEbeRWgbNEkqO", func(text string) (string, error) {
-			if text != texts[at] {
-				t.Errorf("said %q, want %q", text, texts[at])
-			}
-			at += 2
-			return []string{texts[1], last}[at/2-1], nil
-		})
-	}
-	if err := run(texts[3]); err != nil {
-		t.Error(err)
-	}
-	if err := run("v=AAAA"); err != errImpostor {
-		t.Error("a server that does not know the password:", err)
+
+	for _, c := range []struct {
+		password   string
+		iterations int
+		forge      func(string) string
+		want       error
+	}{
+		{"pencil", 4096, honest, nil},
+		{"m²\u00a0🔑", 4096, honest, nil},
+		{"pencil", 4096, impostor, errImpostor},
+		{"m²", 4096, impostor, errImpostor},
+		{"pencil", 1 << 30, honest, errNotKafka},
+	} {
+		l := login{mechanism: "SCRAM-SHA-256", user: "user", password: c.password}
+		if err := l.prove(t.Context(), scramServer(c.password, c.iterations, c.forge)); err != c.want {
+			t.Errorf("with %q: %v, want %v", c.password, err, c.want)
+		}
 	}
 }
 
 func TestAnswersThatLackEverything(t *testing.T) {
-	for _, a := range []protocol.Message{&produceAnswer{}, &fetchAnswer{}, &offsetsAnswer{}, &metadataAnswer{}, &configsAnswer{}, &createAnswer{}} {
+	for _, a := range []any{&produce.Response{}, &fetchAnswer{}, &listoffsets.Response{}, &metadata.Response{},
+		&describeconfigs.Response{}, &createtopics.Response{}} {
 		if err := new(link).read(a); err != errEmpty {
 			t.Errorf("%T: %v", a, err)
 		}

@@ -27,6 +27,7 @@ type target struct {
 	doneAge time.Duration
 
 	several   *atomic.Bool               // other brokers may come to lead the partition
+	inUse     *atomic.Bool               // the store has changed a document
 	retention *atomic.Pointer[retention] // nil: not known
 }
 
@@ -59,14 +60,15 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		timeout:   o.Timeout,
 		doneAge:   o.Keep.DoneAge,
 		several:   new(atomic.Bool),
+		inUse:     new(atomic.Bool),
 		retention: new(atomic.Pointer[retention]),
 	}}
 	if config != nil {
 		l.dialer = &tls.Dialer{Config: config}
 	}
 
-	register()
-	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: make(chan struct{}, 1)}
+	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: backends.Turns{Limit: 1}}
+	s.life, s.end = context.WithCancel(context.Background())
 	s.forget()
 
 	return s, nil

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go/protocol"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 var orders = flag.Uint64("orders", 6, "how many random orders of requests to simulate")
@@ -28,6 +30,7 @@ type partition struct {
 	records []*record // as they are read, one a batch
 	late    []*record // requests that are still on their way
 	stores  []*Store
+	acting  []*Store // those that are in the middle of a call
 	depth   int
 	calm    bool
 	ahead   time.Duration // the broker's clock, compared with this host's
@@ -103,7 +106,7 @@ func (p *partition) others() {
 }
 
 func (p *partition) open() *Store {
-	s := &Store{link: &link{target: target{retention: new(atomic.Pointer[retention])}}, log: p, busy: make(chan struct{}, 1)}
+	s := &Store{link: &link{target: target{inUse: new(atomic.Bool), retention: new(atomic.Pointer[retention])}}, log: p, busy: backends.Turns{Limit: 1}}
 	s.forget()
 	return s
 }
@@ -111,9 +114,12 @@ func (p *partition) open() *Store {
 // act lets one of the stores that are not busy do something.
 func (p *partition) act() {
 	s := p.stores[p.IntN(len(p.stores))]
-	if len(s.busy) > 0 {
+	if slices.Contains(p.acting, s) {
 		return
 	}
+	p.acting = append(p.acting, s)
+	defer func() { p.acting = p.acting[:len(p.acting)-1] }()
+
 	ctx, name := context.Background(), fmt.Sprintf("%c/%d", "ab"[p.IntN(2)], p.IntN(12))
 	if p.IntN(4) == 0 {
 		name = fmt.Sprintf("a/%d/%d", p.IntN(3), p.IntN(5))

@@ -8,10 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/segmentio/kafka-go/protocol/createtopics"
+
 	"github.com/lockrun/lockrun/backends"
 )
 
-// settings returns the topic's settings as names and values. Leases are unsafe without the first ones; see vital.
+// settings returns the topic's settings as names and values. Leases are unsafe without the first ones; see checkVital.
 func settings(replicas int, keep time.Duration) [][2]string {
 	return [][2]string{
 		{"message.timestamp.type", "LogAppendTime"}, // the brokers' clocks decide
@@ -23,7 +25,19 @@ func settings(replicas int, keep time.Duration) [][2]string {
 	}
 }
 
-const vital = 2 // how many of the settings a run insists on
+// checkVital returns the error for a topic that a run must not use.
+//
+// A store that has written to the topic goes on if compaction is turned on later, so that its jobs keep their leases. That is
+// safe: a record that compaction has removed leaves a hole, and whoever needs it gets errForeign instead of a wrong answer.
+// New runs are still refused, since each begins with a record without a key.
+func (l *link) checkVital() error {
+	vital := settings(0, 0)[:2]
+	if l.inUse.Load() {
+		vital = vital[:1]
+	}
+
+	return l.checkSettings(vital)
+}
 
 // checkSettings returns the error for a topic without these settings. A higher number is always good, and -1 is without limit.
 func (l *link) checkSettings(settings [][2]string) error {
@@ -87,10 +101,10 @@ func (s *Store) Init(ctx context.Context) error {
 	})
 }
 
-func (t *target) create(replicas int) *createRequest {
-	topic := newTopic{Name: t.topic, Partitions: 1, Replicas: int16(replicas)}
+func (t *target) create(replicas int) *createtopics.Request {
+	topic := createtopics.RequestTopic{Name: t.topic, NumPartitions: 1, ReplicationFactor: int16(replicas)}
 	for _, s := range t.newSettings(replicas) {
-		topic.Settings = append(topic.Settings, setting{Name: s[0], Value: s[1]})
+		topic.Configs = append(topic.Configs, createtopics.RequestConfig{Name: s[0], Value: s[1]})
 	}
-	return &createRequest{Topics: []newTopic{topic}, Timeout: 2500}
+	return &createtopics.Request{Topics: []createtopics.RequestTopic{topic}, TimeoutMs: 2500}
 }

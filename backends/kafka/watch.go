@@ -5,31 +5,64 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
-// Watch implements backends.Watcher. It waits on its own connection, so that it blocks no other call.
+// Watch implements backends.Watcher. It waits on its own connection, so that it blocks no other call. Without one it polls
+// itself, since its caller would do that with Load, which appends a record each time.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
+	err := s.watches.Do(ctx, func() error { return s.follow(ctx, name, version) })
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+
+	return poll.While(ctx, func() (bool, error) {
+		seen, err := s.peek(ctx, name, 50*time.Millisecond) // many watches share one request
+		return seen.version == version, err
+	})
+}
+
+func (s *Store) follow(ctx context.Context, name, version string) error {
 	l := &link{target: s.target}
 	defer l.hangUp()
 
 	for {
-		var is backends.Item
-		var end int64
-		err := s.exclusive(ctx, func() error {
-			if _, err := s.sync(ctx, nil); err != nil {
-				return err
-			}
-			return s.find(ctx, func(v *view) { is, end = v.last(name).item(name), v.end })
-		})
-		if err != nil || is.Version != version {
+		seen, err := s.peek(ctx, name, 0)
+		if err != nil || seen.version != version {
 			return err
 		}
 
-		if err := l.awaitRecord(ctx, name, end); err != nil {
+		if err := l.awaitRecord(ctx, name, seen.end); err != nil {
 			return err
 		}
 	}
+}
+
+// sighting is a document's version when the log had this end.
+type sighting struct {
+	version string
+	end     int64
+}
+
+// peek reads without writing. What the store has read within maxAge will do.
+func (s *Store) peek(ctx context.Context, name string, maxAge time.Duration) (sighting, error) {
+	return poll.Look(ctx, s.timeout, func(ctx context.Context) (seen sighting, err error) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(s.life, cancel)() // Close waits for its turn
+
+		err = s.exclusive(ctx, func() error {
+			if time.Since(s.looked) >= maxAge {
+				if _, err := s.sync(ctx, nil); err != nil {
+					return err
+				}
+			}
+
+			return s.find(ctx, func(v *view) { seen = sighting{version: v.last(name).item(name).Version, end: v.end} })
+		})
+
+		return seen, err
+	})
 }
 
 // awaitRecord returns when a record with this name is at this offset or later, or the log has lost records.

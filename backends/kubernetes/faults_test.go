@@ -117,6 +117,15 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "a longer --ttl")
 }
 
+func TestARefusedPodMentionsKubeconfig(t *testing.T) {
+	for warning, pattern := range map[string]string{"": "Forbidden; give the account", "set": "not KUBECONFIG: add .context=NAME.*give the account"} {
+		s := &Store{}
+		s.cluster.Warning, s.Help = warning, s.help
+
+		backendtest.Fails(t, s.Fail(&backends.Answer{Status: 403}), backendtest.Permanent, pattern)
+	}
+}
+
 func TestWrongURLs(t *testing.T) {
 	outside(t, "/none")
 	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a?context=": "is empty"})

@@ -23,16 +23,18 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/cloudauth/kubeauth"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Store is a backends.Store.
 type Store struct {
 	backends.HTTP
 	name, namespace string
-	cluster         cloudauth.Cluster
+	cluster         kubeauth.Cluster
 	url             string // of the namespace's leases
 	timeout         time.Duration
+	watches         poll.Watches
 
 	unsure atomic.Bool // whether the namespace exists; a writer learns that from its first write
 }
@@ -49,7 +51,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("context is empty", "context=NAME, as kubectl config get-contexts shows it")
 	}
 
-	c, err := cloudauth.Kubernetes(u)
+	c, err := kubeauth.Kubernetes(u)
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +59,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	s := &Store{name: u.String(), namespace: u.Hosts[0], cluster: c, timeout: o.WithDefaults().Timeout}
 	s.url = c.Server + "/apis/coordination.k8s.io/v1/namespaces/" + s.namespace + "/leases"
 	s.TLS, s.Proxy, s.Login, s.Help = c.TLS, c.Proxy, c.Login, s.help
+	s.Connections = poll.ForRequests(o.Connections)
 	s.unsure.Store(o.ReadOnly)
 
 	return s, nil
@@ -80,7 +83,16 @@ func (s *Store) Scope(context.Context) (string, error) {
 // verbs are what the account has to be allowed to do with leases.
 var verbs = []string{"get", "list", "watch", "create", "update", "delete"}
 
+// help says first if KUBECONFIG was passed over, since the refusal may come from a cluster that was not meant.
 func (s *Store) help(status int, _ string) string {
+	if s.cluster.Warning == "" || status != 401 && status != 403 && status != 404 {
+		return s.remedy(status)
+	}
+
+	return "the pod's account was used, not KUBECONFIG: add ?context=NAME to the URL to use that file, or " + s.remedy(status)
+}
+
+func (s *Store) remedy(status int) string {
 	switch status {
 	case 401:
 		return "get a new token or certificate: the one from " + s.cluster.From + " has expired, or is for another cluster"
@@ -305,11 +317,19 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	})
 }
 
-// Watch implements backends.Watcher. It looks first, and then watches from there.
+// Watch implements backends.Watcher.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
+	return s.watches.Do(ctx, func() error { return s.watch(ctx, name, version) })
+}
+
+// watch looks first, and then watches from there on a connection of its own.
+func (s *Store) watch(ctx context.Context, name, version string) error {
 	only := "?fieldSelector=metadata.name%3Dlockrun." + id(name)
-	var l list
-	if _, err := s.ask(ctx, "GET", only, nil, &l); err != nil {
+	l, err := poll.Look(ctx, s.timeout, func(ctx context.Context) (l list, err error) {
+		_, err = s.ask(ctx, "GET", only, nil, &l)
+		return l, err
+	})
+	if err != nil {
 		return err
 	}
 	is := backends.Item{}

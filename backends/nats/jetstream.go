@@ -24,6 +24,7 @@ const (
 	codeNoStream      = 10059
 	codeWrongNumber   = 10071
 	codeNoCluster     = 10074
+	codeNotStored     = 10077 // as in a full bucket
 	codeNeedsMaxBytes = 10113
 	codeNoTier        = 10120 // the account may not have this number of replicas
 	codeTooLarge      = 10122
@@ -31,6 +32,9 @@ const (
 )
 
 var errNoBucket = backends.Permanent("there is no such bucket", "run lockrun init")
+
+// refusal is an error of JetStream that any server would give, such as a limit.
+type refusal struct{ error }
 
 // link is a connection together with the context of one call.
 type link struct {
@@ -92,7 +96,11 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 	case codeNoStream:
 		err = errNoBucket
 	default:
-		err = &backends.Error{Err: errors.New(r.Error.Description), Remedy: "check the servers, and the limits of JetStream"}
+		cause := errors.New(r.Error.Description)
+		if r.Error.Code < 500 || r.Error.ErrorCode == codeNotStored {
+			cause = refusal{cause}
+		}
+		err = &backends.Error{Err: cause, Remedy: "check the servers, and the limits of JetStream"}
 	}
 
 	return r, err
@@ -129,8 +137,22 @@ func evicts(c nats.StreamConfig) bool {
 	return c.Discard == nats.DiscardOld && (c.MaxBytes > 0 || c.MaxMsgs > 0)
 }
 
-// with calls f, and reads the clock at the same time. After an error it hangs up, so that the next call may reach another server.
-func (s *Store) with(ctx context.Context, f func(l link) error) (time.Time, error) {
+// underWay is how many calls share the connection at once. More would only wait in the server, ahead of a renewal.
+const underWay = 32
+
+// with calls f when it is its turn, and reads the clock at the same time.
+func (s *Store) with(ctx context.Context, f func(l link) error) (now time.Time, err error) {
+	var result error
+	err = s.turns.Do(ctx, func() error {
+		now, result = s.try(ctx, f)
+		return nil
+	})
+
+	return now, cmp.Or(result, s.explain(ctx, err))
+}
+
+// try hangs up after an error that another server may not have, so that the next call may reach one.
+func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error) {
 	before := s.conn.Load()
 	l, err := s.connect(ctx)
 	if err != nil {
@@ -151,7 +173,7 @@ func (s *Store) with(ctx context.Context, f func(l link) error) (time.Time, erro
 	case err == nil, err == backends.ErrConflict:
 		s.evicting.Store(evicts(info.Config))
 		return info.TS, err
-	case errors.Is(err, context.Canceled): // other calls may still use the connection
+	case errors.Is(err, context.Canceled), errors.As(err, new(refusal)): // other calls may still use the connection
 		return info.TS, s.explain(ctx, err)
 	}
 
@@ -160,7 +182,7 @@ func (s *Store) with(ctx context.Context, f func(l link) error) (time.Time, erro
 	l.Close()
 
 	if ended && l.Conn == before && ctx.Err() == nil && !s.closed.Load() { // it was idle for too long, or its login has expired
-		return s.with(ctx, f)
+		return s.try(ctx, f)
 	}
 
 	return info.TS, s.explain(ctx, err)

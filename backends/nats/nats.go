@@ -16,6 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Store is a backends.Store.
@@ -23,9 +24,13 @@ type Store struct {
 	*client
 	name, bucket, domain string
 	evicting, closed     atomic.Bool
+	timeout              time.Duration
+	turns                backends.Turns
+	watches              poll.Watches
 
 	mu     sync.Mutex
 	places map[string]place // of the documents that were seen last, by name
+	spare  *consumer        // of the last watch, for the next
 }
 
 // place says where a version was seen. Knowing it saves a write one round trip.
@@ -60,7 +65,10 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		named.User = ""
 	}
 
-	return &Store{client: c, name: named.String(), bucket: bucket, domain: domain, places: map[string]place{}}, nil
+	s := &Store{client: c, name: named.String(), bucket: bucket, domain: domain, places: map[string]place{}}
+	s.timeout, s.turns.Limit, s.watches.Limit = o.WithDefaults().Timeout, underWay, mostConsumers
+
+	return s, nil
 }
 
 func (s *Store) Name() string { return s.name }
@@ -242,52 +250,4 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	})
 
 	return err
-}
-
-// subscribe asks for the coming changes of a document.
-func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
-	changes, err := l.SubscribeSync(nats.NewInbox())
-	if err != nil {
-		return nil, err
-	}
-
-	config := object{"deliver_subject": changes.Subject, "deliver_policy": "new", "filter_subject": s.subject(name),
-		"ack_policy": "none", "mem_storage": true}
-	if _, err := l.ask("CONSUMER.CREATE", object{"stream_name": l.stream, "config": config}); err != nil {
-		_ = changes.Unsubscribe()
-		return nil, err
-	}
-
-	return changes, nil
-}
-
-// lookAgain is how often a watcher reads the document. A purge sends no report, and a busy server may purge the empty message
-// of a deletion before it has delivered it.
-const lookAgain = 2 * time.Second
-
-// Watch implements backends.Watcher. It looks at the document when the server has begun to watch.
-func (s *Store) Watch(ctx context.Context, name, version string) error {
-	_, err := s.with(ctx, func(l link) error {
-		changes, err := s.subscribe(l, name)
-		if err != nil {
-			return err
-		}
-		defer changes.Unsubscribe()
-
-		for {
-			if is, _, err := s.get(l, name); err != nil || is.Version != version {
-				return err
-			}
-
-			_, err := backends.Within(ctx, lookAgain, changes.NextMsgWithContext)
-			switch {
-			case ctx.Err() != nil:
-				return nil // the connection is still good
-			case !errors.Is(err, context.DeadlineExceeded):
-				return err
-			}
-		}
-	})
-
-	return cmp.Or(err, ctx.Err())
 }

@@ -19,6 +19,7 @@ func TestStore(t *testing.T) {
 		return driver.Opener(t, url)
 	})
 
+	t.Run("few consumers", func(t *testing.T) { testFewConsumers(t, server) })
 	t.Run("forgetful buckets", func(t *testing.T) { testForgetfulBuckets(t, server) })
 	t.Run("a deleted entry", func(t *testing.T) { testDeletedEntry(t, server) })
 	t.Run("a purge wakes a watcher", func(t *testing.T) { testPurgeWakes(t, server) })

@@ -166,3 +166,30 @@ func testPurgeWakes(t *testing.T, server *testserver.NATS) {
 		t.Error(err)
 	}
 }
+
+// A run that watches again and again uses one consumer. One that gets none keeps its connection.
+func testFewConsumers(t *testing.T, server *testserver.NATS) {
+	p := testserver.StartProxy(t, server.Addr())
+	first := driver.Open(t, "nats://"+server.Addr()+"/few")
+	administer(t, first, "$JS.API.STREAM.CREATE.KV_few", `{"name": "KV_few", "subjects": ["$KV.few.>"], "max_consumers": 1}`)
+
+	for range 3 {
+		if err := first.Watch(t.Context(), "k/x", "outdated"); err != nil {
+			t.Errorf("a further watch of the same document: %v", err)
+		}
+	}
+
+	administer(t, first, "$JS.API.STREAM.CREATE.KV_full", `{"name": "KV_full", "subjects": ["$KV.full.>"], "max_consumers": 1}`)
+	administer(t, first, "$JS.API.CONSUMER.CREATE.KV_full.other", `{"stream_name": "KV_full", "config": {"durable_name": "other"}}`)
+
+	second := driver.Open(t, "nats://"+p.Addr()+"/full")
+	held := backendtest.Acquire(t, second, "k")
+	for range 5 {
+		backendtest.Fails(t, second.Watch(t.Context(), "k/x", ""), backendtest.Temporary, "maximum consumers")
+		backendtest.Renew(t, held)
+	}
+
+	if n := p.Accepted(); n != 1 {
+		t.Errorf("it logged in %d times", n)
+	}
+}

@@ -5,9 +5,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"sync"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
@@ -17,22 +20,19 @@ import (
 type client struct {
 	goredis.Options
 	mu  sync.Mutex
-	all map[string]*goredis.Client // by address
+	all map[string]*server // by address
 
 	idle sync.Map // by address: a *goredis.PubSub without channels, which is closed with its client
 }
 
-// silence the library once, since stderr belongs to the job.
-var silence = sync.OnceFunc(func() { goredis.SetLogger(silent{}) })
+// server has the connections to one address.
+type server struct {
+	*goredis.Client
+	turns backends.Turns
+}
 
-type silent struct{}
-
-func (silent) Printf(context.Context, string, ...any) {}
-
-// newClient allows each connection and each answer this long: --backend-timeout, by default backends.DefaultTimeout.
-func newClient(l login, secure *tls.Config, timeout time.Duration) *client {
-	silence()
-
+// newClient allows each connection and each answer the timeout of o.
+func newClient(l login, secure *tls.Config, o backends.Options) *client {
 	onConnect := func(ctx context.Context, conn *goredis.Conn) error {
 		err := l.send(ctx, conn)
 		if refused(err, "") {
@@ -42,15 +42,16 @@ func newClient(l login, secure *tls.Config, timeout time.Duration) *client {
 		return err
 	}
 
-	return &client{all: map[string]*goredis.Client{}, Options: goredis.Options{
+	return &client{all: map[string]*server{}, Options: goredis.Options{
 		OnConnect: onConnect, TLSConfig: secure,
 		Protocol: 2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
-		DialTimeout: timeout, ReadTimeout: timeout, // the library would cut longer deadlines than these
+		PoolSize:    poll.ForRequests(o.Connections),
+		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // the library would cut longer deadlines than these
 		ReadBufferSize: 8 << 10, WriteBufferSize: 8 << 10,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}}}
 }
 
-func (c *client) at(addr string) *goredis.Client {
+func (c *client) at(addr string) *server {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.all[addr] == nil {
@@ -58,7 +59,7 @@ func (c *client) at(addr string) *goredis.Client {
 		if o.Addr = addr; addr[0] == '/' {
 			o.Network = "unix"
 		}
-		c.all[addr] = goredis.NewClient(&o)
+		c.all[addr] = &server{Client: goredis.NewClient(&o), turns: backends.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
 		c.all[addr].AddHook(skipHello{})
 	}
 	return c.all[addr]
@@ -74,18 +75,14 @@ func (c *client) close() {
 
 // send sends commands as a pipeline and returns their answers. A refusal is returned in the place of its answer.
 func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
-	pipeline, sent := c.at(addr).Pipeline(), make([]*goredis.Cmd, len(commands))
-	for i, words := range commands {
-		sent[i] = pipeline.Do(ctx, words...)
-	}
+	to := c.at(addr)
 
+	var sent []*goredis.Cmd
 	err := within(ctx, func() error {
-		_, err := pipeline.Exec(ctx)
-		if err != nil && !refused(err, "") && err != goredis.Nil && refused(sent[0].Err(), "") {
-			return &rejection{cause: sent[0].Err()} // the server said why it hangs up
-		}
-
-		return err
+		return to.turns.Do(ctx, func() (err error) {
+			sent, err = to.pipeline(ctx, commands)
+			return err
+		})
 	})
 	if rejected, ok := errors.AsType[*rejection](err); ok {
 		return nil, rejected.cause
@@ -103,6 +100,31 @@ func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]an
 	}
 
 	return answers, nil
+}
+
+func (s *server) pipeline(ctx context.Context, commands [][]any) ([]*goredis.Cmd, error) {
+	pipeline, sent := s.Pipeline(), make([]*goredis.Cmd, len(commands))
+	for i, words := range commands {
+		sent[i] = pipeline.Do(ctx, words...)
+	}
+
+	_, err := pipeline.Exec(ctx)
+	if err == nil || err == goredis.Nil {
+		return sent, err
+	}
+
+	if first := sent[0].Err(); refused(first, isFull) || refused(first, "") && !refused(err, "") {
+		return nil, &rejection{cause: first} // the server said why it hangs up
+	}
+
+	return sent, err
+}
+
+// unconnected reports whether a request may have failed for want of a new connection.
+func unconnected(err error) bool {
+	failed, isNet := errors.AsType[*net.OpError](err)
+
+	return errors.As(err, new(*rejection)) || backends.IsHangUp(err) || isNet && failed.Op == "dial"
 }
 
 // rejection is the refusal of a connection or its login. It has no Unwrap, or go-redis would pass it off as the answer to

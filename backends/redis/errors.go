@@ -16,6 +16,8 @@ var (
 	errNoMaster       = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
 )
 
+const isFull = "max number of clients"
+
 // advice is what to do about an answer.
 var advice = []struct {
 	says, remedy string
@@ -38,7 +40,7 @@ var advice = []struct {
 	{"MISCONF", "check the server's log and disk: it cannot save, and refuses writes", false},
 	{"OOM", "raise maxmemory, since the server is full", false},
 	{"NOREPLICAS", "check the replicas: the master has too few", false},
-	{"max number of clients", "raise maxclients", false},
+	{isFull, "raise maxclients", false},
 }
 
 // refused reports whether the server refused something with this word.

@@ -78,15 +78,15 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 
-	timeout := o.WithDefaults().Timeout
-	logins, err := s.sentinelLogins(u, timeout)
+	o = o.WithDefaults()
+	logins, err := s.sentinelLogins(u, o.Timeout)
 	if err != nil {
 		return nil, err
 	}
 
-	s.servers = newClient(s.login, config, timeout)
+	s.servers = newClient(s.login, config, o)
 	for _, l := range logins {
-		s.sentinels = append(s.sentinels, newClient(l, config, timeout))
+		s.sentinels = append(s.sentinels, newClient(l, config, o))
 	}
 
 	return s, nil

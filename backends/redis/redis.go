@@ -30,6 +30,7 @@ type Store struct {
 	login        login     // of servers
 	sentinels    []*client // one for each login to try
 	guides       []string  // the addresses of those who know the master: Sentinels, or nodes of the cluster
+	watches      poll.Watches
 
 	mu      sync.Mutex
 	masters map[string]master // by tag
@@ -154,18 +155,20 @@ func clock(answer any) (time.Time, error) {
 // to subscribe polls.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	unchanged := func() (bool, error) {
-		items, _, err := s.Load(ctx, name)
-		return err == nil && items[0].Version == version, err
+		item, err := poll.Load(ctx, s.servers.ReadTimeout, s, name)
+		return err == nil && item.Version == version, err
 	}
 
-	err := s.on(ctx, s.tag(name), func(addr string) error {
+	watch := func(addr string) error {
 		err := s.servers.changed(ctx, addr, s.at(name), unchanged)
 		if denied(err) || refused(err, "unknown command") {
 			return poll.While(ctx, unchanged)
 		}
 
 		return err
-	})
+	}
+
+	err := s.watches.Do(ctx, func() error { return s.on(ctx, s.tag(name), watch) })
 
 	return cmp.Or(ctx.Err(), err)
 }

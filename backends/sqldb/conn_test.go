@@ -14,6 +14,6 @@ func (firstOnly) ask(context.Context, string) ([][][]byte, error) { return nil, 
 func (firstOnly) close()                                          {}
 
 func TestProxyThatDropsStatements(t *testing.T) {
-	s := &Store{dialect: mysqlDialect, pool: pool{dial: func(context.Context) (conn, error) { return firstOnly{}, nil }}}
+	s := &Store{dialect: mysqlDialect, pool: newPool(func(context.Context) (conn, error) { return firstOnly{}, nil }, 0)}
 	backendtest.Refuses(t, s, backendtest.Permanent, "several statements")
 }

@@ -70,6 +70,9 @@ func (c code) undone() bool {
 	return c.in("1020 1062 1205 1213 3101 23505 40001 40P01 42710 42P07 XX000")
 }
 
+// interrupted reports whether the server ended a statement that took too long, and is well otherwise.
+func (c code) interrupted() bool { return c.in("1317 1969 3024 55P03 57014") }
+
 // cut reports whether the connection was closed. Some servers say so before they do it.
 func (c code) cut() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
 

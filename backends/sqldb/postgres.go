@@ -35,12 +35,20 @@ var postgresDialect = dialect{
 type postgresConn struct {
 	*pgconn.PgConn
 	backendPID string // "" until isDirect has asked
+
+	channels []int64         // on which it listens
+	heard    map[string]bool // the names of those that were notified
 }
 
 func (c *postgresConn) close() {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	c.Close(ctx)
+
+	select { // after a request was cut off, pgconn asks the server to cancel it
+	case <-c.CleanupDone():
+	case <-ctx.Done():
+	}
 }
 
 func (c *postgresConn) ask(ctx context.Context, text string) (all [][][]byte, err error) {

@@ -123,12 +123,15 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 		}
 	}
 
+	heard := map[string]bool{}
+	c.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) { heard[n.Channel] = true }
+
 	p, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
 		return nil, loginError(err)
 	}
 
-	return &postgresConn{PgConn: p}, nil
+	return &postgresConn{PgConn: p, heard: heard}, nil
 }
 
 func (l *postgresLogin) timeLeft(ctx context.Context) time.Duration {

@@ -23,7 +23,7 @@ import (
 const libpqParameters = `host port dbname passfile service servicefile connect_timeout target_session_attrs
 	options search_path application_name min_protocol_version max_protocol_version channel_binding require_auth
 	sslmode sslrootcert sslcert sslkey sslpassword sslcertmode sslsni sslnegotiation ssl_min_protocol_version
-	sslcrl sslcrldir gssencmode requirepeer hostaddr`
+	ssl_max_protocol_version krbsrvname sslcrl sslcrldir gssencmode requirepeer hostaddr`
 
 // postgresParameters are lockrun's and libpq's, with those of JDBC, Prisma, node-postgres and asyncpg.
 var postgresParameters = urlparams.Table{
@@ -210,7 +210,7 @@ func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
 	}
 
 	for _, host := range hostsOf(c) {
-		p.adjustTLS(host.TLSConfig, unread(c, "ssl_min_protocol_version"))
+		p.adjustTLS(host.TLSConfig, unread(c, "ssl_min_protocol_version"), unread(c, "ssl_max_protocol_version"))
 	}
 
 	c.RuntimeParams = map[string]string{
@@ -266,7 +266,11 @@ func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
 	return nil
 }
 
-func (p *postgresURL) adjustTLS(c *tls.Config, minVersion string) {
+var tlsVersions = map[string]uint16{
+	"tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13,
+}
+
+func (p *postgresURL) adjustTLS(c *tls.Config, minVersion, maxVersion string) {
 	if c == nil {
 		return
 	}
@@ -274,6 +278,8 @@ func (p *postgresURL) adjustTLS(c *tls.Config, minVersion string) {
 	if strings.EqualFold(minVersion, "TLSv1.3") {
 		c.MinVersion = tls.VersionTLS13
 	}
+	c.MaxVersion = tlsVersions[strings.ToLower(maxVersion)]
+
 	if p.own != nil {
 		c.ServerName = cmp.Or(p.own.ServerName, c.ServerName)
 		c.Certificates = p.own.Certificates

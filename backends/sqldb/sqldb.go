@@ -6,7 +6,7 @@
 //
 // Values are written in hexadecimal, so no character set, SQL mode or quote can change what a statement means.
 //
-// sqldb.go has the methods, conn.go keeps connections, errors.go says what to do about errors. What differs between the
+// sqldb.go has the methods, pool.go keeps connections, errors.go says what to do about errors. What differs between the
 // databases is in the files named after them.
 package sqldb
 
@@ -46,7 +46,7 @@ type dialect struct {
 type Store struct {
 	dialect
 	server
-	pool
+	*pool
 	name     string
 	readOnly bool
 
@@ -88,7 +88,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	s := &Store{
 		dialect:  d,
 		server:   *to,
-		pool:     pool{dial: to.connect, idle: make(chan conn, 4)},
+		pool:     newPool(to.connect, o.Connections),
 		name:     u.Scheme + "://" + to.addr + "/" + to.database,
 		readOnly: o.ReadOnly,
 	}
@@ -97,7 +97,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	if d.notify != "" {
-		return &listener{s}, nil
+		return &listener{Store: s, timeout: o.WithDefaults().Timeout}, nil
 	}
 	return s, nil
 }

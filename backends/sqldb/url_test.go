@@ -142,6 +142,8 @@ func TestPostgresLogins(t *testing.T) {
 		{url: "postgres://client@ADDR/lockrun?ca=GOOD&cert=GOOD&key=KEY"},
 		{url: "postgres://client@ADDR/lockrun?sslcert=GOOD&sslkey=KEY"},
 		{url: "postgres://client@ADDR/lockrun?sslmode=verify-ca&sslrootcert=GOOD&sslcert=GOOD&sslkey=KEY"},
+		{url: "postgresql://postgres@:NUMBER/lockrun?host=127.0.0.1&krbsrvname=postgres"},
+		{url: "STRICT?sslmode=require&ssl_max_protocol_version=TLSv1.2"},
 		{url: "ANY?channel_binding=require", want: "SCRAM"},
 		{url: "ANY?require_auth=scram-sha-256", want: "SCRAM"},
 		{url: "ANY?tls=true", want: "ca=FILE"},

@@ -3,88 +3,194 @@ package sqldb
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
+	"slices"
+	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/poll"
+	"github.com/lockrun/lockrun/backends"
 )
 
-// lockID is the advisory lock for a name. Watchers hold it shared, so a writer knows whether to notify. Always notifying would be
-// slow: the server lets only one notifying transaction commit at a time.
-const lockID = "('x' || encode(substr(sha256(name), 1, 8), 'hex'))::bit(64)::bigint"
+// listener is a Store whose server can report changes. One goroutine serves all its watches, on a connection that it
+// borrows from the pool. It works in rounds: it listens, reads the versions, and waits for a second at most, since changes
+// by hand notify nobody.
+type listener struct {
+	*Store
+	timeout time.Duration
 
-// listener is a Store whose server can report changes.
-type listener struct{ *Store }
+	mu        sync.Mutex
+	watches   []*watch
+	serving   bool
+	interrupt context.CancelFunc // ends the wait of this round
+}
 
-// Watch implements backends.Watcher. Behind a pooler it only polls: the session belongs to other clients too, so lockrun
-// must neither leave anything in it nor clear it.
+type watch struct {
+	name, version string
+	channel       int64
+	began         time.Time
+	woken         chan error
+}
+
+// Watch implements backends.Watcher.
 func (s *listener) Watch(ctx context.Context, name, version string) error {
-	err := s.with(ctx, func(c conn) error {
-		unchanged := func() (bool, error) {
-			rows, err := c.ask(ctx, "SELECT "+s.columns+" FROM "+s.table+s.among([]string{name}))
-			if len(rows) == 0 {
-				return version == "", err
-			}
-			return version == string(rows[0][1]), err
-		}
-
-		err := c.(*postgresConn).watch(ctx, name, unchanged)
-		if ctx.Err() != nil && !c.(*postgresConn).IsClosed() {
-			return nil // the connection is still good
-		}
-
+	if err := ctx.Err(); err != nil {
 		return err
-	})
+	}
 
-	return cmp.Or(ctx.Err(), s.fail(ctx, err))
+	w := &watch{name: name, version: version, channel: channelOf(name), began: time.Now(), woken: make(chan error, 1)}
+	s.add(w)
+
+	select {
+	case err := <-w.woken:
+		return s.fail(ctx, err)
+	case <-ctx.Done():
+		s.wake([]*watch{w}, nil)
+		return ctx.Err()
+	}
 }
 
-// watch returns when a document may have changed.
-func (c *postgresConn) watch(ctx context.Context, name string, unchanged func() (bool, error)) error {
+func (s *listener) add(w *watch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.watches = append(s.watches, w)
+	if !s.serving {
+		s.serving = true
+		go s.serve()
+	} else if s.interrupt != nil {
+		s.interrupt()
+	}
+}
+
+// wake ends those of the watches that have not ended yet.
+func (s *listener) wake(some []*watch, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, w := range some {
+		if i := slices.Index(s.watches, w); i >= 0 {
+			s.watches = slices.Delete(s.watches, i, i+1)
+			w.woken <- err
+		}
+	}
+}
+
+// begin returns the watches of the next round. If there are none, the goroutine has to end.
+func (s *listener) begin(interrupt context.CancelFunc) []*watch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.serving, s.interrupt = len(s.watches) > 0, interrupt
+
+	return slices.Clone(s.watches)
+}
+
+func (s *listener) serve() {
+	for {
+		wait, interrupt := context.WithCancel(s.life)
+		watches := s.begin(interrupt)
+		if len(watches) == 0 {
+			interrupt()
+			return
+		}
+
+		ended, err := s.round(wait, interrupt, watches)
+		interrupt()
+		s.wake(ended, err)
+
+		// A busy client interrupts each round at once, and each round reads all its names.
+		backends.Sleep(s.life, time.Duration(len(watches)-1)*200*time.Microsecond)
+	}
+}
+
+// round returns the watches that have ended. By then the connection is back in the pool, for their next requests.
+func (s *listener) round(wait context.Context, interrupt func(), watches []*watch) ([]*watch, error) {
+	if s.life.Err() != nil {
+		return watches, errClosed
+	}
+
+	ctx, cancel := context.WithTimeout(s.life, s.timeout)
+	defer cancel()
+
+	c, fresh, err := s.lend(ctx, interrupt)
+	if err != nil {
+		return watches, err
+	}
+
+	changed, err := s.awaitChanges(ctx, wait, c.(*postgresConn), watches)
+	s.takeBack(c, err)
+
+	if err != nil && (fresh || !codeOf(err).cut()) { // the server may have closed an idle connection
+		return watches, err
+	}
+
+	return changed, nil
+}
+
+// awaitChanges returns the watches whose documents may have changed. ctx is for its requests, and wait for the time after them.
+//
+// Behind a pooler it only polls: the session belongs to other clients too, so lockrun must neither leave anything in it nor
+// clear it.
+func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watches []*watch) ([]*watch, error) {
 	direct, err := c.isDirect(ctx)
+	if direct {
+		err = c.listen(ctx, channelsOf(watches))
+	}
 	if err != nil {
-		return err
-	}
-	if !direct {
-		return poll.While(ctx, unchanged)
+		return nil, err
 	}
 
-	sum := sha256.Sum256([]byte(name))
-	id := int64(binary.BigEndian.Uint64(sum[:]))
-
-	_, err = c.ask(ctx, fmt.Sprintf(`UNLISTEN *; LISTEN "lockrun%d"; SELECT pg_advisory_unlock_all(), pg_advisory_lock_shared(%[1]d)`, id))
-	if err != nil {
-		return err
+	clear(c.heard)
+	changed, err := s.outdated(ctx, c, watches)
+	if err != nil || len(changed) > 0 {
+		return changed, err
 	}
 
-	for { // each second it looks for changes by hand, which notify nobody
-		same, err := unchanged()
-		if err != nil || !same {
-			return err
-		}
-
-		second, cancel := context.WithTimeout(ctx, time.Second)
-		err = c.WaitForNotification(second)
-		cancel()
-		if err == nil || c.IsClosed() || ctx.Err() != nil {
-			return postgresError(err)
-		}
+	if !direct { // often at first, for a quick handover
+		backends.Sleep(wait, min(max(time.Since(watches[len(watches)-1].began)/10, 50*time.Millisecond), time.Second))
+		return nil, nil
 	}
+
+	err = c.awaitNotification(wait, time.Second)
+
+	return slices.DeleteFunc(slices.Clone(watches), func(w *watch) bool { return !c.heard[channelName(w.channel)] }), err
 }
 
-// isDirect reports whether the connection has a session of its own. At the login, a pooler makes up a process id, since it
-// has to route requests to cancel.
-func (c *postgresConn) isDirect(ctx context.Context) (bool, error) {
-	if c.backendPID == "" {
-		rows, err := c.ask(ctx, "SELECT pg_backend_pid()")
-		if err != nil || len(rows) == 0 {
-			return false, err
-		}
-
-		c.backendPID = string(rows[0][0])
+// outdated returns the watches whose documents have another version by now.
+func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*watch, error) {
+	names := make([]string, len(watches))
+	for i, w := range watches {
+		names[i] = w.name
 	}
 
-	return c.backendPID == fmt.Sprint(c.PID()), nil
+	rows, err := c.ask(ctx, "SELECT "+s.columns+" FROM "+s.table+s.among(names))
+	if err != nil {
+		return nil, err
+	}
+
+	versions := map[string]string{}
+	for _, row := range rows {
+		versions[string(row[0])] = string(row[1])
+	}
+
+	return slices.DeleteFunc(slices.Clone(watches), func(w *watch) bool { return versions[w.name] == w.version }), nil
+}
+
+// mostChannels keeps a connection within its share of the server's locks, max_locks_per_transaction.
+const mostChannels = 32
+
+// channelsOf returns the channels to listen on. The other watches see a change a second later. Those for a document that
+// exists come first: they are waiting runs, and the others are holders that look for a request to stop.
+func channelsOf(watches []*watch) []int64 {
+	urgent := slices.Clone(watches)
+	slices.SortStableFunc(urgent, func(a, b *watch) int { return cmp.Compare(len(b.version), len(a.version)) })
+
+	var channels []int64
+	for _, w := range urgent {
+		if len(channels) < mostChannels && !slices.Contains(channels, w.channel) {
+			channels = append(channels, w.channel)
+		}
+	}
+	slices.Sort(channels)
+
+	return channels
 }

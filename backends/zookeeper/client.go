@@ -16,6 +16,9 @@ import (
 	"github.com/lockrun/lockrun/internal/hedge"
 )
 
+// underWay is how many batches are sent at once. The server answers in order, so a renewal waits for all before it.
+const underWay = 16
+
 // client asks the servers, over one connection at a time.
 type client struct {
 	hosts    []string
@@ -25,6 +28,7 @@ type client struct {
 	dialing  chan struct{} // full while somebody looks for a server
 	timeout  time.Duration
 	ensemble atomic.Bool // there are several servers that may lead
+	turns    backends.Turns
 
 	mu      sync.Mutex
 	closed  bool
@@ -37,6 +41,7 @@ type client struct {
 func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
 	c := &client{hosts: hosts, dialer: &net.Dialer{}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
+	c.turns.Limit = underWay
 	if config != nil {
 		c.dialer, c.hint = &tls.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
 	}
@@ -81,9 +86,19 @@ type reply struct {
 
 // ask sends requests as one batch. If a server does not answer in half the time, ask tries the others, so a request may be
 // carried out twice.
-func (c *client) ask(ctx context.Context, requests ...request) ([]answer, error) {
-	const tries = 3
+func (c *client) ask(ctx context.Context, requests ...request) (answers []answer, err error) {
 	patience := hedge.Patience(ctx, c.timeout)
+
+	err = c.turns.Do(ctx, func() error {
+		answers, err = c.askAny(ctx, patience, requests)
+		return err
+	})
+
+	return answers, c.unreachable(ctx, strings.Join(c.hosts, ","), err)
+}
+
+func (c *client) askAny(ctx context.Context, patience time.Duration, requests []request) ([]answer, error) {
+	const tries = 3
 
 	for try := 1; ; try++ {
 		r, err := c.askOnce(ctx, patience, requests)

@@ -29,6 +29,7 @@ type conn struct {
 	life  context.Context // its cause says why the connection ended
 	end   context.CancelCauseFunc
 	gone  chan struct{} // closed when nothing more will be sent
+	pings *time.Ticker  // keep the session, since the server closes the connection when that ends
 
 	mu   sync.Mutex
 	sent []*batch // those that are not fully answered
@@ -50,6 +51,7 @@ type dialer interface {
 // connection has ended.
 func connect(d dialer, host string, hello []byte, changed func()) *conn {
 	c := &conn{host: host, hello: hello, out: make(chan *batch), gone: make(chan struct{})}
+	c.pings = time.NewTicker(time.Hour)
 	c.life, c.end = context.WithCancelCause(context.Background())
 	go func() {
 		nc, err := d.DialContext(c.life, "tcp", host)
@@ -110,6 +112,10 @@ func (c *conn) write(nc net.Conn, out []byte) {
 				c.end(err)
 			}
 			out = nil
+		case <-c.pings.C:
+			if _, err := nc.Write(request{op: opPing}.packet(-2)); err != nil {
+				c.end(err)
+			}
 		case <-c.life.Done():
 			_, _ = nc.Write(append(out, request{op: opClose}.packet(n)...))
 			return
@@ -138,7 +144,9 @@ func (c *conn) read(r io.Reader, changed func()) error {
 			return errNeedsSASL
 		case number == -1:
 			changed()
-		case number > 0: // 0 and -4 are about the session and the login
+		case number == 0: // the session's timeout in milliseconds
+			c.pings.Reset(max(time.Duration(binary.BigEndian.Uint32(p[4:]))*time.Millisecond/3, 100*time.Millisecond))
+		case number > 0: // -2 and -4 answer a ping and the login
 			c.answered(a)
 		}
 	}

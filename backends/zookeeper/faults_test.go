@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"encoding/binary"
 	"errors"
 	"os"
 	"strings"
@@ -168,4 +169,20 @@ func TestEnsemble(t *testing.T) {
 			t.Errorf("with one of three: %+v", check)
 		}
 	}
+}
+
+// The server closes the connection of a session that is silent for too long, and may be full when the next heartbeat is due.
+func testIdleSession(t *testing.T, server *testserver.ZooKeeper) {
+	p := testserver.StartProxy(t, server.Addr())
+	s := driver.Open(t, "zookeeper://"+p.Addr()+"/spared")
+	s.greeting = func() []byte {
+		hello := greeting("", "")
+		binary.BigEndian.PutUint32(hello[16:], 1500) // the session's timeout
+
+		return hello
+	}
+	backendtest.Sees(t, s, 1)
+
+	before := p.Requests()
+	backendtest.Await(t, "a ping", func() bool { return p.Requests() > before })
 }

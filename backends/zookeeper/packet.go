@@ -15,6 +15,7 @@ const (
 	opGet      = 4
 	opSet      = 5
 	opChildren = 8
+	opPing     = 11
 	opMulti    = 14
 	opLogin    = 100
 	opClose    = -11
@@ -109,7 +110,7 @@ func multi(all ...request) request {
 	return request{opMulti, number(append(number(b, -1), 1), -1)}
 }
 
-// greeting asks for a session of half a minute, and logs in. While a run waits it asks something every few seconds.
+// greeting asks for a session of half a minute, and logs in.
 func greeting(user, password string) []byte {
 	b := number(nil, 45)
 	b = append(b, make([]byte, 4+8)...) // the protocol's version, and the last transaction seen: none, since the servers may have lost it

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
 )
 
 // Store is a backends.Store.
@@ -179,7 +180,9 @@ func splitByMarker(folder string, nodes []string) (marked, others []string) {
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	changed := s.changes()
 
-	answers, err := s.ask(ctx, about(opExists, s.path(name), 1), about(opGet, s.path(name), 0))
+	answers, err := poll.Look(ctx, s.timeout, func(ctx context.Context) ([]answer, error) {
+		return s.ask(ctx, about(opExists, s.path(name), 1), about(opGet, s.path(name), 0))
+	})
 	if err == nil {
 		err = s.firstRefusal(answers)
 	}

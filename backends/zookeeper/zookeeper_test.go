@@ -20,6 +20,12 @@ func TestStore(t *testing.T) {
 	})
 	t.Run("errors", func(t *testing.T) { testErrors(t, server) })
 	t.Run("lost answers", func(t *testing.T) { testLostAnswers(t, server) })
+	t.Run("connections", func(t *testing.T) {
+		driver.Init(t, server.URL("/spared"))
+		p := testserver.StartProxy(t, server.Addr())
+		backendtest.SparesConnections(t, p, driver.Opener(t, "zookeeper://"+p.Addr()+"/spared"))
+	})
+	t.Run("an idle session", func(t *testing.T) { testIdleSession(t, server) })
 	t.Run("a reader", func(t *testing.T) { testReader(t, server) })
 	t.Run("a deleted node", func(t *testing.T) { testDeletedNode(t, server) })
 	t.Run("a deleted marker", func(t *testing.T) { testDeletedMarker(t, server) })

@@ -1,5 +1,8 @@
-// Package cloudauth adds credentials to HTTP requests. It finds them where the clouds' own programs do, and renews them
-// before they expire. It looks for them when the first request is sent.
+// Package cloudauth adds credentials to HTTP requests, and renews them before they expire. It looks for them when the first
+// request is sent.
+//
+// Each vendor has a package below this one, which finds credentials where the vendor's own programs do. So a store links only
+// the SDK that it needs.
 package cloudauth
 
 import (
@@ -9,6 +12,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
@@ -16,11 +20,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// loginTransport reaches token services and metadata servers.
-var loginTransport = &http.Transport{Proxy: loginProxy, DisableKeepAlives: true}
+// Transport reaches token services and metadata servers.
+var Transport = &http.Transport{Proxy: Proxy, DisableKeepAlives: true}
 
-// loginProxy keeps plain HTTP away from proxies. Only metadata servers speak it, and a proxy would ask its own.
-func loginProxy(r *http.Request) (*url.URL, error) {
+// Proxy keeps plain HTTP away from proxies. Only metadata servers speak it, and a proxy would ask its own.
+func Proxy(r *http.Request) (*url.URL, error) {
 	if r.URL.Scheme == "http" {
 		return nil, nil
 	}
@@ -28,9 +32,9 @@ func loginProxy(r *http.Request) (*url.URL, error) {
 	return http.ProxyFromEnvironment(r)
 }
 
-// runProgram returns what a credential program prints. The program gets none of the job's streams. It stays in
+// RunProgram returns what a credential program prints. The program gets none of the job's streams. It stays in
 // lockrun's process group, or it would count as a part of the job.
-func runProgram(ctx context.Context, env []string, name string, args ...string) ([]byte, error) {
+func RunProgram(ctx context.Context, env []string, name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Env = append(cmd.Environ(), env...)
 	cmd.WaitDelay = time.Second // a child of it may keep the pipes open
@@ -48,22 +52,35 @@ func runProgram(ctx context.Context, env []string, name string, args ...string) 
 	return nil, err
 }
 
-// failure returns an error of one line, whatever a library or a program has put into cause.
-func failure(cause, remedy string, permanent bool) error {
+// Failure returns an error of one line, whatever a library or a program has put into cause.
+func Failure(cause, remedy string, permanent bool) error {
 	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
 	return &backends.Error{Err: backends.InWords(cause, nil), Remedy: remedy, Permanent: permanent}
 }
 
-// isRefusal reports whether a token service that answers with this status will do so again.
-func isRefusal(status int) bool {
+// IsRefusal reports whether a token service that answers with this status will do so again.
+func IsRefusal(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden
 }
 
-// cannotOpen adds the store to an error from failure.
-func cannotOpen(u *backends.URL, err error) error {
+// CannotOpen adds the store to an error from Failure.
+func CannotOpen(u *backends.URL, err error) error {
 	if known, ok := errors.AsType[*backends.Error](err); ok {
 		known.Op, known.Backend = "open the store", u.String()
 	}
 
 	return err
+}
+
+// TokenFile is a file with a token. Unlike the SDK's, it may end with a newline.
+type TokenFile string
+
+func (f TokenFile) GetIdentityToken() ([]byte, error) {
+	text, err := os.ReadFile(string(f))
+	return bytes.TrimSpace(text), err
+}
+
+func (f TokenFile) GetToken() (string, error) {
+	text, err := f.GetIdentityToken()
+	return string(text), err
 }

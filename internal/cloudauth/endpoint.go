@@ -21,7 +21,7 @@ func IsVendor(endpoint string) bool {
 	host := strings.TrimSuffix(Host(endpoint), ":443")
 	within := func(domain string) bool { return strings.HasSuffix(host, "."+domain) }
 
-	if slices.ContainsFunc(partitions, func(p partition) bool { return within(p.domain) || within(p.dualStack) }) {
+	if slices.ContainsFunc(partitions, func(p Partition) bool { return within(p.Domain) || within(p.DualStack) }) {
 		// Customers' machines and load balancers have names in these domains too.
 		return !strings.Contains(host, ".elb.") && !strings.Contains(host, ".compute")
 	}

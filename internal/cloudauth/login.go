@@ -10,26 +10,29 @@ import (
 )
 
 const (
-	renewEarly = 225 * time.Second // how long before their expiry credentials are renewed
+	RenewEarly = 225 * time.Second // how long before their expiry credentials are renewed
 	renewPause = 15 * time.Second  // between renewals, since a source may return the same credentials again
 	retryPause = time.Second       // after a fetch that failed, or that followed a refusal
 	fetchLimit = 30 * time.Second  // for one fetch, unless the request that started it has more time
 )
 
-// source fetches credentials, and returns what signs with them. Both times are by the server's clock. The expiry is
+// Source fetches credentials, and returns what signs with them. Both times are by the server's clock. The expiry is
 // zero if none is known.
-type source func(ctx context.Context, now time.Time) (sign backends.Sign, expiry time.Time, err error)
+type Source func(ctx context.Context, now time.Time) (sign backends.Sign, expiry time.Time, err error)
 
 // login is a backends.Login. It renews in the background, so that a slow token service delays no heartbeat.
 type login struct {
-	name   string // for messages: "the AWS login"
-	source source
+	name   string
+	source Source
 
 	mu     sync.Mutex
 	sign   backends.Sign // nil until a fetch has succeeded
 	expiry time.Time
 	last   *fetch
 }
+
+// NewLogin returns a login that gets its credentials from source. name is for messages: "the AWS login".
+func NewLogin(name string, source Source) backends.Login { return &login{name: name, source: source} }
 
 // fetch is one call of a source. All requests that need it share it.
 type fetch struct {
@@ -73,7 +76,7 @@ func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
 		return l.last
 	}
 
-	if expires && l.expiry.Sub(now) < renewEarly && !l.last.recent(renewPause) {
+	if expires && l.expiry.Sub(now) < RenewEarly && !l.last.recent(renewPause) {
 		l.start(ctx, now)
 	}
 
@@ -158,8 +161,8 @@ func (l *login) Close() {
 	}
 }
 
-// withHeaders signs requests with those of the headers that have a value.
-func withHeaders(headers map[string]string) backends.Sign {
+// WithHeaders signs requests with those of the headers that have a value.
+func WithHeaders(headers map[string]string) backends.Sign {
 	return func(r *http.Request, _ []byte, _ time.Time) error {
 		for name, value := range headers {
 			if value != "" {
@@ -171,8 +174,8 @@ func withHeaders(headers map[string]string) backends.Sign {
 	}
 }
 
-// byServerClock converts an expiry that a library has dated by this host's clock.
-func byServerClock(expiry, now time.Time) time.Time {
+// ByServerClock converts an expiry that a library has dated by this host's clock.
+func ByServerClock(expiry, now time.Time) time.Time {
 	if expiry.IsZero() {
 		return expiry
 	}

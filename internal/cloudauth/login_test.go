@@ -4,34 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cloudauth/authtest"
 )
-
-// sendNow returns the credentials of a request with the default timeout, or its error.
-func sendNow(t *testing.T, l backends.Login) string {
-	ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
-	defer cancel()
-
-	r := httptest.NewRequestWithContext(ctx, "GET", "/", nil)
-	if err := l.Sign(r, nil, time.Now()); err != nil {
-		return err.Error()
-	}
-
-	return r.Header.Get("Authorization")
-}
 
 // numbered is a login whose tokens count its fetches. Each fetch calls before.
 func numbered(t *testing.T, life time.Duration, before func(ctx context.Context, n int32) error) *login {
 	var fetches atomic.Int32
 	l := &login{name: "it", source: func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
 		n := fetches.Add(1)
-		return withHeaders(map[string]string{"Authorization": fmt.Sprint(n)}), now.Add(life), before(ctx, n)
+		return WithHeaders(map[string]string{"Authorization": fmt.Sprint(n)}), now.Add(life), before(ctx, n)
 	}}
 	t.Cleanup(l.Close)
 
@@ -49,13 +36,13 @@ func TestAHangingTokenServiceDelaysNoRequest(t *testing.T) {
 
 		for range 200 {
 			began := time.Now()
-			if got := sendNow(t, l); got != "1" && got != "4" || time.Since(began) > 0 {
+			if got := authtest.SendNow(t, l); got != "1" && got != "4" || time.Since(began) > 0 {
 				t.Fatalf("%s after %v", got, time.Since(began))
 			}
 			time.Sleep(20 * time.Second)
 		}
 
-		matches(t, sendNow(t, l), "^4$")
+		authtest.Matches(t, authtest.SendNow(t, l), "^4$")
 	})
 }
 
@@ -66,8 +53,8 @@ func TestASlowLoginServesTheNextTry(t *testing.T) {
 			return ctx.Err()
 		})
 
-		matches(t, sendNow(t, l), "it did not finish in time; .*--backend-timeout")
-		matches(t, sendNow(t, l), "^1$")
+		authtest.Matches(t, authtest.SendNow(t, l), "it did not finish in time; .*--backend-timeout")
+		authtest.Matches(t, authtest.SendNow(t, l), "^1$")
 	})
 }
 
@@ -76,28 +63,28 @@ func TestFetchesHavePauses(t *testing.T) {
 		expiring := numbered(t, time.Minute, func(context.Context, int32) error { return nil })
 		refused := numbered(t, time.Hour, func(context.Context, int32) error { return nil })
 		failing := numbered(t, time.Hour, func(_ context.Context, n int32) error { return errors.New(fmt.Sprint(n)) })
-		sendNow(t, refused)
+		authtest.SendNow(t, refused)
 
 		for range 5 {
 			_ = refused.Refresh(t.Context(), time.Now())
-			matches(t, sendNow(t, expiring)+sendNow(t, refused)+sendNow(t, failing), "^121$")
+			authtest.Matches(t, authtest.SendNow(t, expiring)+authtest.SendNow(t, refused)+authtest.SendNow(t, failing), "^121$")
 			time.Sleep(100 * time.Millisecond)
 		}
 
 		time.Sleep(retryPause)
 		_ = refused.Refresh(t.Context(), time.Now())
-		matches(t, sendNow(t, expiring)+sendNow(t, refused)+sendNow(t, failing), "^132$")
+		authtest.Matches(t, authtest.SendNow(t, expiring)+authtest.SendNow(t, refused)+authtest.SendNow(t, failing), "^132$")
 	})
 }
 
 func TestCloseKillsAStuckProgram(t *testing.T) {
 	l := numbered(t, time.Hour, func(ctx context.Context, _ int32) error {
-		_, err := runProgram(ctx, nil, "sleep", "600")
+		_, err := RunProgram(ctx, nil, "sleep", "600")
 		return err
 	})
 
-	_, err := signed(t, l, true)
-	matches(t, fmt.Sprint(err), "did not finish in time")
+	_, err := authtest.Signed(t, l, true)
+	authtest.Matches(t, fmt.Sprint(err), "did not finish in time")
 
 	<-l.last.done
 	if !errors.Is(l.last.err, context.Canceled) {

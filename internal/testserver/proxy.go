@@ -24,6 +24,7 @@ type Proxy struct {
 	links    map[*link]bool
 	faults   []*fault
 	mute     bool          // nothing passes
+	full     bool          // new connections are closed
 	delay    time.Duration // of whatever passes
 	accepted int
 	requests int
@@ -97,6 +98,9 @@ func (p *Proxy) arm(f *fault) func() bool {
 // BlackHole discards all traffic on current and new connections, until Heal.
 func (p *Proxy) BlackHole() { p.set(func() { p.mute = true }) }
 
+// TurnAway closes each new connection until Heal, as a server at its limit does. The others go on working.
+func (p *Proxy) TurnAway() { p.set(func() { p.full = true }) }
+
 // Delay holds back whatever arrives from either side for d, so that a round trip takes 2d longer.
 func (p *Proxy) Delay(d time.Duration) { p.set(func() { p.delay = d }) }
 
@@ -135,7 +139,8 @@ func (p *Proxy) Heal() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mute, p.delay, p.faults = false, 0, nil; p.listener != nil {
+	p.mute, p.full, p.delay, p.faults = false, false, 0, nil
+	if p.listener != nil {
 		return
 	}
 	var l net.Listener // a child that is being forked may still have the last one
@@ -150,7 +155,16 @@ func (p *Proxy) Heal() {
 
 // connect links a client to the server. If the server is unreachable, it closes the client's connection.
 func (p *Proxy) connect(client *net.TCPConn) {
-	p.set(func() { p.accepted++ })
+	var full bool
+	p.set(func() {
+		p.accepted++
+		full = p.full
+	})
+	if full {
+		client.Close()
+		return
+	}
+
 	server, err := net.DialTimeout("tcp", p.upstream, 5*time.Second)
 	if err != nil {
 		client.Close()

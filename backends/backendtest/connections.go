@@ -1,0 +1,84 @@
+package backendtest
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// connections is the limit of the stores that a Driver opens, as in package lock.
+const connections = 10
+
+// SparesConnections tests a store whose server limits its connections. Its requests go through p.
+func SparesConnections(t *testing.T, p *testserver.Proxy, open Opener) {
+	t.Run("a heartbeat needs no new connection", func(t *testing.T) { testFullServer(t, p, opened(t, open)) })
+	t.Run("a crowd shares a few connections", func(t *testing.T) { testCrowd(t, p, opened(t, open)) })
+}
+
+// testFullServer renews beside what else a holder does. The watches are so short that some end in the middle of a request.
+func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
+	l := Acquire(t, s, "full")
+	p.TurnAway()
+	p.Delay(time.Millisecond)
+	defer p.Heal()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	defer cancel()
+
+	beside.Go(func() {
+		for limit := time.Millisecond; ctx.Err() == nil; limit *= 4 {
+			watch(ctx, s, "c/full/1", min(limit, time.Minute))
+			_, _, _ = s.Load(t.Context(), "c/full/1")
+		}
+	})
+
+	for i := range 12 {
+		time.Sleep(time.Duration(i) * time.Millisecond)
+		if err := l.Renew(backends.ForRenewal(Within(t, patience)), time.Hour); err != nil {
+			t.Fatalf("renewal %d: %v", i, err)
+		}
+	}
+}
+
+// testCrowd has goroutines that each write a document and watch another.
+func testCrowd(t *testing.T, p *testserver.Proxy, s backends.Store) {
+	p.Delay(time.Millisecond)
+	defer p.Heal()
+	before := p.Accepted()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var writers, watchers sync.WaitGroup
+	for i := range 3 * connections {
+		watchers.Go(func() { watch(ctx, s, fmt.Sprint("c/crowd/", i), patience) })
+		writers.Go(func() {
+			if _, _, err := s.Swap(Within(t, patience), fmt.Sprint("o/crowd/", i), "", []byte("data")); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	writers.Wait()
+
+	if n := p.Accepted() - before; n > connections {
+		t.Errorf("it made %d connections", n)
+	}
+
+	cancel()
+	watchers.Wait()
+}
+
+// watch waits for a document to be created, if the store can.
+func watch(ctx context.Context, s backends.Store, name string, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	if w, ok := s.(backends.Watcher); ok {
+		_ = w.Watch(ctx, name, "")
+	}
+}

@@ -1,0 +1,134 @@
+package nats
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/poll"
+)
+
+const (
+	mostConsumers = 8
+
+	// A consumer is kept so long for the next watch, and the server drops it so long after that. Deleting it would need a
+	// permission that users have not given.
+	consumerRest = time.Second
+
+	// lookAgain is how often a watcher reads the document. A purge sends no report, and a busy server may purge the empty
+	// message of a deletion before it has delivered it.
+	lookAgain = 2 * time.Second
+)
+
+// consumer delivers the changes of one document.
+type consumer struct {
+	*nats.Subscription
+	name string
+}
+
+// Watch implements backends.Watcher. If the server refuses a consumer, the connection stays, and the caller polls.
+func (s *Store) Watch(ctx context.Context, name, version string) error {
+	err := s.watches.Do(ctx, func() error { return s.watch(ctx, name, version) })
+
+	return cmp.Or(ctx.Err(), err)
+}
+
+// watch looks at the document when the server has begun to watch.
+func (s *Store) watch(ctx context.Context, name, version string) error {
+	c, err := s.consumerOf(ctx, name)
+	if err != nil {
+		return err
+	}
+
+	for waited := false; ; waited = true {
+		is, err := poll.Load(ctx, s.timeout, s, name)
+		if err == nil && is.Version == version {
+			_, err = backends.Within(ctx, lookAgain, c.NextMsgWithContext)
+			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+				continue
+			}
+		} else if err == nil && waited { // the consumer has missed a change, so it may have died with its server
+			_ = c.Unsubscribe()
+			return nil
+		}
+
+		s.keepSpare(c)
+
+		return s.explain(ctx, err)
+	}
+}
+
+// consumerOf returns a consumer that has no reports yet.
+func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) {
+	if c := s.takeSpare(func(c *consumer) bool { return c.name == name && c.IsValid() }); c != nil {
+		for n, _, _ := c.Pending(); n > 0; n-- {
+			_, _ = c.NextMsg(time.Second)
+		}
+
+		return &consumer{Subscription: c.Subscription, name: name}, nil // its old timer must not find it again
+	}
+
+	return poll.Look(ctx, s.timeout, func(look context.Context) (*consumer, error) {
+		c := &consumer{name: name}
+
+		_, err := s.with(look, func(l link) (err error) {
+			c.Subscription, err = s.subscribe(l, name)
+			return err
+		})
+		if err != nil || ctx.Err() != nil { // nobody may be waiting for it
+			_ = c.Unsubscribe()
+			return nil, cmp.Or(err, ctx.Err())
+		}
+
+		return c, nil
+	})
+}
+
+// subscribe asks for the coming changes of a document.
+func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
+	changes, err := l.SubscribeSync(nats.NewInbox())
+	if err != nil {
+		return nil, err
+	}
+
+	config := object{"deliver_subject": changes.Subject, "deliver_policy": "new", "filter_subject": s.subject(name),
+		"ack_policy": "none", "mem_storage": true, "inactive_threshold": consumerRest}
+	_, err = l.ask("CONSUMER.CREATE", object{"stream_name": l.stream, "config": config})
+
+	return changes, err
+}
+
+// keepSpare keeps a consumer for a moment. A run usually watches the same document again.
+func (s *Store) keepSpare(c *consumer) {
+	s.mu.Lock()
+	old := s.spare
+	s.spare = c
+	s.mu.Unlock()
+
+	if old != nil {
+		_ = old.Unsubscribe()
+	}
+
+	time.AfterFunc(consumerRest, func() {
+		if s.takeSpare(func(spare *consumer) bool { return spare == c }) != nil {
+			_ = c.Unsubscribe()
+		}
+	})
+}
+
+func (s *Store) takeSpare(fits func(*consumer) bool) *consumer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	c := s.spare
+	if c == nil || !fits(c) {
+		return nil
+	}
+
+	s.spare = nil
+	return c
+}

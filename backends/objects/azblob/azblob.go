@@ -1,0 +1,13 @@
+// Package azblob is package objects for azblob:// alone. It links only the login of Azure.
+package azblob
+
+import (
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
+	"github.com/lockrun/lockrun/internal/cloudauth/azureauth"
+)
+
+// Open does not use the network.
+func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	return bucket.Open(u, o, bucket.Logins{Azure: azureauth.Azure})
+}

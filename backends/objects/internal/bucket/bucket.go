@@ -1,0 +1,331 @@
+// Package bucket is the store behind package objects, without any vendor's login.
+// It needs conditional writes, which proof.go tries out. dialects.go says what differs.
+//
+// An object is a random line and then the document. The line gives each write an ETag of its own.
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/conditions"
+)
+
+// Store is a backends.Store.
+type Store struct {
+	*dialect
+	backends.HTTP
+	name, bucket, prefix string
+	base, bucketURL      string
+	vendor               bool // base is AWS, Google or Azure itself
+	remover              conditions.Remover
+
+	region, encryption, kmsKey string // of S3
+	location                   string // of a new bucket at Google
+	account                    string // of Azure
+
+	proven          atomic.Bool // the server honours conditions
+	provenVersioned atomic.Bool // and did so with versioning turned on
+	bareETags       atomic.Bool // it wants If-Match without quotes
+}
+
+// Logins are the vendors' logins. Each one links its SDK, so a driver leaves out those that it does not need.
+type Logins struct {
+	AWS    func(u *backends.URL, service string) (cloudauth.AWSService, error)
+	Google func(file, scope, quotaProject string) backends.Login
+	Azure  func(account string) (l backends.Login, endpoint string)
+}
+
+// Open does not use the network.
+func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, error) {
+	has := map[string]bool{"s3": logins.AWS != nil, "gs": logins.Google != nil, "azblob": logins.Azure != nil}
+	if !has[u.Scheme] {
+		return nil, &backends.UsageError{What: u.Scheme + " URL", Why: "the driver is for another store",
+			Remedy: "use the Open of this store's package; objects.Open takes s3://, gs:// and azblob://"}
+	}
+
+	d := dialects[u.Scheme]
+	if err := u.Only(append(d.parameters, "endpoint", "ca", "cert", "key", "server_name")...); err != nil {
+		return nil, err
+	}
+	tls, err := u.TLS()
+	if err != nil {
+		return nil, err
+	}
+
+	s := &Store{dialect: d, name: u.String(), prefix: strings.Trim(u.Path, "/")}
+	s.base = strings.TrimSuffix(u.Param("endpoint"), "/")
+	s.TLS, s.Help, s.Connections = tls, s.help, o.Connections
+	s.Plain = true
+	switch {
+	case len(u.Hosts) != 1 || u.User != "" || strings.Contains(u.Hosts[0], ":"):
+		return nil, u.Wrong("it does not name one bucket", d.example)
+	case s.base != "" && cloudauth.Host(s.base) == "":
+		return nil, u.Wrong("endpoint is not a URL", "endpoint=https://host:port")
+	case len(s.prefix) > 150: // a name in it may have 850 bytes, and an object's 1024
+		return nil, u.Wrong("the prefix is longer than 150 bytes", d.example)
+	}
+
+	s.bucket = u.Hosts[0]
+	if err := d.open(s, u, logins); err != nil {
+		return nil, err
+	}
+	if s.prefix != "" {
+		s.prefix += "/"
+	}
+
+	s.vendor = cloudauth.IsVendor(s.base)
+	s.remover = conditions.Remover{Store: s, Send: s.removeIf, Prefix: trialPrefix, Never: d.never}
+
+	return s, nil
+}
+
+func (s *Store) Name() string { return s.name }
+
+// Billed implements backends.Metered.
+func (s *Store) Billed() bool {
+	return s.vendor || strings.HasSuffix(cloudauth.Host(s.base), ".r2.cloudflarestorage.com")
+}
+
+// Scope implements backends.Scoped.
+func (s *Store) Scope(context.Context) (string, error) {
+	scope := "bucket " + s.bucket
+	if s.account != "" {
+		scope = "container " + s.bucket + " of account " + s.account
+	}
+	if s.prefix != "" {
+		scope = "prefix " + s.prefix + " in " + scope
+	}
+
+	return scope + " at " + cloudauth.Host(s.base), nil
+}
+
+func (s *Store) help(status int, code string) string {
+	switch {
+	case strings.Contains(code, "Redirect") || strings.Contains(code, "AuthorizationHeaderMalformed"):
+		return "set region in the URL to that of the bucket"
+	case code == "ExpiredToken":
+		return "log in again; session keys in the environment must outlast --wait and the job"
+	case status == 401 || status == 403:
+		return "check the credentials, and that they may " + s.rights
+	case status == 404:
+		return "check the URL, or run lockrun init to create it"
+	case status == 409 || status == 412:
+		return "use a bucket without an immutability policy, or another rule against creating and replacing objects"
+	case status == 429:
+		return "use fewer --slots, a longer --heartbeat, or --splay"
+	case status == 501:
+		return needConditions
+	}
+
+	return ""
+}
+
+func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends.Answer, error) {
+	return s.Do(ctx, r.method, r.url, r.header, r.body, expected...)
+}
+
+// blameLength explains an error that has no remedy yet. S3 clones keep objects as files, whose names have 255 bytes.
+func (s *Store) blameLength(name string, err error) error {
+	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
+
+	if known, ok := errors.AsType[*backends.Error](err); ok && known.Remedy == "" && long && !s.vendor {
+		known.Remedy = "use a shorter key: at most 255 bytes, of which all but a-z, A-Z, 0-9, - and _ count three times"
+	}
+
+	return err
+}
+
+func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time, error) {
+	a, err := s.send(ctx, s.get(s, s.prefix+name), 404)
+	if err != nil {
+		return backends.Item{}, time.Time{}, s.blameLength(name, err)
+	}
+
+	if a.Status == 404 {
+		code, text := a.Reason()
+		if code == "NoSuchBucket" || code == "ContainerNotFound" || strings.Contains(text, "bucket does not exist") {
+			return backends.Item{}, a.Now, s.Fail(a)
+		}
+		return backends.Item{Name: name}, a.Now, nil
+	}
+
+	if bytes.HasPrefix(a.Body, []byte(versionedStamp)) {
+		s.provenVersioned.Store(true)
+	}
+
+	_, data := backends.Unstamp(a.Body)
+	return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
+}
+
+func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	return backends.LoadEach(ctx, names, s.read)
+}
+
+// Swap has the server prove its conditions before a key's first document, and whenever its answer gives a reason.
+func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	isKey := strings.HasPrefix(name, "k/")
+	if isKey && version == "" {
+		if err := s.proveOnce(ctx); err != nil {
+			return backends.Item{}, time.Time{}, err
+		}
+	}
+
+	w, err := s.write(ctx, name, version, data, s.bareETags.Load())
+	if w.refusedTrueCondition {
+		err = s.prove(ctx) // which finds out how this server spells ETags
+		if err == nil {
+			w, err = s.write(ctx, name, version, data, s.bareETags.Load())
+		}
+	}
+
+	if err == nil && isKey && w.versioned && !s.provenVersioned.Load() {
+		err = s.prove(ctx)
+	}
+
+	return w.found, w.now, err
+}
+
+// written is the result of a write, also of one that was refused.
+type written struct {
+	found                backends.Item
+	now                  time.Time
+	versioned            bool // the server is an S3 clone, and keeps old versions
+	refusedTrueCondition bool
+	refusal              error // in the server's words, unless the version has changed
+}
+
+// write is Swap without any proof. With bare, it sends the version without quotes.
+func (s *Store) write(ctx context.Context, name, version string, data []byte, bare bool) (written, error) {
+	_, body := backends.Stamp(data)
+	if s.provenVersioned.Load() {
+		body = append([]byte(versionedStamp), body...)
+	}
+
+	a, err := s.send(ctx, s.put(s, s.prefix+name, spell(version, bare), body), 404, 409, 412)
+	if err != nil {
+		return written{}, s.blameLength(name, err)
+	}
+	if a.Status >= 300 {
+		return s.refused(ctx, name, version, a)
+	}
+
+	id := a.Header.Get("X-Amz-Version-Id")
+	return written{
+		found:     backends.Item{Name: name, Version: s.version(a), Data: data},
+		now:       a.Now,
+		versioned: !s.vendor && id != "" && id != "null",
+	}, nil
+}
+
+func spell(version string, bare bool) string {
+	if bare {
+		return strings.Trim(version, `"`)
+	}
+
+	return version
+}
+
+// refused tells a lost race from the many other meanings of the same statuses.
+func (s *Store) refused(ctx context.Context, name, version string, a *backends.Answer) (w written, err error) {
+	w.found, w.now, err = s.read(ctx, name)
+	if err != nil {
+		return w, err
+	}
+
+	if w.found.Version != version {
+		return w, backends.ErrConflict
+	}
+
+	w.refusedTrueCondition = a.Status == 412
+	w.refusal = s.Fail(a)
+
+	// The winner's object may have been deleted since. Only a proof tells that from a policy.
+	code, _ := a.Reason()
+	if version == "" && (a.Status == 412 || code == "BlobAlreadyExists") {
+		return w, backends.ErrConflict
+	}
+
+	return w, w.refusal
+}
+
+func (s *Store) Delete(ctx context.Context, names ...string) error {
+	return backends.Each(len(names), func(i int) error {
+		_, err := s.send(ctx, s.remove(s, s.prefix+names[i], ""), 404)
+		return err
+	})
+}
+
+// Remove implements backends.Remover.
+func (s *Store) Remove(ctx context.Context, name, version string) error {
+	return s.remover.Remove(ctx, name, version)
+}
+
+func (s *Store) removeIf(ctx context.Context, name, version string) error {
+	a, err := s.send(ctx, s.remove(s, s.prefix+name, version), 404, 412, 501)
+	switch {
+	case err != nil || a.Status < 300:
+		return err
+	case a.Status == 501:
+		return errors.ErrUnsupported
+	}
+
+	return conditions.Refused(ctx, s, name)
+}
+
+// Init implements backends.Initer. It looks first: in us-east-1, creating a bucket again resets its ACLs.
+func (s *Store) Init(ctx context.Context) error {
+	maybeMissing := []int{404}
+	if s.dialect == &azure { // the right to create containers does not include the right to look into them
+		maybeMissing = append(maybeMissing, 403)
+	}
+
+	a, err := s.look(ctx, maybeMissing...)
+	if err != nil || a.Status < 300 {
+		return err
+	}
+
+	return s.createBucket(ctx)
+}
+
+func (s *Store) createBucket(ctx context.Context) error {
+	a, err := s.send(ctx, s.create(s), 400, 403, 409)
+	if err != nil {
+		return err
+	}
+
+	code, _ := a.Reason()
+	switch {
+	case a.Status < 300 || code == "BucketAlreadyOwnedByYou" || code == "ContainerAlreadyExists":
+		return nil
+	case a.Status == 409:
+		_, err = s.look(ctx) // it is somebody else's, unless we may read it
+		return err
+	}
+
+	err = s.Fail(a)
+	if known, ok := errors.AsType[*backends.Error](err); ok {
+		known.Remedy = s.creationRemedy()
+	}
+
+	return err
+}
+
+// creationRemedy replaces the usual one, which names the rights of a job.
+func (s *Store) creationRemedy() string {
+	if s.dialect == &gcs && googleProject() == "" {
+		return "set GOOGLE_CLOUD_PROJECT to the project for the new bucket"
+	}
+
+	return "check the URL and the credentials, or give an administrator the command that lockrun init --print shows"
+}
+
+// InitPlan implements backends.Initer.
+func (s *Store) InitPlan() string { return s.plan(s) + "\n" }

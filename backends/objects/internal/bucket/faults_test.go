@@ -1,0 +1,114 @@
+package bucket_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/backends/objects"
+	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
+	"github.com/lockrun/lockrun/internal/testserver"
+)
+
+// testBucket checks that a run never creates a bucket, and that init does.
+func testBucket(t *testing.T, s backends.Store) {
+	t.Helper()
+	for method, f := range map[string]func() error{
+		"Swap": func() error { _, _, err := s.Swap(t.Context(), "k/x", "", nil); return err },
+		"List": func() error { _, err := s.List(t.Context(), "k/"); return err },
+		"Load": func() error { _, _, err := s.Load(t.Context(), "k/x"); return err },
+	} {
+		if method == "Load" && strings.HasPrefix(s.Name(), "gs:") { // the stand-in calls it a missing object
+			continue
+		}
+		backendtest.Fails(t, f(), backendtest.Permanent, "lockrun init")
+	}
+	for range 2 {
+		if err := s.(backends.Initer).Init(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	backendtest.Findings(t, s, "^$")
+}
+
+// testFaults gets the URL of a store on the server. It ends by wiping the server.
+func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
+	reopen := driver.Opener(t, raw)
+	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, strings.Replace(raw, server.Addr(), addr, 1)) })
+	if err := bucket.Put(t.Context(), reopen(), "k/foreign", "42"); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Foreign(t, reopen())
+	backendtest.Frozen(t, reopen, server)
+	if strings.HasPrefix(raw, "azblob:") { // the only stand-in that checks signatures
+		backendtest.Refuses(t, driver.Open(t, strings.Replace(raw, "http:", "https:", 1)), backendtest.Permanent, "does not speak TLS")
+		t.Setenv("AZURE_STORAGE_KEY", "d3Jvbmc=")
+		backendtest.Refuses(t, reopen(), backendtest.Permanent, "check the credentials.*Storage Blob Data Contributor")
+		return // it takes seconds to restart
+	}
+	backendtest.LosesData(t, reopen, func() {
+		server.RestartEmpty()
+		testBucket(t, reopen())
+	})
+}
+
+// These are answers of the real services, which no stand-in gives.
+func TestRefusals(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	for _, c := range []struct {
+		scheme     string
+		status     int
+		body, want string
+	}{
+		{"s3", 301, "<Code>PermanentRedirect</Code>", "set region"},
+		{"s3", 403, "<Code>AccessDenied</Code>", "may get, put, delete and list"},
+		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser.*scope"},
+		{"gs", 404, "The specified bucket does not exist.", "lockrun init"},
+	} {
+		addr := backendtest.AnsweringHTTP(t, c.status, c.body)
+		backendtest.Refuses(t, driver.Open(t, c.scheme+"://jobs?endpoint=http://"+addr), backendtest.Permanent, c.want)
+	}
+}
+
+// A server that ignores conditions would grant each lease to everybody. It is found out before the first grant.
+func TestServerThatIgnoresConditions(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+	server := testserver.StartCloud(t, "s3")
+	for _, header := range []string{"If-Match", "If-None-Match"} {
+		to := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.Addr()})
+		p := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Del(header)
+			to.ServeHTTP(w, r)
+		}))
+		s := driver.Init(t, "s3://careless/"+header+"?endpoint="+p.URL)
+		for range 2 { // the first one must leave nothing behind that looks like a proof
+			s = driver.Open(t, s.Name()+"?endpoint="+p.URL)
+			_, _, err := s.Swap(t.Context(), "k/x", "", nil)
+			backendtest.Fails(t, err, backendtest.Permanent, "would grant one lease to many")
+		}
+		backendtest.Findings(t, s, "^failed .*$")
+		p.Close()
+	}
+}
+
+func TestWrongURLs(t *testing.T) {
+	backendtest.WrongURLs(t, objects.Open, map[string]string{
+		"s3://bucket/prefix":                      "region=eu-west-1",
+		"s3://bucket?region=x&secret=y":           "unknown parameter",
+		"s3://a,b/prefix?region=x":                "s3://bucket/prefix",
+		"s3://bucket?endpoint=localhost:9000":     "endpoint=https://host:port",
+		"s3://bucket?region=x&sse=kms":            "sse=aws:kms",
+		"s3://bucket?region=x&sse_kms_key_id=k":   "sse=aws:kms as well",
+		"s3://bucket?region=x/y":                  "is not a region",
+		"s3://a--use1-az4--x-s3?region=us-east-1": "S3 Express is not supported",
+		"gs://": "gs://bucket/prefix",
+		"gs://bucket/" + strings.Repeat("x", 200): "longer than 150 bytes",
+		"azblob://account":                        "azblob://account/container",
+		"s3://bucket/a/b?region=eu-west-1":        "",
+	})
+}

@@ -1,0 +1,130 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/listing"
+)
+
+// maxPage is the most names that all the clouds return at once.
+const maxPage = 1000
+
+// page asks for a part of a listing.
+type page struct {
+	prefix string
+	start  string // earlier names are not needed; some servers send them all the same
+	token  string // from the page before
+	size   int
+}
+
+func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
+	return s.scan(ctx, prefix, "", math.MaxInt)
+}
+
+// ListFrom implements backends.Pager.
+func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	return listing.Pager{Scan: s.scan, Misplaced: s.misplaced}.ListFrom(ctx, prefix, after, limit)
+}
+
+// misplaced allows for servers with real folders, like SeaweedFS and Azure Data Lake. They list a/x before a-b.
+func (s *Store) misplaced(_ context.Context, prefix, after, last string) ([]string, error) {
+	if s.vendor && s.dialect != &azure {
+		return nil, nil
+	}
+
+	return append(listing.Siblings(prefix, after, "-", "/"), listing.Siblings(prefix, last, "/", "-")...), nil
+}
+
+// scan reads pages until it has at least limit names that are greater than after.
+func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
+	p := page{prefix: s.prefix + prefix, size: min(limit, maxPage-1) + 1} // Google and Azure include the start
+	if after != "" {
+		p.start = s.prefix + after
+	}
+
+	// SeaweedFS loses names if it goes on inside the folder s/a/ under the prefix s/a. So S3 clones get the prefix s/.
+	folder := prefix[:strings.LastIndex(prefix, "/")+1]
+	widen := s.dialect == &s3 && !s.vendor && folder != prefix
+
+	for {
+		if widen && p.start != "" {
+			p.prefix = s.prefix + folder
+		}
+
+		a, err := s.send(ctx, s.list(s, p), 400)
+		switch {
+		case err != nil:
+			return nil, err
+		case a.Status == 400 && p.start != "": // not every Azure cloud takes one
+			p.prefix, p.start, widen = s.prefix+prefix, "", false
+			continue
+		case a.Status == 400:
+			return nil, s.Fail(a)
+		}
+
+		objects, next, err := parseListing(a.Body)
+		if err != nil {
+			return nil, err
+		}
+		for _, object := range objects {
+			name := strings.TrimPrefix(object, s.prefix)
+			if name > after && !strings.HasPrefix(name, prefix) {
+				return names, nil
+			}
+			if name > after && !strings.HasSuffix(name, "/") { // consoles mark a folder with such an object
+				names = append(names, name)
+			}
+		}
+
+		if next == "" || len(names) >= limit {
+			return names, nil
+		}
+
+		p.token, p.size = next, maxPage
+		if widen && p.start == "" && len(objects) > 0 {
+			p.token, p.start = "", objects[len(objects)-1]
+		}
+	}
+}
+
+func parseListing(body []byte) (objects []string, next string, err error) {
+	var answer struct {
+		Items []struct { // Google, Azure
+			Name string
+			Type string `json:"-" xml:"Properties>ResourceType"`
+		} `json:"items" xml:"Blobs>Blob"`
+		Next string `json:"nextPageToken" xml:"NextMarker"`
+
+		Keys  []string `json:"-" xml:"Contents>Key"` // Amazon
+		Token string   `json:"-" xml:"NextContinuationToken"`
+	}
+
+	decode := xml.Unmarshal
+	if bytes.HasPrefix(body, []byte("{")) {
+		decode = json.Unmarshal
+	}
+	if err := decode(body, &answer); err != nil {
+		return nil, "", fmt.Errorf("cannot parse its listing: %w", err)
+	}
+
+	objects = answer.Keys
+	for _, item := range answer.Items {
+		if item.Type != "directory" {
+			objects = append(objects, item.Name)
+		}
+	}
+
+	return objects, answer.Next + answer.Token, nil
+}
+
+// look lists one object. That needs no right that a job does not have.
+func (s *Store) look(ctx context.Context, expected ...int) (*backends.Answer, error) {
+	return s.send(ctx, s.list(s, page{prefix: s.prefix + "k/", size: 1}), expected...)
+}

@@ -92,7 +92,7 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 // renew sends one renewal. The new deadlines count from before the request, because the store may count from any later moment.
 func (l *Lease) renew(ctx context.Context) error {
 	sentAt := l.options.now()
-	ctx, cancel := context.WithTimeout(ctx, l.renewalTimeout(sentAt))
+	ctx, cancel := context.WithTimeout(backends.ForRenewal(ctx), l.renewalTimeout(sentAt))
 	defer cancel()
 
 	err := l.granted.Renew(ctx, l.Timing.TTL)

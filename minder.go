@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -136,11 +138,17 @@ func mind(c *claim, orders *json.Decoder, scriptStart string) int {
 func renewWhile(c *claim, working func() bool) {
 	defer c.lease.Keep(holder.Listener{})()
 
+	held, ended := context.WithCancel(context.Background())
+	defer ended()
+	go func() {
+		defer ended()
+		awaitRelease(held, c)
+	}()
+
 	for working() {
-		if c.lease.State() == holder.Lost {
+		if c.lease.State() == holder.Lost || !backends.Sleep(held, 200*time.Millisecond) {
 			return
 		}
-		time.Sleep(200 * time.Millisecond)
 	}
 
 	end := backends.End{
@@ -156,5 +164,20 @@ func renewWhile(c *claim, working func() bool) {
 	// There is no such record if the script has released the lease itself.
 	if rec, crashed := holder.FindRecord(c.store, c.req.Key, c.lease.Token, c.cfg.BackendTimeout, backends.Crashed); crashed {
 		c.copyRecord(context.Background(), rec)
+	}
+}
+
+// awaitRelease returns when the store says that the lease is gone, or ctx ends. The next heartbeat would notice too, but may be
+// minutes away. It looks often at first, so that a loop of short leases leaves no crowd of minders.
+func awaitRelease(ctx context.Context, c *claim) {
+	began := time.Now()
+
+	for backends.Sleep(ctx, min(max(time.Since(began)/4, 100*time.Millisecond), 3*time.Second)) {
+		_, err := holder.Call(ctx, cmp.Or(c.cfg.BackendTimeout, backends.DefaultTimeout), func(ctx context.Context) (backends.Lease, error) {
+			return c.store.Attach(ctx, c.req.Key, c.lease.Token)
+		})
+		if errors.Is(err, backends.ErrLost) {
+			return
+		}
 	}
 }

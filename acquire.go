@@ -251,7 +251,7 @@ func (c *claim) holdFallbackToo() {
 	}
 
 	warn := func(err error) {
-		c.ui.Warn("the fallback does not answer, so a run that falls back may overlap with this one: %v", err)
+		c.ui.Alarm("the fallback does not answer, so a run that falls back may overlap with this one: %v", err)
 	}
 
 	fallback, err := openFallback(c.cfg)
@@ -270,7 +270,7 @@ func (c *claim) fallBack(ctx context.Context, outage error) error {
 	err := c.ask(ctx, openFallback)
 	switch codeOf(err) {
 	case codeOK:
-		c.ui.Warn("%v; using the fallback (%s) instead, so another host may run this job at the same time, and there is no token",
+		c.ui.Alarm("%v; using the fallback (%s) instead, so another host may run this job at the same time, and there is no token",
 			outage, c.cfg.Fallback.Shown())
 	case codeUnavailable:
 		err = fmt.Errorf("%w; nor did the fallback answer: %w", outage, err)

@@ -6,92 +6,53 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"io"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storeset"
 )
 
-// eachCleaner calls do for each store that has the keys' data, until one call gives another exit code than 0.
-func (c *call) eachCleaner(do func(name string, store backends.Cleaner) int) int {
-	stores := slices.Clone(c.cfg.Backends)
-	if c.cfg.Record != nil {
-		stores = append(stores, *c.cfg.Record)
-	}
-	if c.cfg.Fallback != nil && !slices.ContainsFunc(stores, c.cfg.Fallback.Same) {
-		stores = append(stores, *c.cfg.Fallback)
-	}
-
-	var opened []backends.Backend
-	for _, st := range stores {
-		b, err := openStore(c.cfg, st)
-		if err != nil {
-			return c.failed(err)
-		}
-		defer b.Close()
-		opened = append(opened, b)
-	}
-
-	for _, b := range opened {
-		code := do(b.Name(), b.(backends.Cleaner))
-		if code != codeOK {
-			return code
-		}
-	}
-	return codeOK
-}
-
 // doForget removes a key, or one of its done-marks.
-func doForget(c *call) int {
-	key, id, found := c.cfg.Keys[0], c.cfg.RunID, false
+func doForget(c *call) int { return c.withStores(c.forget) }
 
-	code := c.eachCleaner(func(name string, store backends.Cleaner) int {
-		err := c.forget(name, store)
-		held, isHeld := errors.AsType[*backends.HeldError](err)
+func (c *call) forget(ctx context.Context, set *storeset.Set) (int, error) {
+	key, id := c.cfg.Keys[0], c.cfg.RunID
 
-		switch {
-		case isHeld:
-			c.ui.Err("cannot forget it on %s: %v; try again when that run has ended", name, held)
-			return codeNo
-		case err == nil:
-			found = true
-		case !errors.Is(err, backends.ErrNotHeld):
-			return c.failed(err)
-		}
-		return codeOK
+	var store string
+	progress := everySecond(func(sum backends.Pruned) {
+		c.ui.Notice("%s: removed %s so far", store, quantity(sum.Documents, "document"))
 	})
+	err := set.Forget(ctx, storeset.ForgetRequest{Key: key, RunID: id, Progress: func(name string, sum backends.Pruned) {
+		store = name
+		progress(sum)
+	}})
 
-	switch {
-	case code != codeOK:
-		return code
+	switch found := !errors.Is(err, backends.ErrNotHeld); {
+	case errors.As(err, new(*storeset.InUse)):
+		c.ui.Err("%v; try again when that run has ended", err)
+		return codeNo, nil
+	case found && err != nil:
+		return 0, err
 	case !found && id != "":
 		c.ui.Err("nothing to forget: run %q of %q is not done; lockrun history shows the run ids", id, key)
-		return codeNo
+		return codeNo, nil
 	case !found:
 		c.ui.Err("nothing to forget: there is no key %q; lockrun status lists the keys", key)
-		return codeNo
+		return codeNo, nil
 	case id != "":
 		c.ui.Notice("forgot run %q of %q: it can run again", id, key)
 	default:
 		c.ui.Notice("forgot %q with its history, done-marks and pause", key)
 	}
-	return codeOK
-}
-
-func (c *call) forget(name string, store backends.Cleaner) error {
-	if c.cfg.RunID != "" {
-		return store.ForgetRun(context.Background(), c.cfg.Keys[0], c.cfg.RunID)
-	}
-
-	return store.Forget(context.Background(), c.cfg.Keys[0], everySecond(func(sum backends.Pruned) {
-		c.ui.Notice("%s: removed %s so far", name, quantity(sum.Documents, "document"))
-	}))
+	return codeOK, nil
 }
 
 // doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
-func doPrune(c *call) int { return c.eachCleaner(c.prune) }
+func doPrune(c *call) int { return c.withStores(c.prune) }
 
-func (c *call) prune(name string, store backends.Cleaner) int {
+func (c *call) prune(ctx context.Context, set *storeset.Set) (int, error) {
+	var name string // of the store that is being pruned
 	out := bufio.NewWriter(c.io.Out)
 	o := backends.PruneOptions{Prefix: c.cfg.Prefix, Idle: c.cfg.Idle, DryRun: c.cfg.Print}
 	o.Keep = func(key string) backends.Keep { return cmp.Or(c.cfg.JobKeep[key], c.cfg.Keep) }
@@ -100,22 +61,25 @@ func (c *call) prune(name string, store backends.Cleaner) int {
 		o.OnIdle = func(key string) { fmt.Fprintf(out, "would remove %q\n", key) }
 	}
 
-	sum, err := store.Prune(context.Background(), o)
-	if err != nil {
-		_ = out.Flush() // the store's error matters more
-		return c.failed(err)
-	}
+	err := set.Prune(ctx, storeset.PruneRequest{
+		PruneOptions: o,
+		Begin:        func(store string) { name = store },
+		End:          func(store string, sum backends.Pruned) { c.tellPruned(out, store, sum) },
+	})
 
+	return c.printed(out.Flush(), codeOK), err
+}
+
+func (c *call) tellPruned(out io.Writer, name string, sum backends.Pruned) {
 	if sum.Skipped > 0 {
 		c.ui.Warn("%s: skipped %s that this lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))
 	}
-	if o.DryRun {
+	if c.cfg.Print {
 		fmt.Fprintf(out, "%s: %s\n", name, pruneSummary(sum, true))
 	} else {
 		c.ui.Notice("%s: %s", name, pruneSummary(sum, false))
 	}
-	return c.printed(out.Flush(), codeOK)
 }
 
 func pruneSummary(sum backends.Pruned, dry bool) string {

@@ -60,7 +60,7 @@ func (h *heartbeat) report(s holder.State, cause error, say *ui.Voice, observers
 	case s == holder.Lost && h.kills:
 		say.Info("stopping the command, because the lease is lost: %v", cause)
 	case s == holder.Lost:
-		say.Warn("the lease is lost, but the command goes on: %v", cause)
+		say.Alarm("the lease is lost, but the command goes on: %v", cause)
 		observers.Lost(cause)
 	}
 }

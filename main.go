@@ -121,7 +121,7 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	}
 	for _, text := range cfg.Cautions {
 		if cfg.Verb != "doctor" { // which shows them as findings
-			c.ui.Warn("%s", text)
+			c.ui.Alarm("%s", text)
 		}
 	}
 

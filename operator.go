@@ -12,24 +12,9 @@ import (
 	"github.com/lockrun/lockrun/internal/doctor"
 	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/show"
-	"github.com/lockrun/lockrun/internal/survey"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/lease"
 )
-
-// withBackend opens the store and calls do within the backend timeout. It returns the exit code of do, or that of its
-// error.
-func (c *call) withBackend(do func(ctx context.Context, b backends.Backend) (int, error)) int {
-	b, err := c.open(c.cfg)
-	if err != nil {
-		return c.failed(err)
-	}
-	defer func() { _ = b.Close() }() // everything that was asked for has been answered by then
-	code, err := backends.Within(context.Background(), c.cfg.BackendTimeout, func(ctx context.Context) (int, error) { return do(ctx, b) })
-	if err != nil {
-		return c.failed(err)
-	}
-	return exitAs(c.cfg, code)
-}
 
 // openOne opens one of the stores that the configuration names.
 func (c *call) openOne(st config.Store) (backends.Backend, error) {
@@ -37,25 +22,6 @@ func (c *call) openOne(st config.Store) (backends.Backend, error) {
 	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{st}, nil, nil
 
 	return c.open(&cfg)
-}
-
-// request calls do within the backend timeout.
-func (c *call) request(do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
-	defer cancel()
-
-	return do(ctx)
-}
-
-// requestOn opens a store for one request.
-func (c *call) requestOn(st config.Store, do func(context.Context, backends.Backend) error) error {
-	b, err := c.openOne(st)
-	if err != nil {
-		return err
-	}
-	defer b.Close()
-
-	return c.request(func(ctx context.Context) error { return do(ctx, b) })
 }
 
 // failed prints an error and returns its exit code.
@@ -94,15 +60,8 @@ func timingOf(cfg *config.Config) doctor.Timing {
 // doUnlock breaks a lease.
 func doUnlock(c *call) int {
 	key := c.cfg.Keys[0]
-	return c.withBackend(func(ctx context.Context, b backends.Backend) (int, error) {
-		reason := "broken by " + c.operator()
-		broken, err := b.Break(ctx, key, c.cfg.Token, reason)
-		if c.cfg.Fallback != nil {
-			more := c.unlockFallback(broken, reason)
-			if len(more) > 0 && errors.Is(err, backends.ErrNotHeld) {
-				broken, err = more, nil
-			}
-		}
+	return c.withStores(func(ctx context.Context, set *storeset.Set) (int, error) {
+		broken, err := set.Unlock(ctx, key, c.cfg.Token, "broken by "+c.operator())
 
 		switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 		case notHeld && c.cfg.Token == 0:
@@ -111,60 +70,13 @@ func doUnlock(c *call) int {
 		case notHeld:
 			c.ui.Err("nothing to unlock: %q has no lease with token %d; see lockrun status", key, c.cfg.Token)
 			return codeNo, nil
-		case err != nil:
-			return 0, err
 		}
 
 		for _, s := range broken {
 			c.ui.Notice("unlocked %q; the job on %s is stopped at its next heartbeat", key, s.Holder)
-			if c.cfg.Record != nil && !s.Ended {
-				c.recordUnlock(s, b.Name(), reason)
-			}
 		}
-		return codeOK, nil
+		return codeOK, err
 	})
-}
-
-// unlockFallback breaks the fallback's leases that were asked for, and those that the broken runs hold there.
-func (c *call) unlockFallback(broken []backends.State, reason string) (more []backends.State) {
-	err := c.requestOn(*c.cfg.Fallback, func(ctx context.Context, b backends.Backend) error {
-		states, err := b.Status(ctx, c.cfg.Keys[0])
-		for _, s := range states {
-			beside := slices.ContainsFunc(broken, func(o backends.State) bool { return survey.SameHolder(o, s) })
-			meant := beside || c.cfg.Token == 0 || c.cfg.Token == s.Token
-			if s.State != backends.Held || !meant {
-				continue
-			}
-
-			some, err := b.Break(ctx, s.Key, s.Token, reason)
-			if err != nil && !errors.Is(err, backends.ErrNotHeld) {
-				return err
-			}
-			more = append(more, some...)
-		}
-		return err
-	})
-
-	if err != nil {
-		c.ui.Warn("the fallback's lease may still be held: %v", err)
-	}
-
-	return more
-}
-
-// recordUnlock tells the --record store of a broken lease, since its holder may be gone.
-func (c *call) recordUnlock(s backends.State, store, reason string) {
-	err := c.requestOn(*c.cfg.Record, func(ctx context.Context, b backends.Backend) error {
-		return b.Record(ctx, backends.Record{
-			Key: s.Key, RunID: s.RunID, Schedule: s.Schedule, Zone: s.Zone, Attempt: s.Attempt,
-			Holder: s.Holder, Host: s.Host, PID: s.PID, Token: s.Token, Slot: s.Slot,
-			Outcome: backends.Unlocked, Reason: reason, StartedAt: *s.AcquiredAt, Backend: store,
-		})
-	})
-
-	if err != nil {
-		c.ui.Warn("the lease is broken, but the --record store does not say so: %v", err)
-	}
 }
 
 // operator returns the name to record for a pause or an unlock.

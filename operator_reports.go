@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/show"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -144,56 +145,11 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 }
 
 // openSource opens the stores that the verb reports on.
-func (c *call) openSource() (*survey.Stores, error) {
-	first, err := c.openOne(c.cfg.Backends[0])
-	if err != nil {
-		return nil, err
-	}
-	all := &survey.Stores{Source: first.(survey.Source), Timeout: c.cfg.BackendTimeout, Warn: c.warnOnce()}
+func (c *call) openSource() (storeset.Report, error) {
+	set, err := c.openStores()
+	standIn := c.cfg.Verb == "status" || c.cfg.Verb == "history" || c.cfg.Verb == "logs"
 
-	for role, stores := range c.furtherStores() {
-		for _, st := range stores {
-			b, err := c.openOne(st)
-			switch {
-			case err == nil:
-				all.Others = append(all.Others, survey.Other{Source: b.(survey.Source), Role: survey.Role(role)})
-			case codeOf(err) == codeUsage:
-				_ = all.Close() // nothing was asked yet
-				return nil, err
-			default:
-				all.Warn("this report leaves out a store: %v", err)
-			}
-		}
-	}
-
-	return all, nil
-}
-
-// furtherStores returns the stores that the verb reads besides the first, by role.
-func (c *call) furtherStores() [][]config.Store {
-	optional := func(st *config.Store) []config.Store {
-		if st == nil || st.URL == c.cfg.Backends[0].URL {
-			return nil
-		}
-		return []config.Store{*st}
-	}
-	record, fallback := optional(c.cfg.Record), optional(c.cfg.Fallback)
-
-	switch c.cfg.Verb {
-	case "status":
-		if len(c.cfg.Keys) > 0 { // a record store only adds keys that the others have lost
-			record = nil
-		}
-		return [][]config.Store{survey.Backend: c.cfg.Backends[1:], survey.Record: record, survey.Fallback: fallback}
-	case "history":
-		return [][]config.Store{survey.Record: record, survey.Fallback: fallback}
-	case "check", "metrics", "serve": // they judge the jobs that status shows
-		if c.cfg.Within == 0 {
-			return [][]config.Store{survey.Backend: c.cfg.Backends[1:], survey.Record: record}
-		}
-	}
-
-	return nil
+	return storeset.Report{Set: set, StandIn: standIn}, err
 }
 
 // warnOnce returns a function that prints each warning only the first time.

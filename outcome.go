@@ -56,6 +56,11 @@ func notStarted(err error) ending {
 	return endWith(code, backends.NotStarted, err.Error())
 }
 
+// notRestarted ends a run whose command has failed, and cannot be executed for another try. It has run, so it is a failure.
+func (c *claim) notRestarted(last try, err error) ending {
+	return last.ending().as(notStarted(err).code, backends.Failed, c.about("cannot try again: "+err.Error()))
+}
+
 // notFound is notStarted before the lease was taken.
 func (c *claim) notFound(err error) ending {
 	e := notStarted(err)
@@ -114,7 +119,7 @@ func (c *claim) unavailable(err error) ending {
 	e := endWith(codeUnavailable, backends.Unavailable, err.Error())
 	if isOutage(err) && c.cfg.OnUnavail == "skip" {
 		e.code = codeSkipped
-		c.ui.Warn("%v; skipped (--on-unavailable skip) (key %q)", err, c.req.Key)
+		c.ui.Alarm("%v; skipped (--on-unavailable skip) (key %q)", err, c.req.Key)
 	} else {
 		c.ui.Err("%v; the command was not started (key %q)", err, c.req.Key)
 	}

@@ -53,7 +53,7 @@ func (r *runner) run() ending {
 
 	switch err := r.acquire(); {
 	case isOutage(err) && r.cfg.OnUnavail == "run":
-		r.ui.Warn("%v; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", err, r.req.Key)
+		r.ui.Alarm("%v; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", err, r.req.Key)
 		r.observers.Event(config.EventUnavailable, r.record(backends.Unavailable, err.Error()))
 		r.outage = err
 	case codeOf(err) == codeUnavailable:
@@ -96,20 +96,23 @@ func (r *runner) execute(path string, beat *heartbeat) (ending, *supervise.Tree)
 	began := boottime.Now()
 	delays := backends.Backoff{First: 2 * r.cfg.RetryDelay, Most: max(2*r.cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 
+	var last try
 	for n := 1; ; n++ {
-		last := try{number: n, started: boottime.Now()}
+		started := boottime.Now()
 		tree, err := r.starter.Start(r.job(path, n, timeLeft(r.cfg.Timeout, began)), r.signals.Signals, &beat.deadline)
 		r.output.Started()
 		switch {
 		case errors.Is(err, supervise.ErrTooLate), err != nil && beat.overdue():
 			return r.tooLate(), nil
+		case err != nil && n > 1:
+			return r.notRestarted(last, err), nil
 		case err != nil:
 			return notStarted(err), nil
 		case n == 1:
 			r.observers.Started(r.record("", ""))
 		}
 
-		last.Result = beat.wait(tree)
+		last = try{number: n, started: started, Result: beat.wait(tree)}
 		r.output.Drain()
 
 		if !r.awaitRetry(&last, beat, delays.Next(), timeLeft(r.cfg.Timeout, began)) {
@@ -134,7 +137,7 @@ func (r *runner) job(path string, try int, timeout time.Duration) supervise.Job 
 		Timeout:     timeout,
 		Descendants: descendantPolicies[r.cfg.Descendants],
 		Retried:     try <= r.cfg.Retries,
-		Warn:        r.warn,
+		Warn:        func(s string) { r.ui.Warn("%s", s) },
 		Notice:      func(s string) { r.ui.Notice("%s", s) },
 	}
 
@@ -249,10 +252,10 @@ func (r *runner) release(e ending) ending {
 	case e.Outcome == backends.Lost:
 		r.ui.Info("cannot release the lost lease either: %v", e.releaseErr)
 	case e.Outcome == backends.Succeeded && r.req.RunID != "":
-		r.ui.Warn("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %v (key %q)",
+		r.ui.Alarm("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %v (key %q)",
 			r.req.RunID, e.releaseErr, r.req.Key)
 	default:
-		r.ui.Warn("cannot release the lock, so it stays taken until the lease runs out: %v (key %q)", e.releaseErr, r.req.Key)
+		r.ui.Alarm("cannot release the lock, so it stays taken until the lease runs out: %v (key %q)", e.releaseErr, r.req.Key)
 	}
 
 	return e

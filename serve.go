@@ -23,11 +23,12 @@ func doServe(c *call) int {
 	defer stop()
 
 	b, err := c.openSource()
+	if err == nil {
+		_, err = b.Main().Open()
+		_ = b.Close() // the page opens its own
+	}
 	if backends.IsPermanent(err) || codeOf(err) == codeUsage { // other errors may be temporary, and the page shows them
 		return c.failed(err)
-	}
-	if err == nil {
-		_ = b.Close() // the page opens its own
 	}
 
 	err = c.serve(ctx)

@@ -88,6 +88,34 @@ func (c *call) stores() *storeset.Set {
 	return set
 }
 
+// openStores returns the stores for an operator's command, or the mistake in one of their URLs.
+func (c *call) openStores() (*storeset.Set, error) {
+	set, warn := c.stores(), c.warnOnce()
+	set.LeftOut = func(_ *storeset.Member, why error) { warn("this command leaves out a store: %v", why) }
+	set.Skipped = func(key string, why error) { warn("left out %q: %v", key, why) }
+
+	if err := set.Check(); err != nil {
+		_ = set.Close() // nothing was asked yet
+		return nil, err
+	}
+	return set, nil
+}
+
+// withStores opens the stores for do, and returns its exit code or that of its error.
+func (c *call) withStores(do func(context.Context, *storeset.Set) (int, error)) int {
+	set, err := c.openStores()
+	if err != nil {
+		return c.failed(err)
+	}
+	defer set.Close()
+
+	code, err := do(context.Background(), set)
+	if err != nil {
+		return c.failed(err)
+	}
+	return code
+}
+
 // openMember opens one store of the set.
 func (c *call) openMember(st config.Store, _ storeset.Role) (backends.Backend, error) {
 	return c.openOne(st)
@@ -107,7 +135,7 @@ func openBackend(cfg *config.Config) (backends.Backend, error) {
 			_ = b.Close()
 		}
 	}
-	if len(cfg.Backends) == 1 || !slices.Contains([]string{"run", "acquire", "renew", "release", "unlock"}, cfg.Verb) {
+	if len(cfg.Backends) == 1 || !slices.Contains([]string{"run", "acquire", "renew", "release"}, cfg.Verb) {
 		return openStore(cfg, cfg.Backends[0])
 	}
 

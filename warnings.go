@@ -17,10 +17,10 @@ import (
 // A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
 // the cases in which a run is dropped or doubled instead. Each returns a warning, or "".
 
-// warn prints a warning, if there is one.
+// warn prints a warning, if there is one. --quiet keeps it.
 func (c *call) warn(warning string) {
 	if warning != "" {
-		c.ui.Warn("%s", warning)
+		c.ui.Alarm("%s", warning)
 	}
 }
 

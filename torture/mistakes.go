@@ -61,7 +61,7 @@ var mutants = []mutant{
 		{"lease/report_keys.go", `if len(dead) > 0 {`, `if false {`},
 	}},
 	{name: "stop does not wait", store: "sqlite", fault: "none", rules: []string{ruleStop}, edits: []edit{
-		{"stop.go", `for c.mayRun(store, job) {`, `for false {`},
+		{"internal/storeset/stop.go", `now := s.fateOf(ctx, h)`, `now := Stopped{Job: h[0].State, Fate: Ended}`},
 	}},
 	{name: "--replace breaks the lease", store: "sqlite", fault: "none", key: "replaced", rules: []string{ruleOverlap}, edits: []edit{
 		{"lease/stop.go", `err := b.askToStop(ctx, d.Key, token, "replaced`, `_, err := b.Break(ctx, d.Key, token, "replaced`},

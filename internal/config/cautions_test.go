@@ -58,14 +58,6 @@ func TestMetricsWarnsOfAnAddressThatMayBeMeantForServe(t *testing.T) {
 	}
 }
 
-func TestCheckOfNamedKeysIgnoresTheRecordStore(t *testing.T) {
-	for line, want := range map[string]int{"check k --succeeded-within 1h": 0, "check": 1} {
-		if got := good(t, line, "LOCKRUN_RECORD=nosuch").Cautions; len(got) != want {
-			t.Errorf("%s: got %q", line, got)
-		}
-	}
-}
-
 func TestInnerRunIgnoresTheOuterRunsOptions(t *testing.T) {
 	c := good(t, "--key k --run-id r -- x", "LOCKRUN_OWNER=x", "LOCKRUN_RERUN=1", "LOCKRUN_REPLACE=1",
 		"LOCKRUN_STANDBY=1h", "LOCKRUN_COMMAND=y", "LOCKRUN_METRICS_FILE=m")

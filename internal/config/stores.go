@@ -57,8 +57,7 @@ func (s *resolver) resolveStores() {
 		c.From = new(s.store("from", c.fromName))
 	}
 
-	checksKeys := s.verb.is(vCheck) && len(c.Keys) > 0 // which reads only the first store
-	if c.recordName != "" && !checksKeys {
+	if c.recordName != "" {
 		c.Record = s.secondStore("record", c.recordName)
 	}
 	if c.Record != nil && slices.ContainsFunc(c.Backends, c.Record.Same) { // those have the record anyway

@@ -41,7 +41,7 @@ const (
 // Manner holds the options of a Voice.
 type Manner struct {
 	JSON    bool   // one object a line
-	Quiet   bool   // errors only
+	Quiet   bool   // only errors and alarms
 	Verbose bool   // also what went well
 	Key     string // goes into each JSON object
 }
@@ -71,6 +71,9 @@ func (u *Voice) Warn(format string, a ...any) {
 		u.say("warning", format, a...)
 	}
 }
+
+// Alarm is a warning that a run was dropped, may be doubled, or has no lock. --quiet keeps it.
+func (u *Voice) Alarm(format string, a ...any) { u.say("warning", format, a...) }
 
 // Notice says what a person at a terminal wants to know and a crontab does not: a skip, a done.
 func (u *Voice) Notice(format string, a ...any) {

@@ -3,8 +3,9 @@ package backends
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // UntilAnswered calls f until its answer is definite, its error is permanent, or ctx ends. f must be safe to repeat.
@@ -42,7 +43,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 		return false
 	case <-t.C:
-		return true
+		return Ended(ctx) == nil
 	}
 }
 
@@ -63,7 +64,7 @@ func (b *Backoff) Next() time.Duration {
 	if b.cur == 0 {
 		b.cur = b.First
 	}
-	d := b.cur/2 + rand.N(b.cur/2+1)
+	d := b.cur/2 + jitter.N(b.cur/2+1)
 	b.cur = min(2*b.cur, b.Most)
 	return d
 }

@@ -7,12 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // compact moves old records and run ids out of the key's document, and drops those that have expired. First it writes
@@ -189,7 +189,7 @@ func archivedMark(it backends.Item, id string) (mark run, found bool) {
 
 // deleteSome limits how much cleaning a single run does. It picks at random, because other runs may be cleaning too.
 func (b *backend) deleteSome(ctx context.Context, names []string) {
-	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	jitter.Shuffle(names)
 	if names = names[:min(len(names), sweepStep)]; len(names) > 0 {
 		_ = b.store.Delete(ctx, names...) // the next one tries again
 	}

@@ -149,7 +149,9 @@ func (d *document) scheduled() bool {
 
 // newestMarks returns the run ids, the one that changed last first.
 func (d *document) newestMarks() []string {
-	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int { return cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev) })
+	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int {
+		return cmp.Or(cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev), cmp.Compare(b, a))
+	})
 }
 
 const (

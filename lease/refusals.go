@@ -3,13 +3,13 @@ package lease
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // Each refusal is written as a document of its own. That way, runs that are refused together do not compete with each
@@ -32,7 +32,7 @@ func (b *backend) refused(ctx context.Context, d *document, owner string, rec ba
 		return err
 	}
 
-	if rand.N(packSize) == 0 && !d.gone() {
+	if jitter.N(packSize) == 0 && !d.gone() {
 		s := b.sweeper(d, b.moment(v))
 		s.settle = time.Minute // or a crowd would pack the same ones many times
 		_ = s.step(ctx, "s/")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/url"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // KeyName is the name of a key's document. None is longer than 850 bytes, since object stores allow 1024. The others are:
@@ -236,7 +236,7 @@ func (b *backend) changeFrom(ctx context.Context, key, runID string, v view, dec
 		default:
 			return answer
 		}
-		if try > 1 && !backends.Sleep(ctx, rand.N(time.Millisecond<<min(try, 6))) {
+		if try > 1 && !backends.Sleep(ctx, jitter.N(time.Millisecond<<min(try, 6))) {
 			return ctx.Err()
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math/rand/v2"
 	"path"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // sweepStep is how many documents of one kind a run cleans at most.
@@ -270,7 +270,7 @@ func (s *sweeper) shorten(ctx context.Context, it backends.Item, data []byte) er
 // delete deletes documents whose names are never used again.
 func (s *sweeper) delete(ctx context.Context, names []string) error {
 	if len(names) > s.limit { // other runs may be cleaning too
-		from := rand.N(len(names) - s.limit + 1)
+		from := jitter.N(len(names) - s.limit + 1)
 		names = names[from : from+s.limit]
 	}
 

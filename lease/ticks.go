@@ -226,7 +226,8 @@ func (b *backend) archiveTicks(ctx context.Context, d *document, marks map[strin
 		byName[name] = append(byName[name], tick)
 	}
 
-	for name, ticks := range byName {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		ticks := byName[name]
 		err := b.edit(ctx, name, func(it backends.Item) ([]byte, error) {
 			lines := parseTicks(it.Data)
 			for _, tick := range ticks {

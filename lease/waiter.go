@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +42,9 @@ type waiter struct {
 	owner  string
 	pace   pace
 	served atomic.Bool
-	left   sync.Once
+
+	leaving atomic.Bool
+	left    chan struct{} // closed when the place is gone
 
 	place place    // as last written
 	ahead []string // as last listed, the nearest first
@@ -96,7 +97,7 @@ func (b *backend) join(ctx context.Context, d *document, r backends.Request, at 
 	ticket := fmt.Sprintf("%016d-%s", max(number+1, at.now.UnixMicro()), r.Owner)
 
 	w := &waiter{name: queuePrefix(r.Key) + ticket, owner: r.Owner, pace: b.pace(), ahead: ahead,
-		seen: at.now, moved: time.Now()}
+		seen: at.now, moved: time.Now(), left: make(chan struct{})}
 	w.place = place{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Replace: r.Replace, Since: at.now, ticket: ticket}
 
@@ -197,18 +198,23 @@ func (b *backend) leaveQueue(ctx context.Context, owner string) {
 	}
 }
 
+// leave removes the place once. A second caller waits for the first, on a channel: simulated time stops at a mutex.
 func (b *backend) leave(ctx context.Context, w *waiter) {
-	w.left.Do(func() {
-		ctx, cancel := context.WithTimeout(ctx, leaveTime)
-		defer cancel()
-		if err := b.store.Delete(ctx, w.name); err != nil {
-			_ = b.store.Delete(ctx, w.name) // ending the wait may have broken the connection
-		}
+	if w.leaving.Swap(true) {
+		<-w.left
+		return
+	}
+	defer close(w.left)
 
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		if b.waiters[w.owner] == w {
-			delete(b.waiters, w.owner)
-		}
-	})
+	ctx, cancel := context.WithTimeout(ctx, leaveTime)
+	defer cancel()
+	if err := b.store.Delete(ctx, w.name); err != nil {
+		_ = b.store.Delete(ctx, w.name) // ending the wait may have broken the connection
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.waiters[w.owner] == w {
+		delete(b.waiters, w.owner)
+	}
 }

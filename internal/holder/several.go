@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 // several combines the stores of one run. All of them must grant the lease, with the same slot, and each of them can refuse a
@@ -101,7 +101,7 @@ func (s *several) Wait(ctx context.Context, r backends.Request) error {
 
 	err := s.all[refuser].Wait(ctx, r)
 	if refuser > 0 || r.Slots > 1 {
-		backends.Sleep(ctx, rand.N(500*time.Millisecond))
+		backends.Sleep(ctx, jitter.N(500*time.Millisecond))
 	}
 
 	return err

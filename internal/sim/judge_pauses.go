@@ -1,0 +1,94 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// covers reports whether a pause or a resume is meant for the key.
+func (c *command) covers(key string) bool {
+	if c.All {
+		return strings.HasPrefix(key, c.Prefix)
+	}
+	return c.Key == key
+}
+
+// lifts reports whether the command, once it takes effect, may end a pause early.
+func (c *command) lifts(pause *command, key string) bool {
+	switch c.Verb {
+	case Resume, Pause:
+		return c != pause && c.covers(key)
+	case Forget:
+		return c.Key == key && c.RunID == ""
+	}
+	return false
+}
+
+// surelyPaused is when a pause must have been in force for the key.
+func (w *world) surelyPaused(pause *command, key string) span {
+	if pause.Verb != Pause || !pause.succeeded() || !slices.Contains(pause.paused, key) {
+		return span{never, never}
+	}
+
+	s := span{pause.life.to, never}
+	if pause.For > 0 {
+		s.to = pause.life.from + pause.For - pause.For/500 - w.tolerance()
+	}
+
+	for _, c := range w.commands {
+		if c.lifts(pause, key) && c.effect().to >= pause.life.from {
+			s.to = min(s.to, c.effect().from)
+		}
+	}
+	return s
+}
+
+// maybePaused is when a pause can have been in force for the key.
+func (w *world) maybePaused(pause *command, key string) span {
+	if pause.Verb != Pause || !pause.covers(key) {
+		return span{never, never}
+	}
+
+	s := span{pause.life.from, never}
+	if pause.For > 0 {
+		s.to = pause.effect().to + pause.For + pause.For/500 + w.tolerance()
+	}
+
+	for _, c := range w.commands {
+		same := c.Verb == Resume && c.All == pause.All && c.Prefix == pause.Prefix && c.Key == pause.Key
+		if same && c.succeeded() && c.life.from > pause.effect().to && w.lostData(c.life, never) == "" {
+			s.to = min(s.to, c.life.to)
+		}
+	}
+	return s
+}
+
+// judgePauses checks that a run got its lease outside all pauses.
+func (w *world) judgePauses(r *run) {
+	granting := span{r.askedAt, r.grantedAt}
+	if r.troubled() { // an unanswered request may have got it
+		granting.from = r.life.from
+	}
+
+	for _, c := range w.commands {
+		if paused := w.surelyPaused(c, r.Key); paused.has(granting.from) && paused.has(granting.to) {
+			limits := []limit{w.lostData(c.life, r.grantedAt), w.jumped(span{c.life.from, r.grantedAt})}
+			w.violateUnless(limits, PausesHold, "%s starts during the pause of %s", r.name, c.name)
+		}
+	}
+}
+
+func (w *world) mayBePaused(key string, during span) bool {
+	return slices.ContainsFunc(w.commands, func(c *command) bool { return w.maybePaused(c, key).meets(during) })
+}
+
+// liftPauses resumes whatever was paused.
+func (w *world) liftPauses() {
+	for _, c := range slices.Clone(w.commands) {
+		if c.Verb == Pause && w.maybePaused(c, c.Key+c.Prefix).to > now() {
+			resume := w.startCommand(Command{Verb: Resume, Host: c.Host, Key: c.Key, All: c.All, Prefix: c.Prefix})
+			w.run(now()+time.Minute, func() bool { return resume.dead })
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file judges what must never happen.
+
+// judgeRuns checks each run against all that happened around it.
+func (w *world) judgeRuns() {
+	for _, r := range w.runs {
+		rivals := w.rivalsOf(r)
+
+		if r.started() {
+			w.judgeOverlap(r, rivals)
+			w.judgeRepeat(r, rivals)
+			w.judgeToken(r, rivals)
+			w.judgePauses(r)
+			w.judgeOrder(r, rivals)
+			w.judgeEnd(r, rivals)
+		}
+
+		w.judgeRefusal(r, rivals)
+		w.judgeWait(r, rivals)
+		w.observeRun(r)
+	}
+
+	for _, c := range w.commands {
+		w.judgeStop(c)
+	}
+}
+
+// rivalsOf returns the other runs of the same key.
+func (w *world) rivalsOf(r *run) []*run {
+	return slices.DeleteFunc(slices.Clone(w.runs), func(o *run) bool { return o == r || o.Key != r.Key })
+}
+
+// judgeOverlap looks at the jobs that ran when this one started.
+func (w *world) judgeOverlap(r *run, rivals []*run) {
+	start := r.job.ran.from
+	running := slices.DeleteFunc(slices.Clone(rivals), func(o *run) bool { return !o.job.ran.has(start) })
+
+	slots := r.Slots
+	limits := w.leaseLimits(r, start)
+	clash := false
+	for _, o := range running {
+		slots = min(slots, o.Slots)
+		limits = append(limits, w.leaseLimits(o, start)...)
+		clash = clash || o.grant.Slot == r.grant.Slot || r.RunID != "" && o.RunID == r.RunID
+	}
+
+	if clash || len(running) >= slots {
+		w.violateUnless(limits, NoOverlap, "%s starts beside %s", r.name, running[0].name)
+	}
+	if r.grant.Slot >= r.Slots {
+		w.violate(NoOverlap, "%s has slot %d of %d", r.name, r.grant.Slot, r.Slots)
+	}
+}
+
+// judgeRepeat looks for an earlier run of the same id that must not be repeated.
+func (w *world) judgeRepeat(r *run, rivals []*run) {
+	for _, o := range rivals {
+		if r.RunID == "" || o.RunID != r.RunID || r.Rerun || !o.released() || o.grantedAt > r.grantedAt {
+			continue
+		}
+
+		limits := slices.Concat(w.markLimits(o, r.grantedAt), w.leaseLimits(r, r.job.ran.from)[:2])
+		switch {
+		case o.outcome == backends.Succeeded:
+			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
+		case r.Standby > 0 && o.conclusive() && !triedBetween(o, r, rivals):
+			w.violateUnless(limits, DoneOnce, "the standby %s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
+		}
+	}
+}
+
+// markLimits are the reasons why the stores may no longer know at that time how a run has ended.
+func (w *world) markLimits(r *run, at time.Duration) []limit {
+	return []limit{
+		w.forgot(r.Key, r.RunID, span{r.life.from, at}),
+		w.lostData(r.life, at),
+		limitIf(at-r.life.from > backends.DefaultKeep.DoneAge-24*time.Hour, retention),
+	}
+}
+
+// conclusive reports whether the job itself or an operator ended the run without success.
+func (r *run) conclusive() bool {
+	return r.outcome == backends.Stopped || r.outcome == backends.Failed && r.job.signal == ""
+}
+
+// triedBetween reports whether a third run may have had the same id between two.
+func triedBetween(first, last *run, rivals []*run) bool {
+	return slices.ContainsFunc(rivals, func(o *run) bool {
+		return o != first && o.RunID == first.RunID && (o.granted() || o.troubled()) &&
+			o.life.longer(longestDelay).meets(span{first.job.ran.to, last.grantedAt})
+	})
+}
+
+// judgeToken compares the token with those that were granted before this one can have been.
+func (w *world) judgeToken(r *run, rivals []*run) {
+	earliest := r.askedAt
+	if r.troubled() { // an unanswered request may have got it
+		earliest = r.life.from
+	}
+
+	for _, o := range rivals {
+		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from &&
+			!slices.ContainsFunc(w.leaseLimits(r, r.job.ran.from), func(l limit) bool { return l != "" })
+		if o.granted() && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
+			clockAndData := limitIf(w.setBack() > 0 && w.lostData(o.life, r.grantedAt) != "", dataLoss)
+			w.violateUnless([]limit{clockAndData}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+		}
+	}
+}
+
+// judgeOrder looks for a waiter that this run has passed. That the waiter started later shows that it could have.
+func (w *world) judgeOrder(r *run, rivals []*run) {
+	for _, o := range rivals {
+		cameFirst := o.waitingAt+w.reaction() < r.life.from
+		passed := o.started() && o.askedAt > r.grantedAt+w.reaction() && r.Slots == 1
+		if !cameFirst || !passed || o.troubled() || w.disturbed(span{o.life.from, r.grantedAt}) {
+			continue
+		}
+
+		w.violate(InOrder, "%s passes %s, which was waiting", r.name, o.name)
+	}
+}
+
+// disturbed reports whether a store was down during that time or shortly before, or its clock was set.
+func (w *world) disturbed(during span) bool {
+	return slices.ContainsFunc(w.outages, func(o Outage) bool { return during.meets(span{o.At, o.At + o.For + w.tolerance()}) }) ||
+		slices.ContainsFunc(w.clockSteps, func(c ClockStep) bool { return during.meets(span{c.At, c.At + c.By.Abs()}) })
+}
+
+// judgeEnd checks why a job was stopped.
+func (w *world) judgeEnd(r *run, rivals []*run) {
+	if r.outcome == backends.Lost && !r.troubled() {
+		w.violateUnless(w.leaseLimits(r, r.life.to), UndisturbedRun, "%s loses its lease without a fault", r.name)
+	}
+	if r.stoppedAt == never {
+		return
+	}
+
+	i := slices.IndexFunc(rivals, func(o *run) bool { return r.stopReason == "replaced by "+o.name })
+	switch {
+	case i >= 0:
+		w.judgeReplacement(r, rivals[i])
+	case !w.commanded(Stop, r.Key, span{r.life.from, r.stoppedAt}):
+		w.violate(UndisturbedRun, "%s is stopped %s, but nobody asked for that", r.name, r.stopReason)
+	}
+}
+
+func (w *world) judgeReplacement(r, by *run) {
+	if !by.Replace {
+		w.violate(UndisturbedRun, "%s is stopped by %s, which does not replace", r.name, by.name)
+	}
+}
+
+// judgeStop checks what lockrun stop has told the operator, and how soon the jobs noticed.
+func (w *world) judgeStop(c *command) {
+	for _, stopped := range c.stopped {
+		i := slices.IndexFunc(w.runs, func(r *run) bool { return r.name == stopped.Job.Holder })
+		r := w.runs[i]
+
+		if gone(stopped.Fate) && r.job.ran.has(c.life.to) {
+			w.violateUnless(w.leaseLimits(r, c.life.to)[:3], StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
+		}
+
+		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
+		if !r.Script && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
+			w.violateUnless(w.leaseLimits(r, notice), StopsWork, "%s does not notice the stop of %s in time", r.name, c.name)
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file judges what the stores have in the end. It asks them as a user would.
+
+// largestDocument is well above a key's document with all its records and run ids.
+const largestDocument = 16 << 10
+
+// examine waits until all that can expire has, and then tries each key.
+func (w *world) examine() {
+	quiet := now()
+	for _, r := range w.runs {
+		quiet = max(quiet, w.holding(r).to, min(w.haunting(r).to, now()+time.Hour))
+	}
+	w.pass(min(quiet-now(), 24*time.Hour) + time.Second)
+
+	for _, key := range w.keys() {
+		w.judgeHistory(key, w.carryOut(Command{Verb: History, Key: key}).records)
+		w.tryDoneRuns(key)
+
+		if r := w.runToEnd(Run{Key: key, RunID: "new"}); r.outcome != backends.Succeeded {
+			w.violate(Progress, "a new run of %q ends as %s after the faults: %v", key, r.outcome, r.refusal)
+		}
+	}
+
+	w.judgeSize()
+}
+
+func (w *world) carryOut(spec Command) *command {
+	c := w.startCommand(spec)
+	if !w.settle(time.Minute) || !c.succeeded() && !c.refused() {
+		w.violate(Progress, "%s %s fails after the faults: %v", spec.Verb, spec.Key, c.err)
+	}
+
+	return c
+}
+
+func (w *world) runToEnd(spec Run) *run {
+	r := w.startRun(spec)
+	w.settle(time.Minute)
+
+	return r
+}
+
+// tryDoneRuns asks again for each run id that has succeeded, wherever its mark is by now.
+func (w *world) tryDoneRuns(key string) {
+	tried := map[string]bool{"": true}
+
+	for _, done := range slices.Backward(slices.Clone(w.runs)) {
+		if done.Key != key || tried[done.RunID] || done.outcome != backends.Succeeded || !done.released() {
+			continue
+		}
+		tried[done.RunID] = true
+
+		if !w.isDone(done) {
+			w.violateUnless(w.markLimits(done, now()), DoneOnce, "%q is no longer done, although %s has done it", done.RunID, done.name)
+		}
+	}
+}
+
+// judgeHistory compares the history of a key with its runs. Each run has a holder's name of its own.
+func (w *world) judgeHistory(key string, records []backends.Record) {
+	byHolder := map[string][]backends.Record{}
+	for _, rec := range records {
+		byHolder[rec.Holder] = append(byHolder[rec.Holder], rec)
+	}
+
+	for _, r := range w.runs {
+		if r.Key == key {
+			w.judgeRecords(r, byHolder[r.name])
+			delete(byHolder, r.name)
+		}
+	}
+
+	if len(byHolder) > 0 {
+		w.violate(TrueHistory, "%q has records of %d runs that never were", key, len(byHolder))
+	}
+}
+
+func (w *world) judgeRecords(r *run, records []backends.Record) {
+	own := 0
+	for _, rec := range records {
+		switch {
+		case r.isRecord(rec):
+			own++
+		case !w.isTrace(r, rec):
+			w.violate(TrueHistory, "%s ended as %q, but has a record %q with token %d", r.name, r.outcome, rec.Outcome, rec.Token)
+		}
+	}
+
+	limits := []limit{
+		w.forgot(r.Key, "", span{r.life.from - w.tolerance(), never}),
+		w.lostData(r.life.longer(never), never),
+		limitIf(w.plan.Keep > 0 || now()-r.life.from > backends.DefaultKeep.Age-time.Hour, retention),
+	}
+
+	switch {
+	case own > 1 && (r.granted() || !r.troubled()):
+		w.violate(TrueHistory, "%s has %d records", r.name, own)
+	case own == 0 && (r.started() || !r.troubled()):
+		w.violateUnless(limits, TrueHistory, "%s ended as %q, but has no record of that", r.name, r.outcome)
+	}
+}
+
+// isRecord reports whether the record says what became of the run. Without a release, that may be a guess.
+func (r *run) isRecord(rec backends.Record) bool {
+	switch {
+	case rec.RunID != r.RunID:
+		return false
+	case !r.granted():
+		return rec.Token == 0 && rec.Outcome == r.outcome
+	case rec.Token != r.grant.Token || rec.Attempt != r.grant.Attempt:
+		return false
+	case r.released() && r.w.lostData(r.life, never) == "":
+		return rec.Outcome == r.outcome
+	case rec.Outcome == backends.Unlocked:
+		return r.w.commanded(Unlock, r.Key, r.life.longer(never))
+	}
+	return slices.Contains([]backends.Outcome{r.job.outcome, backends.Lost, backends.Crashed}, rec.Outcome)
+}
+
+// isTrace reports whether a request can have left the record whose answer the run never got, or did not live to act on.
+func (w *world) isTrace(r *run, rec backends.Record) bool {
+	unsure := r.troubled() || w.lostData(r.life, never) != "" || w.jumped(r.life) != "" || w.commanded(Unlock, r.Key, r.life)
+	return unsure && (rec.Outcome.Refusal() || rec.Outcome == backends.Crashed || rec.Outcome == backends.Unlocked)
+}
+
+// judgeSize checks that forget and prune leave at most one small document of each key.
+func (w *world) judgeSize() {
+	w.pass(2*time.Minute + w.setBack())
+
+	for _, host := range w.hosts() {
+		for _, key := range w.keys() {
+			w.carryOut(Command{Verb: Forget, Host: host, Key: key})
+		}
+	}
+
+	for _, s := range w.servers {
+		size := 0
+		for _, it := range s.items {
+			size += len(it.Data)
+		}
+
+		if keys := len(w.keys()); len(s.items) > keys || size > 400*keys {
+			w.violate(Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
+		}
+	}
+}
+
+// written hears of each change in a store.
+func (w *world) written(s *server, it backends.Item) {
+	if len(it.Data) > largestDocument {
+		w.violate(Bounded, "%s in %s has %d bytes", it.Name, s.name, len(it.Data))
+	}
+
+	w.observeWrite(s, it)
+}

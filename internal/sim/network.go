@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// longestDelay is how late a request or an answer can be. It is longer than the timeout, so a write can land after its
+// sender has given up.
+const longestDelay = 8 * time.Second
+
+var (
+	errRefused = errors.New("connection refused")
+	errReset   = errors.New("connection reset")
+	errDead    = backends.Permanent("the process is dead", "")
+)
+
+// fate is what the network does to an exchange.
+type fate string
+
+const (
+	delivered     fate = ""
+	requestLost   fate = "the request is lost"
+	requestFails  fate = "the request fails"
+	requestIsLate fate = "the request is late"
+	answerLost    fate = "the answer is lost"
+	answerFails   fate = "the answer fails"
+	answerIsLate  fate = "the answer is late"
+)
+
+var badFates = []fate{requestLost, requestFails, requestIsLate, requestIsLate, answerLost, answerFails, answerFails, answerIsLate}
+
+// exchange is a request and its answer.
+type exchange[T any] struct {
+	*connection
+	ctx   context.Context
+	what  string
+	serve func(reply func(T, error))
+	fate  fate
+
+	finished bool
+	done     chan struct{}
+	value    T
+	err      error
+}
+
+// call sends a request, and waits for its answer or the end of ctx. serve runs when the request arrives.
+func call[T any](ctx context.Context, c *connection, what string, serve func(reply func(T, error))) (T, error) {
+	x := &exchange[T]{connection: c, ctx: ctx, what: what, serve: serve, done: make(chan struct{})}
+	label := c.server.name + " " + what
+
+	c.p.post(label, x.send)
+	defer context.AfterFunc(ctx, func() { c.p.post(label, x.giveUp) })()
+
+	<-x.done
+	return x.value, x.err
+}
+
+func (x *exchange[T]) send() {
+	p := x.p
+	switch {
+	case x.finished:
+		return
+	case p.dead:
+		p.w.after(time.Millisecond, func() { x.fail(errDead) })
+		return
+	case x.ctx.Err() != nil:
+		x.giveUp()
+		return
+	}
+
+	x.fate = p.nextFate(x.server)
+	p.w.log(p.name, "%s: %s", x.server.name, x.what)
+	if x.fate != delivered {
+		p.trouble("%s", x.fate)
+	}
+
+	switch x.fate {
+	case requestLost:
+	case requestFails:
+		x.travel(false, func() { x.fail(errReset) })
+	default:
+		x.travel(x.fate == requestIsLate, x.arrive)
+	}
+
+	p.sent()
+}
+
+func (x *exchange[T]) travel(late bool, arrive func()) {
+	most := cmp.Or(x.server.Latency, time.Millisecond)
+	if late {
+		most = pick(x.p.random, 200*time.Millisecond, 2*time.Second, longestDelay)
+	}
+
+	x.p.w.after(between(x.p.random, most/8, most), arrive)
+}
+
+func (x *exchange[T]) arrive() {
+	var none T
+
+	switch {
+	case !x.server.down():
+		if x.finished {
+			x.p.w.reach("a request arrives after its sender gave up")
+		}
+		x.serve(x.reply)
+	case x.server.silent:
+		x.p.trouble("%s is silent", x.server.name)
+	default:
+		x.reply(none, errRefused)
+	}
+}
+
+func (x *exchange[T]) reply(value T, err error) {
+	if x.finished {
+		return
+	}
+	if errors.Is(err, errRefused) || errors.Is(err, errReset) {
+		x.p.trouble("%s is down", x.server.name)
+	}
+
+	switch x.fate {
+	case answerLost:
+	case answerFails:
+		x.travel(false, func() { x.fail(errReset) })
+	default:
+		x.travel(x.fate == answerIsLate, func() { x.finish(value, err) })
+	}
+}
+
+func (x *exchange[T]) giveUp() { x.fail(x.ctx.Err()) }
+
+func (x *exchange[T]) fail(err error) {
+	var none T
+	x.finish(none, err)
+}
+
+// finish wakes the caller, as soon as its process is awake.
+func (x *exchange[T]) finish(value T, err error) {
+	x.p.whenAwake(func() {
+		if x.finished {
+			return
+		}
+
+		x.finished, x.value, x.err = true, value, err
+		close(x.done)
+	})
+}

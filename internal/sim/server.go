@@ -1,0 +1,163 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// server is the far end of a store. It does exactly what backends.Store asks for, and no more.
+type server struct {
+	Store
+	w      *world
+	index  int // in Plan.Stores
+	name   string
+	random *rand.Rand
+
+	items    map[string]backends.Item
+	versions int
+	journal  []change
+	watches  []watch
+	stepped  time.Duration // the sum of the steps of its clock
+	downTill time.Duration
+	silent   bool
+
+	living sync.Map // the proofs of a witness, by owner; processes ask for them without a request
+}
+
+// change is a write, and what it replaced.
+type change struct {
+	at     time.Duration
+	before backends.Item
+}
+
+type watch struct {
+	name  string
+	reply func(backends.Item, error)
+}
+
+// clock reads the server's clock.
+func (s *server) clock() time.Time {
+	t := now()
+	t += s.Offset + s.stepped + t/1e6*time.Duration(s.Drift)
+	if s.Blur > 0 {
+		t += between(s.random, -s.Blur, s.Blur)
+	}
+
+	return epoch.Add(t)
+}
+
+func (s *server) down() bool { return now() < s.downTill }
+
+func (s *server) get(name string) backends.Item {
+	it := s.items[name]
+	it.Name = name
+
+	return it
+}
+
+func (s *server) swap(name, version string, data []byte) (backends.Item, error) {
+	if is := s.get(name); is.Version != version {
+		return is, backends.ErrConflict
+	}
+
+	s.versions++
+	it := backends.Item{Name: name, Version: strconv.Itoa(s.versions), Data: data}
+	s.set(it)
+
+	return it, nil
+}
+
+func (s *server) remove(name, version string) error {
+	if is := s.get(name); is.Version != "" && is.Version != version {
+		return backends.ErrConflict
+	}
+
+	s.delete(name)
+	return nil
+}
+
+func (s *server) delete(name string) {
+	if s.get(name).Version != "" {
+		s.set(backends.Item{Name: name})
+	}
+}
+
+// set stores a document, or removes it if it has no version.
+func (s *server) set(it backends.Item) {
+	s.journal = append(s.journal, change{at: now(), before: s.get(it.Name)})
+	s.put(it)
+	s.w.written(s, it)
+
+	s.watches = slices.DeleteFunc(s.watches, func(w watch) bool {
+		if w.name == it.Name {
+			w.reply(it, nil)
+		}
+		return w.name == it.Name
+	})
+}
+
+func (s *server) put(it backends.Item) {
+	if it.Version == "" {
+		delete(s.items, it.Name)
+	} else {
+		s.items[it.Name] = it
+	}
+}
+
+func (s *server) list(prefix string) []string {
+	names := slices.Sorted(maps.Keys(s.items))
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
+}
+
+func (s *server) watch(name, version string, reply func(backends.Item, error)) {
+	if is := s.get(name); is.Version != version {
+		reply(is, nil)
+		return
+	}
+
+	s.watches = append(s.watches, watch{name: name, reply: reply})
+}
+
+// stop begins an outage.
+func (s *server) stop(o Outage) {
+	s.downTill = max(s.downTill, now()+o.For)
+	s.silent = o.Silent
+
+	for _, w := range s.watches {
+		w.reply(backends.Item{}, errReset)
+	}
+	s.watches = nil
+
+	for o.Loses > 0 && len(s.journal) > 0 && s.journal[len(s.journal)-1].at >= now()-o.Loses {
+		s.put(s.journal[len(s.journal)-1].before)
+		s.journal = s.journal[:len(s.journal)-1]
+	}
+}
+
+func (o Outage) play(w *world) {
+	w.log("fault", "store %d is down for %v, and loses the writes of %v", o.Store, o.For, o.Loses)
+
+	for _, s := range w.serversAt(o.Store) {
+		o.For = max(o.For, 3*s.Blur) // a restart takes longer than its clock is unsure
+		s.stop(o)
+	}
+
+	w.outages = append(w.outages, o)
+}
+
+func (c ClockStep) play(w *world) {
+	w.log("fault", "the clock of store %d is set by %v", c.Store, c.By)
+
+	for _, s := range w.serversAt(c.Store) {
+		s.stepped += c.By
+	}
+
+	w.clockSteps = append(w.clockSteps, c)
+}

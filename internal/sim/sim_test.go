@@ -1,0 +1,92 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	seed    = flag.Int64("seed", -1, "print the trace of this seed")
+	shrink  = flag.Bool("shrink", false, "with -seed: print the smallest plan that still fails, and its trace")
+	first   = flag.Uint64("first", 0, "the first seed")
+	seeds   = flag.Uint64("seeds", 0, "play so many seeds, and print those that fail")
+	replay  = flag.Bool("replay", true, "with -seeds: play each twice, and compare")
+	digests = flag.Bool("digests", false, "with -seeds: print a checksum of each trace, to compare two commits")
+)
+
+// TestSimulate is make simulate.
+func TestSimulate(t *testing.T) {
+	switch {
+	case *seed >= 0:
+		showSeed(t, uint64(*seed))
+	case *seeds > 0:
+		reached := playSeeds(t, *first, *seeds, func(uint64) bool { return *replay })
+		for _, what := range slices.Sorted(maps.Keys(reached)) {
+			t.Logf("%7d %s", reached[what], what)
+		}
+	default:
+		t.Skip("give -seed or -seeds")
+	}
+}
+
+func showSeed(t *testing.T, seed uint64) {
+	plan := Draw(seed)
+	result := Play(t, plan)
+
+	if *shrink && len(result.Violations) > 0 {
+		plan = Shrink(t, plan, result.Violations[0].Rule)
+		result = Play(t, plan)
+	}
+
+	fmt.Print(result.Trace)
+	if *shrink {
+		fmt.Println(plan)
+	}
+	if len(result.Violations) > 0 {
+		t.Fail()
+	}
+}
+
+// playSeeds returns how often each rare case was reached.
+func playSeeds(t *testing.T, first, count uint64, twice func(seed uint64) bool) map[string]int {
+	reached := map[string]int{}
+
+	for seed := first; seed < first+count; seed++ {
+		result := Play(t, Draw(seed))
+		if *digests {
+			fmt.Printf("seed %d: %08x\n", seed, crc32.ChecksumIEEE([]byte(result.Trace)))
+		}
+
+		if len(result.Violations) > 0 {
+			t.Errorf("seed %d: %v", seed, result.Violations[0])
+		}
+		if twice(seed) {
+			checkReplay(t, seed, result.Trace)
+		}
+
+		for what, n := range result.Reached {
+			reached[what] += n
+		}
+	}
+
+	return reached
+}
+
+func checkReplay(t *testing.T, seed uint64, trace string) {
+	again := Play(t, Draw(seed)).Trace
+	if again == trace {
+		return
+	}
+
+	a, b := strings.Split(trace, "\n"), strings.Split(again, "\n")
+	line := 0
+	for a[line] == b[line] {
+		line++
+	}
+	t.Errorf("seed %d does not replay, from line %d on:\n%s\n%s", seed, line+1, a[line], b[line])
+}

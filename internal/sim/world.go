@@ -1,0 +1,150 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// world is one simulation: the stores, the processes, and all that has happened to them.
+type world struct {
+	*kernel
+	plan   Plan
+	calmAt time.Duration // no fault begins later
+
+	servers    []*server
+	processes  []*process
+	living     int
+	runs       []*run
+	commands   []*command
+	outages    []Outage
+	clockSteps []ClockStep
+
+	trace      strings.Builder
+	reached    map[string]int
+	violations []Violation
+}
+
+func newWorld(plan Plan) *world {
+	if len(plan.Stores) == 0 {
+		plan.Stores = []Store{{}}
+	}
+
+	w := &world{kernel: newKernel(), plan: plan, reached: map[string]int{}}
+	for _, step := range plan.Steps {
+		w.calmAt = max(w.calmAt, faultsEnd(step))
+		w.after(step.start(), func() { step.play(w) })
+	}
+
+	return w
+}
+
+// faultsEnd returns when a step has done all its harm.
+func faultsEnd(step Step) time.Duration {
+	const flakyFor = 15 * time.Second
+
+	end := step.start() + flakyFor
+	switch step := step.(type) {
+	case Run:
+		end += step.Job + step.Mishap.After + step.Mishap.For
+	case Command:
+		end += step.Mishap.After + step.Mishap.For
+	case Outage:
+		end += step.For
+	}
+	return end
+}
+
+// serversOf returns the stores that a host's configuration names.
+func (w *world) serversOf(host string) (all []*server) {
+	for i, spec := range w.plan.Stores {
+		name := fmt.Sprint("store", i)
+		if spec.Local {
+			name += host
+		}
+
+		at := slices.IndexFunc(w.servers, func(s *server) bool { return s.name == name })
+		if at < 0 {
+			at = len(w.servers)
+			w.servers = append(w.servers, &server{Store: spec, w: w, index: i, name: name,
+				random: rand.New(rand.NewPCG(w.plan.Seed, uint64(i))), items: map[string]backends.Item{}})
+		}
+		all = append(all, w.servers[at])
+	}
+
+	return all
+}
+
+// serversAt returns the servers of one of the plan's stores. Of a local store that is the one of host a.
+func (w *world) serversAt(index int) []*server {
+	all := w.serversOf("a")
+	if index >= len(all) {
+		return nil
+	}
+	return all[index : index+1]
+}
+
+func (w *world) log(who, format string, args ...any) {
+	fmt.Fprintf(&w.trace, "%12.6f %-7s ", now().Seconds(), who)
+	fmt.Fprintf(&w.trace, format, args...)
+	w.trace.WriteByte('\n')
+}
+
+func (w *world) reach(what string) { w.reached[what]++ }
+
+// play carries out the plan, lets the faults pass, and judges.
+func (w *world) play() {
+	w.log("plan", "%s", literal(Plan{Seed: w.plan.Seed, Stores: w.plan.Stores, Keep: w.plan.Keep}))
+	w.pass(w.calmAt)
+
+	w.log("judge", "the faults are over")
+	if w.recovers() {
+		w.judgeRuns()
+		w.examine()
+	}
+
+	for _, p := range w.processes {
+		p.die()
+	}
+	w.pass(time.Hour) // their goroutines have to end
+}
+
+// pass lets time pass.
+func (w *world) pass(d time.Duration) { w.run(now()+d, func() bool { return false }) }
+
+// settle waits until all processes have ended, and reports whether they did so within the limit.
+func (w *world) settle(limit time.Duration) bool {
+	return w.run(now()+limit, func() bool { return w.living == 0 })
+}
+
+// keys returns the keys of all runs and commands.
+func (w *world) keys() (all []string) {
+	for _, r := range w.runs {
+		all = append(all, r.Key)
+	}
+	for _, c := range w.commands {
+		if !c.All {
+			all = append(all, c.Key)
+		}
+	}
+
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// hosts returns one host for each set of stores.
+func (w *world) hosts() []string {
+	all := []string{"a"}
+	for _, p := range w.processes {
+		if slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Local }) {
+			all = append(all, p.host)
+		}
+	}
+
+	slices.Sort(all)
+	return slices.Compact(all)
+}

@@ -71,7 +71,7 @@ install: ## the program, its manual page, completions and examples, into PREFIX 
 
 # internal/supervise waits for real deadlines. Other packages wait a little too, so four run at once.
 check: fmt vet staticcheck ## the inner loop: the quick tests that need nothing but Go
-	$(TEST) -short -vet=off -p 4 $(TESTFLAGS) . ./lease ./backends ./backends/memory ./backends/quorum $$($(GO) list ./internal/... | grep -v /supervise)
+	$(TEST) -short -vet=off -p 4 $(TESTFLAGS) . ./lease/... ./backends ./backends/memory ./backends/quorum $$($(GO) list ./internal/... | grep -v /supervise)
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 	$(TEST) -race -count=1 $(TESTFLAGS) ./backends/$*/...

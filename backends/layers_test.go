@@ -1,7 +1,13 @@
 package backends_test
 
 import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"os/exec"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +83,100 @@ func TestEachStoreLinksOnlyItsOwnLogin(t *testing.T) {
 			if strings.Contains(deps, ","+library) && !slices.Contains(stores, strings.TrimPrefix(name, module+"/backends/")) {
 				t.Errorf("%s links %s", name, library)
 			}
+		}
+	}
+}
+
+// The packages of lease, and which of the others each may import. leasetest is only for tests.
+var leaseLayers = map[string][]string{
+	"state":     {},
+	"storage":   {"state"},
+	"archive":   {"state", "storage"},
+	"legacy":    {"state", "storage", "archive"},
+	"history":   {"state", "storage", "legacy"},
+	"cleanup":   {"state", "storage", "archive", "legacy"},
+	"lease":     {"state", "storage", "archive", "legacy", "history", "cleanup"},
+	"leasetest": {"state", "storage"},
+}
+
+func TestTheArrowsInLeasePointOneWay(t *testing.T) {
+	for _, line := range goList(t, `{{.ImportPath}}:{{join .Imports ","}}`, module+"/lease/...") {
+		name, imports, _ := strings.Cut(line, ":")
+		allowed, known := leaseLayers[path.Base(name)]
+		if !known {
+			t.Errorf("%s has no layer", name)
+		}
+
+		for dep := range strings.SplitSeq(imports, ",") {
+			upward := strings.HasPrefix(dep, module+"/lease") && !slices.Contains(allowed, path.Base(dep))
+			oldLayout := dep == module+"/internal/layout0" && path.Base(name) != "legacy"
+			if upward || oldLayout || strings.HasPrefix(dep, module+"/backends/") {
+				t.Errorf("%s imports %s", name, dep)
+			}
+		}
+	}
+}
+
+// sourceOf parses the packages that match a pattern, without their tests. It returns the files by their paths.
+func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
+	t.Helper()
+
+	files := map[string]*ast.File{}
+	for _, line := range goList(t, `{{range .GoFiles}}{{$.ImportPath}}/{{.}} {{end}}`, pattern) {
+		name := strings.TrimPrefix(line, module+"/")
+		file, err := parser.ParseFile(token.NewFileSet(), "../"+name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[name] = file
+	}
+	return files
+}
+
+// A rule gets the time as an argument, and can do nothing but return a result.
+func TestTheRulesArePure(t *testing.T) {
+	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime)(/.*)?"$`)
+	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|backends\.(Sleep|Each|NewOwner))$`)
+
+	for name, file := range sourceOf(t, module+"/lease/internal/state") {
+		ast.Inspect(file, func(node ast.Node) bool {
+			switch n := node.(type) {
+			case *ast.ImportSpec:
+				if imports.MatchString(n.Path.Value) {
+					t.Errorf("%s imports %s", name, n.Path.Value)
+				}
+			case *ast.SelectorExpr:
+				if used := types.ExprString(n); calls.MatchString(used) {
+					t.Errorf("%s uses %s", name, used)
+				}
+			case *ast.GoStmt:
+				t.Errorf("%s starts a goroutine", name)
+			}
+			return true
+		})
+	}
+}
+
+// A type with methods in many files has more than one job.
+func TestNoTypeOfLeaseIsSpreadOverMoreThanTenFiles(t *testing.T) {
+	spread := map[string][]string{} // the files of each type
+	for name, file := range sourceOf(t, module+"/lease/...") {
+		for _, decl := range file.Decls {
+			method, ok := decl.(*ast.FuncDecl)
+			if !ok || method.Recv == nil {
+				continue
+			}
+
+			receiver := path.Dir(name) + "." + strings.TrimPrefix(types.ExprString(method.Recv.List[0].Type), "*")
+			if !slices.Contains(spread[receiver], name) {
+				spread[receiver] = append(spread[receiver], name)
+			}
+		}
+	}
+
+	for receiver, files := range spread {
+		if len(files) > 10 {
+			t.Errorf("%s has methods in %d files: %v", receiver, len(files), files)
 		}
 	}
 }

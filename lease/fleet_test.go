@@ -13,6 +13,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
 var fleet = flag.Bool("fleet", false, "also simulate 100,000 hosts")
@@ -46,15 +48,15 @@ func TestFleet(t *testing.T) {
 
 func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 	s := &metered{Store: memory.New(nil), perSecond: map[int64]int{}}
-	for range pageSize * 3 / 2 { // gives the key's document its usual size, which DynamoDB charges for
-		ran(t, host(s.Store), request(""), success)
+	for range state.PageSize * 3 / 2 { // gives the key's document its usual size, which DynamoDB charges for
+		Ran(t, host(s.Store), Request(""), Success)
 	}
 	var won atomic.Int32
 	var all sync.WaitGroup
 	for range hosts {
 		all.Go(func() {
 			time.Sleep(rand.N(splay + 1))
-			r := request("")
+			r := Request("")
 			r.Last = true
 			if _, err := host(s).Acquire(t.Context(), r); err == nil {
 				won.Add(1)

@@ -1,45 +1,42 @@
-// Package lease has the rules for who may run a job. They are written once, for all stores.
+// Package lease decides who may run a job. It is written once, for all stores.
 //
-// A store (see backends.Store) only keeps small documents, and can replace one if nobody else has changed it. All that is known
-// about a key is in one document, and each operation is a function that changes the document or says why not: document.go,
-// rules.go, marks.go and log.go know no clock, no network and no goroutine.
+// A store (see backends.Store) only keeps small documents, and can replace one if nobody else has changed it. Each key has
+// one document that decides everything about its leases. An operation reads it, applies a rule, and writes it if it is
+// still the same. If not, it decides again. So nothing is ever half done: slot, token, attempt, done-mark and record
+// change together, or not at all. Other documents hold the queue, requests to stop, refusals, and what is too old to
+// stay in the key's.
 //
-// store.go applies the rules: it reads the document, decides, and writes it if it is still the same. If not, it decides again.
-// What does not fit into the document is archived by archive.go, shown by report.go and deleted by sweep.go.
-// Waiting runs take turns, see queue.go.
+// This package has the operations on leases, and the queue. The rest is in internal packages, each of which imports only
+// those above it in this list:
 //
-// One conditional write decides everything, so nothing is ever half done: slot, token, attempt, done-mark and record change
-// together, or not at all.
+//	state     the key's document and the rules, as pure functions
+//	storage   names, reads, writes and lists documents; has the timeouts
+//	archive   copies old marks out of the key's document, and finds old records
+//	legacy    the data of earlier releases
+//	history   status and history
+//	cleanup   compacts, sweeps, prunes and forgets
 package lease
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/cleanup"
+	"github.com/lockrun/lockrun/lease/internal/history"
+	"github.com/lockrun/lockrun/lease/internal/legacy"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // backend is a backends.Backend over a store.
 type backend struct {
-	store    backends.Store
-	witness  backends.Witness // nil: nobody can tell that a holder has died
-	watcher  backends.Watcher // nil: waiting runs look again and again
-	settings backends.Keep    // as given: a zero field was not set
-	keep     backends.Keep    // the same with the defaults
-	timeout  time.Duration    // of an exchange while a run waits or cleans up
-	closed   atomic.Bool
-	skew     atomic.Int64 // how far the store's clock was ahead of the host's; only for guessing names
-	layout   layoutState
-
-	mu      sync.Mutex
-	written map[string]view    // documents as this process wrote them last
-	claims  map[string]*claim  // by owner
-	waiters map[string]*waiter // by owner
+	store   *storage.Client
+	legacy  *legacy.Gate
+	cleaner *cleanup.Cleaner
+	reports *history.Reports
+	owners  *owners
+	queue   *queue
 }
 
 var (
@@ -49,147 +46,69 @@ var (
 	_ backends.Stopper     = (*backend)(nil)
 	_ backends.BulkResumer = (*backend)(nil)
 	_ backends.Cleaner     = (*backend)(nil)
+	_ backends.Surveyor    = (*backend)(nil)
 	_ backends.Stoppable   = (*held)(nil)
 )
 
 // New returns the backend of a store. It does not use the network. Closing the backend closes the store.
 func New(s backends.Store, o backends.Options) backends.Backend {
-	settings := o.Keep
-	o = o.WithDefaults()
-	b := &backend{store: s, settings: settings, keep: o.Keep, timeout: o.Timeout,
-		written: map[string]view{}, claims: map[string]*claim{}, waiters: map[string]*waiter{}}
-	b.witness, _ = s.(backends.Witness)
-	b.watcher, _ = s.(backends.Watcher)
-	if i, ok := s.(backends.Initer); ok {
-		return &initer{b, i}
+	store := storage.New(s, o)
+	b := &backend{store: store, legacy: legacy.NewGate(store), owners: newOwners(store), queue: newQueue(store)}
+	b.cleaner = cleanup.New(store, b.legacy, b.queue.inUse)
+	b.reports = history.New(store, b.legacy)
+
+	store.BeforeRead = b.legacy.Upgrade
+	store.Owns = b.owners.has
+
+	if store.Can.Initer != nil {
+		return &initer{b}
 	}
 	return b
 }
 
+// KeyName is the name of a key's document in the store. None is longer than 850 bytes, since object stores allow 1024.
+func KeyName(key string) string { return storage.KeyName(key) }
+
+// Drift is how far two clocks may run apart in d.
+func Drift(d time.Duration) time.Duration { return state.Drift(d) }
+
 // initer is the backend of a store that has to be created once.
-type initer struct {
-	*backend
-	store backends.Initer
-}
+type initer struct{ *backend }
 
 func (b *initer) Init(ctx context.Context) error {
-	return b.fail("create what is missing", b.store.Init(ctx))
+	return b.store.Explain("create what is missing", b.store.Can.Initer.Init(ctx))
 }
-func (b *initer) InitPlan() string { return b.store.InitPlan() }
+
+func (b *initer) InitPlan() string { return b.store.Can.Initer.InitPlan() }
 
 func (b *backend) Name() string { return b.store.Name() }
 
 // Doctor runs the store's own checks, if it has any.
 func (b *backend) Doctor(ctx context.Context) []backends.Check {
-	if d, ok := b.store.(backends.Doctor); ok {
-		return append(d.Doctor(ctx), b.layoutChecks(ctx)...)
+	if d := b.store.Can.Doctor; d != nil {
+		return append(d.Doctor(ctx), b.legacy.Checks(ctx)...)
 	}
 	return nil
 }
 
 // Scope implements backends.Scoped. For a store that cannot say more, it is the name.
 func (b *backend) Scope(ctx context.Context) (string, error) {
-	s, ok := b.store.(backends.Scoped)
-	if !ok {
-		return b.Name(), nil
+	s := b.store.Can.Scoped
+	if s == nil {
+		return b.store.Name(), nil
 	}
 
 	scope, err := s.Scope(ctx)
-	return scope, b.fail("find out who shares the locks", err)
+	return scope, b.store.Explain("find out who shares the locks", err)
 }
 
-// fail adds what was tried, and on which store, to an error that means "not known". Refusals stay as they are.
-func (b *backend) fail(op string, err error) error {
-	if err == nil || backends.Positive(err) {
-		return err
-	}
-	e := backends.Error{Err: err}
-	var known *backends.Error
-	if errors.As(err, &known) {
-		e = *known
-	}
-	e.Op, e.Backend = op, b.Name()
-	return &e
-}
-
-func (b *backend) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
-	var got slot
-	err := b.operate(ctx, key, func(d *document, at moment) error {
-		l, err := d.attach(token, at)
-		if err == nil {
-			got, err = *l, errSame
-		}
-		return err
-	})
-	if err != nil {
-		return nil, b.fail("find the lease", err)
-	}
-
-	b.claim(got.Owner).token.Store(token)
-	return &held{b: b, key: key, slot: got, grant: got.grant()}, nil
-}
-
-func (b *backend) Break(ctx context.Context, key string, token int64, by string) (broken []backends.State, err error) {
-	err = b.operate(ctx, key, func(d *document, at moment) (err error) {
-		broken, err = d.unlock(token, by, b.keep, at)
-		return err
-	})
-	return broken, b.fail("unlock a key", err)
-}
-
-func (b *backend) Pause(ctx context.Context, key string, p backends.Pause) error {
-	if err := backends.CheckKey(key); err != nil {
-		return err
-	}
-	return b.fail("pause a key", b.operate(ctx, key, func(d *document, at moment) error {
-		if err := b.checkPauseRetention(p); err != nil {
-			return err
-		}
-		if p.Bulk && d.paused(at) && !d.Pause.Bulk {
-			return errSame
-		}
-
-		d.setPause(p, at)
-		return nil
-	}))
-}
-
-func (b *backend) Resume(ctx context.Context, key string) error {
-	return b.fail("resume a key", b.operate(ctx, key, func(d *document, at moment) error { return d.resume(at) }))
-}
-
-// ResumeBulk implements backends.BulkResumer.
-func (b *backend) ResumeBulk(ctx context.Context, key string) error {
-	return b.fail("resume a key", b.change(ctx, key, "", false, func(d *document, at moment) error {
-		if d.Pause == nil || !d.Pause.Bulk {
-			return backends.ErrNotHeld
-		}
-		return d.resume(at)
-	}))
-}
-
-func (b *backend) Now(ctx context.Context) (time.Time, error) {
-	v, err := b.load(ctx, KeyName("now"))
-	if err != nil {
-		return time.Time{}, b.fail("read the clock", err)
-	}
-	return b.moment(v).now, nil
-}
+func (b *backend) Now(ctx context.Context) (time.Time, error) { return b.store.Now(ctx) }
 
 func (b *backend) Close() error {
-	if b.closed.Swap(true) {
+	if !b.store.Shut() {
 		return nil
 	}
 
-	b.mu.Lock()
-	owners := slices.Collect(maps.Keys(b.waiters))
-	b.mu.Unlock()
-
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTime)
-	defer cancel()
-	for _, owner := range owners {
-		b.leaveQueue(ctx, owner)
-	}
-
-	return b.store.Close()
+	b.queue.leaveAll()
+	return b.store.Raw.Close()
 }

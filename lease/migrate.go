@@ -2,16 +2,10 @@ package lease
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
-	"maps"
-	"math/rand/v2"
-	"slices"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/lease/internal/legacy"
 )
 
 // MigrateOptions say what Migrate merges. The zero value is all of the store's own old data.
@@ -38,234 +32,40 @@ type Migrated struct {
 // a key, it merges what it can and returns a *backends.HeldError. The backends have to be from New.
 func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migrated, error) {
 	b, ok := unwrap(into)
-	from, origin := b, ""
-	if ok && o.From != nil {
-		from, ok = unwrap(o.From)
-		origin = fmt.Sprint(o.From.Name(), " ", o.MarksOnly)
-	}
 	if !ok {
 		return Migrated{}, errors.ErrUnsupported
 	}
 
-	m := migration{MigrateOptions: o, into: b, source: layout0.Of(from.store, from.timeout), origin: origin}
-	if m.source == nil {
-		return Migrated{}, nil
-	}
-
-	err := m.run(ctx)
-	if err == nil && len(m.busy) > 0 {
-		err = m.busy[slices.Min(slices.Collect(maps.Keys(m.busy)))]
+	options := legacy.Options{MarksOnly: o.MarksOnly, DryRun: o.DryRun}
+	if o.Progress != nil {
+		options.Progress = func(c legacy.Counts) { o.Progress(Migrated(c)) }
 	}
 	if o.From != nil {
-		return m.count, b.fail("merge the data of "+from.Name(), err)
-	}
-	return m.count, b.fail("migrate", err)
-}
-
-// migration is one pass over the old keys.
-type migration struct {
-	MigrateOptions
-	into   *backend
-	source layout0.Source
-	origin string // names a source that is not the store's own
-
-	target backends.Store
-	count  Migrated
-	busy   map[string]*backends.HeldError
-}
-
-func (m *migration) run(ctx context.Context) error {
-	found, err := m.source.Found(ctx)
-	if err != nil {
-		return err
-	}
-	keys, err := m.source.Keys(ctx) // before the fence too: whoever cannot read must not stop the old hosts
-	if err != nil || !found && len(keys) == 0 {
-		return err
-	}
-
-	m.count.Found, m.target = true, timedStore{Store: m.into.store, timeout: m.into.timeout}
-	if !m.DryRun {
-		keys, err = m.fence(ctx)
-		if err != nil {
-			return err
+		from, ok := unwrap(o.From)
+		if !ok {
+			return Migrated{}, errors.ErrUnsupported
 		}
+		options.From = from.store
 	}
 
-	// In random order, runs that start at once share the work.
-	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	m.count.Total, m.busy = len(keys), map[string]*backends.HeldError{}
-	for _, k := range keys {
-		if err := m.migrateKey(ctx, k); err != nil {
-			return err
-		}
-		m.report()
-	}
-
-	if m.DryRun || m.origin != "" || len(m.busy) > 0 {
-		return nil
-	}
-	return m.finish(ctx)
+	counts, err := b.legacy.Migrate(ctx, options)
+	return Migrated(counts), err
 }
 
-// fence shuts the old release out once the target is known to work, and returns the keys as they are then.
-func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
-	if staged, ok := m.source.(layout0.Staged); ok && m.origin == "" {
-		stage, err := staged.Stage(ctx)
-		if err != nil {
-			return nil, err
-		}
-		m.target = timedStore{Store: stage, timeout: m.into.timeout}
-	}
-
-	if !m.embedded() { // whose table comes with the fence
-		if err := m.note(ctx, "m/begun"); err != nil {
-			return nil, err
-		}
-	}
-
-	if err := m.source.Fence(ctx); err != nil {
-		return nil, err
-	}
-	return m.source.Keys(ctx)
-}
-
-func (m *migration) embedded() bool {
-	_, is := m.source.(layout0.Embedded)
-	return is && m.origin == ""
-}
-
-func (m *migration) finish(ctx context.Context) error {
-	if err := m.note(ctx, migratedName); err != nil {
-		return err
-	}
-	if last, ok := m.source.(layout0.Finisher); ok {
-		return last.Finish(ctx)
-	}
-	return nil
-}
-
-// migrateKey leaves a key to an old job that holds it. An embedded store is in use meanwhile, so it gets what there is.
-func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
-	if m.embedded() && !m.DryRun {
-		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
-			return err
-		}
-	}
-
-	held := k.Held()
-	if held != nil {
-		m.busy[k.Name] = held
-	}
-	switch {
-	case m.DryRun:
-		return m.countKey(ctx, k)
-	case held != nil && !m.embedded():
-		return nil
-	case k.Unfenced:
-		return &backends.Error{Err: fmt.Errorf("lockrun %s has just used %q", layout0.Release, k.Name), Remedy: "try again"}
-	}
-
-	merge := m.merger(k)
-	err := merge.b.requireNote(ctx, mergedName(m.origin, k))
-	switch {
-	case err == nil && held != nil:
-		return merge.state(ctx) // its lease may have been renewed
-	case err == nil:
-		m.count.Earlier++
-		return nil
-	case !errors.Is(err, layout0.ErrUnmigrated):
-		return err
-	}
-
-	if err := merge.all(ctx); err != nil {
-		return err
-	}
-	m.count.Keys++
-	return m.note(ctx, mergedName(m.origin, k))
-}
-
-func (m *migration) countKey(ctx context.Context, k layout0.Key) error {
-	err := m.merger(k).b.requireNote(ctx, mergedName(m.origin, k))
-	if err == nil {
-		m.count.Earlier++
-	}
-	if !errors.Is(err, layout0.ErrUnmigrated) {
-		return err
-	}
-
-	m.count.Keys++
-	err = m.source.Marks(ctx, k.Name, func(marks []layout0.Mark) error {
-		m.count.RunIDs += len(marks)
-		return nil
-	})
-	if err != nil || m.MarksOnly {
-		return err
-	}
-
-	records, err := m.source.Records(ctx, k.Name)
-	m.count.Records += len(withCrashes(records, k, time.Now()))
-	return err
-}
-
-// mergedName is the document which says that a key has been merged in this state. With it, a repeated migration goes on
-// where the last one ended, and brings back nothing that was resumed, unlocked or pruned since.
-func mergedName(origin string, k layout0.Key) string {
-	var paused time.Time
-	if k.Pause != nil {
-		paused = k.Pause.At
-	}
-
-	state := fmt.Appendf(nil, "%q %q %d %d %t", origin, k.Name, k.Token, paused.UnixMicro(), k.Held() != nil)
-	hash := fmt.Sprintf("%x", sha256.Sum256(state))
-	return "m/" + hash[:2] + "/" + hash[2:32]
-}
-
-func (m *migration) note(ctx context.Context, name string) error {
-	return m.create(ctx, name, `{"lockrun":1,"did":"migrated"}`)
-}
-
-// create writes a document unless it exists.
-func (m *migration) create(ctx context.Context, name, text string) error {
-	_, _, err := m.target.Swap(ctx, name, "", []byte(text))
-	if errors.Is(err, backends.ErrConflict) {
-		return nil
-	}
-	return err
-}
-
-func (m *migration) report() {
-	if m.Progress != nil {
-		m.Progress(m.count)
+// Upgrade migrates a SQLite file of the first release, however long that takes. It does nothing for other stores. It
+// is optional: each operation does the same within its own deadline, and reports what goes wrong.
+func Upgrade(ctx context.Context, backend backends.Backend) {
+	if b, ok := unwrap(backend); ok {
+		b.legacy.UpgradeNow(ctx)
 	}
 }
 
-// timedStore limits each request, since a whole migration has no deadline.
-type timedStore struct {
-	backends.Store
-	timeout time.Duration
-}
+func (b *backend) self() *backend { return b }
 
-func (s timedStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	return s.Store.Load(ctx, names...)
-}
-
-func (s timedStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	return s.Store.Swap(ctx, name, version, data)
-}
-
-func (s timedStore) List(ctx context.Context, prefix string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	return s.Store.List(ctx, prefix)
-}
-
-func (s timedStore) Delete(ctx context.Context, names ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	return s.Store.Delete(ctx, names...)
+func unwrap(made backends.Backend) (*backend, bool) {
+	ours, ok := made.(interface{ self() *backend })
+	if !ok {
+		return nil, false
+	}
+	return ours.self(), true
 }

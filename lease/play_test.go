@@ -3,7 +3,6 @@ package lease
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // play is a story that is being told.
@@ -47,12 +48,12 @@ func (p *play) step(words []string) string {
 		return ""
 	case "forget":
 		if id := options["run"]; id != "" {
-			return said(as[backends.Cleaner](p.b).ForgetRun(ctx, key, id))
+			return Said(as[backends.Cleaner](p.b).ForgetRun(ctx, key, id))
 		}
-		return said(as[backends.Cleaner](p.b).Forget(ctx, key, nil))
+		return Said(as[backends.Cleaner](p.b).Forget(ctx, key, nil))
 	case "prune":
 		sum, err := as[backends.Cleaner](p.b).Prune(ctx, backends.PruneOptions{Idle: duration(options["idle"])})
-		return fmt.Sprint(sum.Idle, " idle", said(err))
+		return fmt.Sprint(sum.Idle, " idle", Said(err))
 	case "stop":
 		asked, err := as[backends.Stopper](p.b).RequestStop(ctx, key, 0, "by ops")
 		return tell(asked, err, func(s backends.State) string { return s.Holder })
@@ -60,15 +61,15 @@ func (p *play) step(words []string) string {
 		names, err := p.store.ListFrom(ctx, "", "", 100)
 		return tell(names, err, func(name string) string { return name[:1] })
 	case "lose":
-		return said(p.store.Delete(ctx, KeyName(key)))
+		return Said(p.store.Delete(ctx, storage.KeyName(key)))
 	case "pause":
 		hold := backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"]), Bulk: bulk}
-		return said(p.b.Pause(ctx, key, hold))
+		return Said(p.b.Pause(ctx, key, hold))
 	case "resume":
 		if bulk {
-			return said(as[backends.BulkResumer](p.b).ResumeBulk(ctx, key))
+			return Said(as[backends.BulkResumer](p.b).ResumeBulk(ctx, key))
 		}
-		return said(p.b.Resume(ctx, key))
+		return Said(p.b.Resume(ctx, key))
 	case "keep":
 		k := backends.Keep{Age: duration(options["age"]), DoneAge: duration(options["done"])}
 		_, _ = fmt.Sscan(options["runs"], &k.Runs)
@@ -79,15 +80,15 @@ func (p *play) step(words []string) string {
 	case "status":
 		if _, all := options["all"]; all {
 			states, err := p.b.Status(ctx)
-			return tell(states, err, func(s backends.State) string { return s.Key + " " + state(s) })
+			return tell(states, err, func(s backends.State) string { return s.Key + " " + Describe(s) })
 		}
 		states, err := p.b.Status(ctx, key)
-		return tell(states, err, state)
+		return tell(states, err, Describe)
 	case "history":
 		return p.history(ctx, key, options)
 	}
 	if p.actors[words[0]] == nil {
-		p.actors[words[0]] = &actor{Request: request("")}
+		p.actors[words[0]] = &actor{Request: Request("")}
 	}
 	return p.act(ctx, p.actors[words[0]], words, options)
 }
@@ -103,28 +104,28 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 	case "attaches":
 		l, err := p.b.Attach(ctx, "k", p.actors[words[2]].lease.Grant().Token)
 		if err != nil {
-			return said(err)
+			return Said(err)
 		}
 		a.lease = l
 		return fmt.Sprint("attempt ", l.Grant().Attempt)
 	case "renews":
-		return said(a.lease.Renew(ctx, a.TTL))
+		return Said(a.lease.Renew(ctx, a.TTL))
 	case "ends":
 		end := backends.End{Outcome: backends.Outcome(words[2]), Signal: options["signal"], Output: options["output"]}
-		return said(a.lease.Release(ctx, end))
+		return Said(a.lease.Release(ctx, end))
 	case "probes":
-		return said(as[backends.Prober](p.b).Probe(ctx, wish(words[0], options)))
+		return Said(as[backends.Prober](p.b).Probe(ctx, wish(words[0], options)))
 	case "copies":
-		return said(p.b.Record(ctx, backends.Record{Key: "k", RunID: options["run"], Outcome: backends.Outcome(words[2])}))
+		return Said(p.b.Record(ctx, backends.Record{Key: "k", RunID: options["run"], Outcome: backends.Outcome(words[2])}))
 	case "hears":
 		reason, _ := backends.Within(ctx, 2*time.Second, as[backends.Stoppable](a.lease).AwaitStop)
 		return cmp.Or(reason, "nothing")
 	case "gives":
 		a.Key = "k"
-		return said(p.b.Abandon(ctx, a.Request))
+		return Said(p.b.Abandon(ctx, a.Request))
 	case "tells":
 		g := a.lease.Grant()
-		return said(p.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
+		return Said(p.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
 	case "waits":
 		a.Request, a.woken = wish(words[0], options), make(chan error, 1)
 		go func() { a.woken <- p.b.Wait(ctx, a.Request) }()
@@ -134,7 +135,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 		synctest.Wait()
 		select {
 		case err := <-a.woken:
-			return "yes" + said(err)
+			return "yes" + Said(err)
 		default:
 			return "no"
 		}
@@ -144,7 +145,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 
 // wish is what a new run asks for.
 func wish(who string, options map[string]string) backends.Request {
-	r := request(options["run"])
+	r := Request(options["run"])
 	r.Key, r.Holder, r.HoldAtLeast = cmp.Or(options["key"], "k"), who, duration(options["hold"])
 	_, _ = fmt.Sscan(options["slots"], &r.Slots)
 	_, _ = fmt.Sscan(options["first"], &r.FirstSlot)
@@ -167,7 +168,7 @@ func duration(s string) time.Duration {
 
 func (p *play) granted(a *actor, l backends.Lease, err error) string {
 	if err != nil {
-		return said(err)
+		return Said(err)
 	}
 	g, text := l.Grant(), ""
 	if a.lease != nil && a.lease.Grant().Token == g.Token {
@@ -217,57 +218,13 @@ func (p *play) history(ctx context.Context, key string, options map[string]strin
 	})
 }
 
-func state(s backends.State) string {
-	text := s.State
-	if s.Holder != "" {
-		text += " by " + s.Holder
-	}
-	if s.ExpiresIn != nil {
-		text += " for " + s.ExpiresIn.Round(time.Second).String()
-	}
-	if s.Reason != "" {
-		text += ": " + s.Reason
-	}
-	return text
-}
-
 func tell[T any](all []T, err error, one func(T) string) string {
 	if err != nil {
-		return said(err)
+		return Said(err)
 	}
 	var texts []string
 	for _, v := range all {
 		texts = append(texts, one(v))
 	}
 	return strings.Join(texts, ", ")
-}
-
-// said is an answer in a few words.
-func said(err error) string {
-	var held *backends.HeldError
-	var done *backends.DoneError
-	switch {
-	case err == nil:
-		return ""
-	case errors.As(err, &done):
-		return strings.TrimSpace("done " + done.Schedule + " " + done.Zone)
-	case errors.Is(err, backends.ErrLost):
-		return "lost"
-	case errors.Is(err, backends.ErrNotHeld):
-		return "not held"
-	case !errors.As(err, &held):
-		return err.Error()
-	case held.Final:
-		return "never: " + held.Reason
-	case held.Reason == backends.Waiting:
-		return fmt.Sprintf("after %s, place %d", held.Holder, held.Place)
-	}
-	s := backends.State{State: "held", Holder: held.Holder, Reason: held.Reason}
-	if held.Paused {
-		s.State = "paused"
-	}
-	if !held.Until.IsZero() {
-		s.ExpiresIn = &held.Left
-	}
-	return state(s)
 }

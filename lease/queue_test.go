@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
 // billed is a store that reports no changes, and charges for each request.
@@ -40,13 +41,13 @@ func queueUp(t *testing.T, s backends.Store, n int, apart time.Duration) (served
 
 	for i := range n {
 		all.Go(func() {
-			l := await(t.Context(), host(s), request(""))
+			l := await(t.Context(), host(s), Request(""))
 			if turn := int(next.Add(1)) - 1; turn != i {
 				t.Errorf("waiter %d got turn %d", i, turn)
 			}
 
 			time.Sleep(10 * time.Millisecond)
-			if err := l.Release(t.Context(), success); err != nil {
+			if err := l.Release(t.Context(), Success); err != nil {
 				t.Error(err)
 			}
 		})
@@ -59,11 +60,11 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 	perHandover := func(wrap func(backends.Store) backends.Store, n int) (requests float64) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &counted{Store: memory.New(nil)}
-			l := acquired(t, host(s), request(""))
+			l := Acquired(t, host(s), Request(""))
 			served := queueUp(t, wrap(s), n, time.Millisecond)
 
 			s.n.Store(0)
-			must(t, l.Release(t.Context(), success))
+			Must(t, l.Release(t.Context(), Success))
 			began := time.Now()
 			served()
 			t.Log(n, "waiters took", time.Since(began))
@@ -72,7 +73,7 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 		return requests
 	}
 
-	for name, wrap := range map[string]func(backends.Store) backends.Store{"watching": full, "polling": basic} {
+	for name, wrap := range map[string]func(backends.Store) backends.Store{"watching": Full, "polling": Basic} {
 		few, many := perHandover(wrap, 20), perHandover(wrap, 200)
 		t.Logf("%s: %.1f requests per handover with 20 waiters, %.1f with 200", name, few, many)
 		if many > 1.5*few { // a long queue lasts long enough for its places to be written again
@@ -97,11 +98,11 @@ func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiters = 50
 		s := &nameCounter{Store: memory.New(nil)}
-		l := acquired(t, host(s), request(""))
+		l := Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, waiters, time.Millisecond)
 
 		s.names.Store(0)
-		must(t, l.Release(t.Context(), success))
+		Must(t, l.Release(t.Context(), Success))
 		served()
 
 		if n := s.names.Load(); n > waiters {
@@ -127,12 +128,12 @@ func TestRequestsFromReleaseToGrant(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &counted{Store: memory.New(nil)}
 			s := map[int32]backends.Store{1: notifying{c}, 2: c}[want]
-			l := acquired(t, host(c.Store), request(""))
-			go await(t.Context(), host(s), request(""))
+			l := Acquired(t, host(c.Store), Request(""))
+			go await(t.Context(), host(s), Request(""))
 			synctest.Wait()
 
 			c.n.Store(0)
-			must(t, l.Release(t.Context(), success))
+			Must(t, l.Release(t.Context(), Success))
 			synctest.Wait()
 
 			wantHeld(t, c.Store)
@@ -148,16 +149,16 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 		wrap func(backends.Store) backends.Store
 		most time.Duration
 	}{
-		{wrap: full, most: 13 * time.Second},
-		{wrap: basic, most: 13 * time.Second},
+		{wrap: Full, most: 13 * time.Second},
+		{wrap: Basic, most: 13 * time.Second},
 		{wrap: func(s backends.Store) backends.Store { return billed{s} }, most: 43 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := c.wrap(memory.New(nil))
-			l := acquired(t, host(s), request(""))
+			l := Acquired(t, host(s), Request(""))
 			alive, kill := context.WithCancel(t.Context())
 			for range 5 {
-				go await(alive, host(s), request(""))
+				go await(alive, host(s), Request(""))
 				synctest.Wait()
 			}
 			served := queueUp(t, s, 1, time.Millisecond)
@@ -165,7 +166,7 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 			kill()
 			killed := time.Now()
 			synctest.Wait()
-			must(t, l.Release(t.Context(), success))
+			Must(t, l.Release(t.Context(), Success))
 			served()
 
 			if took := time.Since(killed); took > c.most {
@@ -173,8 +174,8 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 			}
 
 			time.Sleep(2 * time.Minute)
-			pruned(t, host(s), backends.PruneOptions{})
-			if left := listed(t, s, "q/"); len(left) > 0 {
+			Pruned(t, host(s), backends.PruneOptions{})
+			if left := Listed(t, s, "q/"); len(left) > 0 {
 				t.Errorf("left: %v", left)
 			}
 		})
@@ -197,7 +198,7 @@ func (s outage) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 func TestTheOrderSurvivesAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := outage{Store: memory.New(nil), down: &atomic.Bool{}}
-		acquired(t, host(s), request(""))
+		Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, 10, 370*time.Millisecond)
 
 		s.down.Store(true)
@@ -211,20 +212,25 @@ func TestTheOrderSurvivesAnOutage(t *testing.T) {
 func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 	b := host(memory.New(nil))
 
-	ran(t, b, request("r"), success)
+	Ran(t, b, Request("r"), Success)
 
-	abandoned := request("")
-	acquired(t, b, abandoned)
-	must(t, b.Abandon(t.Context(), abandoned))
+	abandoned := Request("")
+	Acquired(t, b, abandoned)
+	Must(t, b.Abandon(t.Context(), abandoned))
 
-	lost := acquired(t, b, request(""))
+	lost := Acquired(t, b, Request(""))
 	_, err := b.Break(t.Context(), "k", 0, "ops")
-	must(t, err)
+	Must(t, err)
 	_ = lost.Renew(t.Context(), time.Minute)
-	must(t, b.Pause(t.Context(), "other", backends.Pause{}))
+	Must(t, b.Pause(t.Context(), "other", backends.Pause{}))
 
-	if len(b.written)+len(b.claims) > 0 {
-		t.Errorf("%d documents and %d claims are kept", len(b.written), len(b.claims))
+	for _, key := range []string{"k", "other"} {
+		if _, cached := b.store.Cached(key); cached {
+			t.Errorf("the document of %s is cached", key)
+		}
+	}
+	if n := len(b.owners.byID); n > 0 {
+		t.Errorf("%d owners are kept", n)
 	}
 }
 
@@ -232,10 +238,10 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
-		l := acquired(t, host(s), request(""))
+		l := Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, 2, time.Millisecond)
 
-		b, r := host(s), request("")
+		b, r := host(s), Request("")
 		granted := make(chan backends.Lease)
 		go func() { granted <- await(t.Context(), b, r) }()
 
@@ -248,8 +254,8 @@ func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
 			}
 		}
 
-		must(t, l.Release(t.Context(), success))
+		Must(t, l.Release(t.Context(), Success))
 		served()
-		must(t, (<-granted).Release(t.Context(), success))
+		Must(t, (<-granted).Release(t.Context(), Success))
 	})
 }

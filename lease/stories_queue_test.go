@@ -1,8 +1,6 @@
 package lease
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestStoriesOfTheQueue(t *testing.T) {
 	tellStories(t, map[string]string{

@@ -1,8 +1,6 @@
 package lease
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestStoriesOfRunIDs(t *testing.T) {
 	tellStories(t, map[string]string{

@@ -270,9 +270,9 @@ func tellStories(t *testing.T, stories map[string]string) {
 				p := &play{t, s, host(s), map[string]*actor{}, map[string]int64{}}
 				for line := range strings.Lines(strings.TrimSpace(text)) {
 					time.Sleep(time.Millisecond) // so that no two records have the same time
-					p.b.mu.Lock()
-					clear(p.b.written) // a remembered document is dated by the boot clock, which is not virtual
-					p.b.mu.Unlock()
+					for key := range p.tokens {
+						p.b.store.Evict(key) // a cached document is dated by the boot clock, which is not virtual
+					}
 
 					did, want, _ := strings.Cut(strings.TrimSpace(line), " =")
 					if got := p.step(strings.Fields(did)); got != strings.TrimSpace(want) {

@@ -8,15 +8,17 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // A waiter watches the place ahead of it, and only the first ones watch the key. So a release wakes one run, however
 // many wait.
 
-// outlook is what a waiter has seen, and what it waits for.
-type outlook struct {
+// wakeup is what a waiter has seen, and what it waits for.
+type wakeup struct {
 	w       *waiter
-	v       view
+	v       storage.View
 	watched backends.Item
 	longest time.Duration // until the next look, if nothing is reported
 	poll    time.Duration // the same if nothing can be
@@ -25,8 +27,8 @@ type outlook struct {
 // Wait returns nil when r may get the lease, or never will.
 func (b *backend) Wait(ctx context.Context, r backends.Request) error {
 	for {
-		o, err := b.look(ctx, r)
-		if err == nil && (o == nil || b.sleep(ctx, r, o)) {
+		o, err := b.queue.look(ctx, r)
+		if err == nil && (o == nil || b.queue.sleep(ctx, r, o)) {
 			return nil
 		}
 
@@ -34,140 +36,130 @@ func (b *backend) Wait(ctx context.Context, r backends.Request) error {
 			return ended
 		}
 		if err != nil {
-			return b.fail("wait", err)
+			return b.store.Explain("wait", err)
 		}
 	}
 }
 
 // look keeps the run's place, and returns nil if the wait is over.
-func (b *backend) look(ctx context.Context, r backends.Request) (*outlook, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+func (q *queue) look(ctx context.Context, r backends.Request) (*wakeup, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Request)
 	defer cancel()
 
-	w := b.waiterOf(r.Owner)
+	w := q.waiterOf(r.Owner)
 	var nearest []string
 	if w != nil {
 		nearest = w.ahead[:min(len(w.ahead), r.Slots)]
 	}
 
-	v, err := b.read(ctx, r.Key, r.RunID, nearest...)
+	v, err := q.store.Read(ctx, r.Key, r.RunID, nearest...)
 	if err != nil {
 		return nil, err
 	}
-	at := b.moment(v)
-	d, err := b.document(r.Key, r.RunID, v, at)
+	at := q.store.Moment(v)
+	d, err := q.store.Decode(r.Key, r.RunID, v, at)
 	if err != nil {
 		return nil, err
 	}
 
-	refusal := d.refusalOf(r, w, at)
-	if final(refusal) || d.of(r.Owner, at) != nil || refusal == nil && w == nil && !d.queued(at) {
+	refusal := d.RefusalInQueue(r, w.ownPlace(), at)
+	if state.IsFinal(refusal) || d.LeaseOf(r.Owner, at) != nil || refusal == nil && w == nil && !d.MayHaveQueue(at) {
 		return nil, nil
 	}
 	no, _ := errors.AsType[*backends.HeldError](refusal)
 
 	if w == nil {
-		w, err = b.join(ctx, d, r, at)
+		w, err = q.join(ctx, d, r, at)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	ahead, err := b.stand(ctx, d, r, w, v, no)
+	ahead, err := q.holdPlace(ctx, d, r, w, v, no)
 	if err != nil {
 		return nil, err
 	}
 
-	if no == nil && ahead.place == nil {
+	if no == nil && ahead.Place == nil {
 		w.giveTurn(v)
 		return nil, nil
 	}
 
-	if r.Replace && no != nil && d.Queue.Replacer == w.place.ticket {
-		err = b.stopHolders(ctx, d, r, w, at)
+	if r.Replace && no != nil && d.Queue.Replacer == w.place.Ticket {
+		err = q.stopHolders(ctx, d, r, w, at)
 	}
-	return w.outlook(d, v, no, ahead, at), err
+	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// stand keeps the place alive and known, and returns who is ahead. The first waiter sends no request once the key is free.
-func (b *backend) stand(ctx context.Context, d *document, r backends.Request, w *waiter, v view,
-	no *backends.HeldError) (obstacle, error) {
-	at := b.moment(v)
+// holdPlace keeps the place alive and known, and returns who is ahead. The first waiter sends no request once the key is free.
+func (q *queue) holdPlace(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
+	no *backends.HeldError) (state.Obstacle, error) {
+	at := q.store.Moment(v)
 	asOf, due := w.asOf(at), w.due(at)
-	first := len(w.ahead) == 0 && w.place.live(at.now)
+	first := len(w.ahead) == 0 && w.place.Live(at.Now)
 	if first && no == nil {
-		return obstacle{}, nil
+		return state.Obstacle{}, nil
 	}
 
 	if due {
-		if err := b.keepPlace(ctx, w, at); err != nil {
-			return obstacle{}, err
+		if err := q.renewPlace(ctx, w, at); err != nil {
+			return state.Obstacle{}, err
 		}
 	}
-	if w.unannounced(d) {
-		if err := b.announce(ctx, d.Key, w, v); err != nil {
-			return obstacle{}, err
+	if d.Unannounced(&w.place) {
+		if err := q.announce(ctx, d.Key, w, v); err != nil {
+			return state.Obstacle{}, err
 		}
 	}
 
 	if no != nil && no.Reason == backends.SameRun { // only the end of that run matters for now
-		return obstacle{}, nil
+		return state.Obstacle{}, nil
 	}
 
-	o := d.obstacleTo(r, parsePlaces(v.also), asOf, at)
-	if o.alone || first && !due {
+	o := d.ObstacleTo(r, state.ParsePlaces(v.Extra), asOf, at)
+	if o.Sufficient || first && !due {
 		return o, nil
 	}
 
-	names, err := b.listAhead(ctx, d, w)
+	names, err := q.listAhead(ctx, d, w)
 	if err != nil {
 		return o, err
 	}
 	w.ahead = slices.DeleteFunc(names, func(name string) bool { return path.Base(name) == d.Queue.Served })
 
-	o, read, err := b.findObstacle(ctx, d, r, w.ahead, asOf, at)
-	b.deleteSome(ctx, deserted(read, asOf))
+	o, read, err := q.findObstacle(ctx, d, r, w.ahead, asOf, at)
+	q.store.DeleteSome(ctx, state.Abandoned(read, asOf))
 	return o, err
 }
 
-// unannounced reports whether newcomers, or earlier replacers, could overlook the waiter.
-func (w *waiter) unannounced(d *document) bool {
-	return d.Queue.Until.Before(w.place.Until) || w.place.Replace && d.Queue.Replacer < w.place.ticket
-}
-
-// announce notes the waiter in the key's document. The note outlasts the place, since each write costs the holder a
-// round trip.
-func (b *backend) announce(ctx context.Context, key string, w *waiter, v view) error {
-	return b.changeFrom(ctx, key, "", v, func(d *document, _ moment) error {
-		if !w.unannounced(d) {
-			return errSame
+// announce notes the waiter in the key's document.
+func (q *queue) announce(ctx context.Context, key string, w *waiter, v storage.View) error {
+	return q.store.ChangeFrom(ctx, key, "", v, func(d *state.Document, _ state.Moment) error {
+		if !d.Unannounced(&w.place) {
+			return storage.ErrUnchanged
 		}
 
-		d.Did = "awaited by " + w.place.Holder
-		d.Queue.Until = latest(d.Queue.Until, w.place.Until.Add(2*w.pace.life))
-		if w.place.Replace {
-			d.Queue.Replacer = max(d.Queue.Replacer, w.place.ticket)
-		}
+		d.Announce(&w.place, 2*w.pace.life)
 		return nil
 	})
 }
 
-// outlook chooses what to watch, and for how long.
-func (w *waiter) outlook(d *document, v view, no *backends.HeldError, ahead obstacle, at moment) *outlook {
-	o := &outlook{w: w, v: v, watched: v.items[0], longest: w.untilBeat(at), poll: w.interval(d, w.ahead)}
-	until := func(left time.Duration) { // with a blurred clock the time may be up, and the lease not
+// planWakeup chooses what to watch, and for how long.
+func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
+	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, w.ahead)}
+	until := func(left time.Duration) { // with an uncertain clock the time may be up, and the lease not
 		o.longest = min(o.longest, max(left+time.Millisecond, 2*w.pace.fastest))
 	}
 
-	if ahead.place != nil {
-		until(ahead.Until.Sub(at.now))
+	if ahead.Place != nil {
+		until(ahead.Until.Sub(at.Now))
 	}
-	if ahead.alone && !w.place.Replace { // a replacer has to see each new holder, and newer replacers
-		o.watched = ahead.item
+	if ahead.Sufficient && !w.place.Replace { // a replacer has to see each new holder, and newer replacers
+		o.watched = ahead.Item
 		return o
 	}
 
-	if ahead.place == nil && no.Reason != backends.SameRun {
+	if ahead.Place == nil && no.Reason != backends.SameRun {
 		o.poll = w.interval(d, nil) // whoever is ahead is dead, or has a slot of their own
 	}
 
@@ -180,19 +172,19 @@ func (w *waiter) outlook(d *document, v view, no *backends.HeldError, ahead obst
 }
 
 // sleep returns when it is worth looking again. It reports true if it has seen already that the run's turn has come.
-func (b *backend) sleep(ctx context.Context, r backends.Request, o *outlook) (turn bool) {
+func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn bool) {
 	ctx, cancel := context.WithTimeout(ctx, o.longest)
 	defer cancel()
 
-	notifier, notifies := b.store.(backends.Notifier)
+	notifier := q.store.Can.Notifier
 	err := errors.ErrUnsupported
 	switch {
-	case notifies && len(o.w.ahead) == 0:
+	case notifier != nil && len(o.w.ahead) == 0:
 		var next backends.Item
 		next, err = notifier.Next(ctx, o.watched.Name, o.watched.Version)
-		turn = err == nil && b.freed(r, o, next)
-	case b.watcher != nil:
-		err = b.watcher.Watch(ctx, o.watched.Name, o.watched.Version)
+		turn = err == nil && q.freed(r, o, next)
+	case q.store.Can.Watcher != nil:
+		err = q.store.Can.Watcher.Watch(ctx, o.watched.Name, o.watched.Version)
 	}
 
 	if err != nil { // if the store is down, the next look says so
@@ -201,14 +193,18 @@ func (b *backend) sleep(ctx context.Context, r backends.Request, o *outlook) (tu
 	return turn
 }
 
-// freed gives the first waiter its turn if the key's new document allows it, and no archive has to be read with that.
-func (b *backend) freed(r backends.Request, o *outlook, next backends.Item) bool {
+// freed gives the first waiter its turn if the key's new document allows it. That saves the read before its write.
+//
+// The notification brings only the key's document, and the write that follows only proves that this is current. If the key
+// has archived marks, the waiter's run id may be done although the document does not say so. Then the waiter has to look
+// again, and read the archives after the document.
+func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
-	v.items, v.old = []backends.Item{next}, true
-	at := b.moment(v)
+	v.Items, v.Stale = []backends.Item{next}, true
+	at := q.store.Moment(v)
 
-	d, err := b.document(r.Key, r.RunID, v, at)
-	if err != nil || r.RunID != "" && d.Moved || d.refusalOf(r, o.w, at) != nil {
+	d, err := q.store.Decode(r.Key, r.RunID, v, at)
+	if err != nil || r.RunID != "" && d.Archived || d.RefusalInQueue(r, o.w.ownPlace(), at) != nil {
 		return false
 	}
 

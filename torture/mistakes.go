@@ -8,13 +8,13 @@ var mutants = []mutant{
 		{"heartbeat.go", `h.deadline.Set(d.Stop, d.Kill)`, ``},
 	}},
 	{name: "the owner is not compared", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/document.go", `l.Owner == owner && l.live(at)`, `owner != "" && l.live(at)`},
+		{"lease/internal/state/rules.go", `l.Owner == owner && l.Live(at)`, `owner != "" && l.Live(at)`},
 	}},
 	{name: "token from the host's clock", store: "sqlite", fault: "none", rules: []string{ruleToken}, edits: []edit{
 		{"run.go", `FormatInt(rec.Token, 10)`, `FormatInt(time.Now().Unix(), 10)`},
 	}},
 	{name: "expiry by the host's clock", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/store.go", `early, late := v.now, v.now`, `early, late := time.Now(), v.now`},
+		{"lease/internal/storage/read.go", `early, late := v.Now, v.Now`, `early, late := time.Now(), v.Now`},
 	}},
 	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
 		{"outcome.go", `endWith(codeUnavailable, `, `endWith(codeSkipped, `},
@@ -51,28 +51,32 @@ var mutants = []mutant{
 		{"internal/supervise/stop.go", ` || t.status.Signaled() {`, ` {`},
 	}},
 	{name: "the largest --slots wins", store: "sqlite", fault: "none", key: "alone-or-not", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/rules.go", `min(limit, l.Limit)`, `max(limit, l.Limit)`},
+		{"lease/internal/state/rules.go", `min(limit, l.Limit)`, `max(limit, l.Limit)`},
 	}},
 	{name: "a failure is recorded as a success", store: "sqlite", fault: "none", rules: []string{ruleHistory}, edits: []edit{
 		{"outcome.go", `case last.Code != 0:`, `case last.Code < 0:`},
 	}},
 	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
-		{"lease/report_keys.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; backends.Sleep(ctx, 1e8)`},
-		{"lease/report_keys.go", `if len(dead) > 0 {`, `if false {`},
+		{"lease/internal/history/reporter.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; backends.Sleep(ctx, 1e8)`},
+		{"lease/internal/history/reporter.go", `if len(dead) > 0 {`, `if false {`},
 	}},
 	{name: "stop does not wait", store: "sqlite", fault: "none", rules: []string{ruleStop}, edits: []edit{
 		{"internal/storeset/stop.go", `now := s.fateOf(ctx, h)`, `now := Stopped{Job: h[0].State, Fate: Ended}`},
 	}},
 	{name: "--replace breaks the lease", store: "sqlite", fault: "none", key: "replaced", rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/stop.go", `err := b.askToStop(ctx, d.Key, token, "replaced`, `_, err := b.Break(ctx, d.Key, token, "replaced`},
+		{"lease/stop.go", `askToStop(ctx, q.store, d.Key, token, "replaced by "+r.Holder)`,
+			`q.store.Change(ctx, d.Key, "", func(d *state.Document, at state.Moment) error {
+				_, err := d.Unlock(token, "replaced by "+r.Holder, q.store.Retention, at)
+				return err
+			})`},
 	}},
 	{name: "a standby repeats a failure", store: "sqlite", fault: "none", key: "standby", leisure: time.Hour, rules: []string{ruleStandby}, edits: []edit{
-		{"lease/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
+		{"lease/internal/state/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
 	}},
 	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/forget.go", `d.Pause = nil`, `d.Slots, d.Queue = nil, queueNote{}`},
+		{"lease/internal/cleanup/forget.go", `d.Pause = nil`, `d.Slots, d.Queue = nil, state.QueueNote{}`},
 	}},
 	{name: "prune removes what is in use", store: "sqlite", fault: "none", key: "tick", rules: []string{ruleOnce, ruleOverlap}, edits: []edit{
-		{"lease/prune.go", `if !idle {`, `if !idle && false {`},
+		{"lease/internal/cleanup/prune.go", `if !idle {`, `if !idle && false {`},
 	}},
 }

@@ -1,0 +1,106 @@
+package archive
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// Marks copies the ticks of a schedule into ranges, and other run ids into documents of their own.
+func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) error {
+	ticks, schedules := map[string]state.Mark{}, d.Schedules()
+	var others []string
+	for _, id := range ids {
+		if schedules.Foldable(id, d.Runs[id], at) {
+			ticks[id] = d.Runs[id]
+		} else {
+			others = append(others, id)
+		}
+	}
+
+	err := Ticks(ctx, store, d, ticks)
+	if errors.Is(err, ErrTicksFull) {
+		others = ids
+	} else if err != nil {
+		return err
+	}
+
+	return backends.Each(len(others), func(i int) error {
+		return writeMark(ctx, store, storage.MarkNames(d.Key, others[i], at.Now, at.Now)[0], d.Runs[others[i]])
+	})
+}
+
+// writeMark writes what is known about a run id, unless something newer is there.
+func writeMark(ctx context.Context, store *storage.Client, name string, r state.Mark) error {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeouts.Request)
+	defer cancel()
+
+	data := state.MarshalPreserving(&r)
+	v, err := store.Write(ctx, name, "", data)
+	for errors.Is(err, backends.ErrConflict) {
+		var is state.Mark
+		if err := json.Unmarshal(v.Items[0].Data, &is); err != nil || is.Rev >= r.Rev {
+			return err
+		}
+		v, err = store.Write(ctx, name, v.Items[0].Version, data)
+	}
+	return err
+}
+
+// ErrTicksFull means that ticks need documents of their own. A schedule of seconds can come to that if many runs fail.
+var ErrTicksFull = errors.New("the ranges of ticks do not fit into their document")
+
+// Ticks adds marks to the ranges. Their ids must be ticks.
+//
+// It returns ErrTicksFull if the ranges cannot take them, and the caller has to keep them elsewhere. That includes a
+// tombstone. A cleaner has emptied that document and is about to delete it, whatever its version. Ticks that were added
+// now would go with it, after they had left the key's document.
+func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks map[string]state.Mark) error {
+	byName := map[string][]time.Time{}
+	for id := range marks {
+		tick, _ := state.TickOf(id)
+		name := storage.TicksName(d.Key, tick)
+		byName[name] = append(byName[name], tick)
+	}
+
+	for name, ticks := range byName {
+		err := store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
+			lines := state.ParseTicks(it.Data)
+			for _, tick := range ticks {
+				lines.Add(tick, marks[tick.Format(time.RFC3339)], d.Forgot)
+			}
+
+			data := lines.Encode()
+			if len(data) > state.TicksBytes || storage.IsTombstone(it) {
+				return nil, ErrTicksFull
+			}
+			return data, nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// EraseMark takes a run id out of one of the documents of storage.ArchiveNames.
+func EraseMark(ctx context.Context, store *storage.Client, name, id string, blank state.Mark) error {
+	return store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
+		if _, found := storage.ArchivedMark(it, id); !found {
+			return it.Data, nil
+		}
+		if !storage.Ticks.Has(name) {
+			return state.Marshal(blank), nil
+		}
+
+		tick, _ := state.TickOf(id)
+		lines := state.ParseTicks(it.Data)
+		lines.Erase(tick)
+		return lines.Encode(), nil
+	})
+}

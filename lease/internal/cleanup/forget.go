@@ -1,0 +1,126 @@
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// Forget implements backends.Cleaner.
+func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
+	if err := backends.CheckKey(key); err != nil {
+		return err
+	}
+
+	known, err := c.invalidate(ctx, key)
+	if err == nil { // an unknown key may be left from a Forget that was interrupted
+		p := &pruner{Cleaner: c, PruneOptions: backends.PruneOptions{Progress: progress}}
+		err = p.cleanFolders(ctx, func(kind storage.Kind) string { return kind.Folder(key) })
+	}
+	if err == nil {
+		err = c.removeForgotten(ctx, []string{storage.KeyName(key)})
+	}
+
+	if err == nil && !known {
+		return backends.ErrNotHeld
+	}
+	return c.store.Explain("forget a key", err)
+}
+
+// invalidate takes the first step.
+func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
+	defer cancel()
+
+	err = c.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
+		if d.Gone() {
+			return storage.ErrUnchanged
+		}
+
+		known = true
+		d.Pause = nil
+		if err := c.inUse(ctx, d, at); err != nil {
+			return err
+		}
+
+		d.Forget(at)
+		return nil
+	})
+	return known, err
+}
+
+// removeForgotten takes the last step for those of the keys' documents that are minimal. One with a token from a clock
+// that was far ahead stays.
+func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
+	if c.store.Can.Remover == nil {
+		return nil
+	}
+
+	v, err := c.store.Timed().Load(ctx, names...)
+	if err != nil {
+		return err
+	}
+
+	var minimal []backends.Item
+	var wait time.Duration
+	for _, it := range v.Items {
+		d, err := state.Decode("", it.Data)
+		if err != nil || !d.Forgotten() {
+			continue
+		}
+		if left := d.UntilRemovable(c.store.Moment(v)); left < 5*time.Second {
+			minimal = append(minimal, it)
+			wait = max(wait, left)
+		}
+	}
+
+	if !backends.Sleep(ctx, wait+state.Drift(wait)) {
+		return ctx.Err()
+	}
+
+	return backends.Each(len(minimal), func(i int) error {
+		err := c.store.Remove(ctx, minimal[i])
+		if errors.Is(err, errors.ErrUnsupported) {
+			return nil
+		}
+		return storage.IgnoreConflict(err)
+	})
+}
+
+// ForgetRun implements backends.Cleaner. It blanks the mark in the archives, and then in the key's document. If that has
+// changed meanwhile, it starts again.
+func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
+	if err := backends.CheckKey(key); err != nil {
+		return err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.ForgetRun)
+	defer cancel()
+
+	done := false
+	err := c.store.Change(ctx, key, runID, func(d *state.Document, at state.Moment) error {
+		r := backends.Request{Key: key, RunID: runID, Rerun: true}
+		if err := cmp.Or(d.RunRefusal(r, at), c.legacy.RestoreCopied(ctx, d, r, at)); err != nil {
+			return err
+		}
+
+		done = done || !d.Runs[runID].Done.IsZero()
+		if !done || d.Gone() {
+			return backends.ErrNotHeld
+		}
+
+		blank := state.Mark{Rev: d.NextRev(at), At: at.Now}
+		d.SetMark(runID, blank)
+		d.Did = "a done-mark was forgotten"
+
+		names := storage.ArchiveNames(key, runID, d.Retention(c.store.Settings).DoneAge, at)
+		return backends.Each(len(names), func(i int) error { return archive.EraseMark(ctx, c.store, names[i], runID, blank) })
+	})
+	return c.store.Explain("forget a run", err)
+}

@@ -1,0 +1,148 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/legacy"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// stepThroughMarks cleans the next few archived marks, of which there may be millions. The key's document remembers where
+// the next run goes on.
+func (s *sweeper) stepThroughMarks(ctx context.Context) error {
+	prefix := storage.Marks.Folder(s.d.Key)
+	after := ""
+	if s.d.Cursor != "" {
+		after = prefix + s.d.Cursor
+	}
+
+	names, err := s.store.ListFrom(ctx, prefix, after, sweepStep)
+	if err != nil {
+		return err
+	}
+
+	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 { // then young periods need not be read
+		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.marksSince()) })
+	}
+	if err := s.cleanMarks(ctx, names); err != nil {
+		return err
+	}
+
+	cursor := ""
+	if len(names) == sweepStep {
+		cursor = strings.TrimPrefix(names[sweepStep-1], prefix)
+	}
+	if cursor == s.d.Cursor {
+		return nil
+	}
+	return s.change(ctx, func(d *state.Document) { d.Cursor = cursor })
+}
+
+// cleanMarks removes archived run ids that no longer count, and moves the ticks among the others into ranges.
+func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
+	v, err := s.store.Timed().Load(ctx, names...)
+	if err != nil {
+		return err
+	}
+
+	var expired, folded []backends.Item
+	ticks, schedules := map[string]state.Mark{}, s.d.Schedules()
+	for _, it := range v.Items {
+		mark, found := storage.ArchivedMark(it, "")
+		switch {
+		case storage.IsTombstone(it):
+			expired = append(expired, it)
+		case !found:
+		case !s.retains(mark):
+			expired = append(expired, it)
+		case len(schedules) > 0:
+			id, isTick := legacy.GuessTick(it.Name, mark)
+			if _, twice := ticks[id]; isTick && !twice && schedules.Foldable(id, mark, s.at) {
+				ticks[id] = mark
+				folded = append(folded, it)
+			}
+		}
+	}
+
+	err = s.fold(ctx, ticks)
+	if errors.Is(err, archive.ErrTicksFull) {
+		folded = nil
+	} else if err != nil {
+		return err
+	}
+	return s.remove(ctx, append(expired, folded...))
+}
+
+// fold copies ticks from their own documents into ranges. The caller removes those documents afterwards.
+//
+// This move is between two archives, and a store may read those in any order. So a run can read the ranges before the
+// copy, and the tick's own document after its removal. It finds the tick in neither, and would start it again. But it
+// has read the key's document before both, and gets its lease only by writing that. So fold writes the key's document
+// between copy and removal, although nothing in it changes. The run's write then fails, and it reads everything again.
+func (s *sweeper) fold(ctx context.Context, ticks map[string]state.Mark) error {
+	if len(ticks) == 0 || s.dry {
+		return nil
+	}
+
+	if err := archive.Ticks(ctx, s.store, s.d, ticks); err != nil {
+		return err
+	}
+	return s.change(ctx, func(*state.Document) {})
+}
+
+// cleanTicks removes the days whose ticks no longer count.
+func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.marksSince())
+	})
+	v, err := s.store.Timed().Load(ctx, names[:min(len(names), s.limit)]...)
+	if err != nil {
+		return err
+	}
+
+	for _, it := range v.Items {
+		lines := state.ParseTicks(it.Data)
+		lines.Retain(s.retains)
+
+		if err := s.shorten(ctx, it, lines.Encode()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// anyArchivedDone reports whether the archives have a done-mark that counts.
+func (s *sweeper) anyArchivedDone(ctx context.Context) (bool, error) {
+	for _, kind := range []storage.Kind{storage.Ticks, storage.Marks} {
+		for names, err := range s.store.Scan(ctx, kind.Folder(s.d.Key), storage.MaxLoad) {
+			if err != nil {
+				return false, err
+			}
+
+			v, err := s.store.Timed().Load(ctx, names...)
+			if err != nil || slices.ContainsFunc(v.Items, s.hasDone) {
+				return true, err
+			}
+		}
+	}
+	return false, nil
+}
+
+func (s *sweeper) hasDone(it backends.Item) bool {
+	if storage.Marks.Has(it.Name) {
+		mark, _ := storage.ArchivedMark(it, "")
+		return !mark.Done.IsZero() && s.retains(mark)
+	}
+
+	lines := state.ParseTicks(it.Data)
+	lines.Retain(s.retains)
+	return lines.AnyDone()
+}
+
+func (s *sweeper) retains(mark state.Mark) bool { return s.d.Retains(mark, s.retention, s.at) }

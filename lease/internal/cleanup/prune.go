@@ -1,0 +1,222 @@
+package cleanup
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/legacy"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// pruner goes through the keys, and then through each of the other folders. So its memory does not grow with the store,
+// and a key that needs nothing costs no request of its own.
+type pruner struct {
+	*Cleaner
+	backends.PruneOptions
+
+	minimal atomic.Bool // there are documents of forgotten keys
+	mu      sync.Mutex
+	sum     backends.Pruned
+}
+
+// Prune implements backends.Cleaner.
+func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
+	if _, err := backends.Within(ctx, c.store.Timeouts.Request, c.store.Now); err != nil {
+		return backends.Pruned{}, c.store.Explain("prune", err)
+	}
+
+	p := &pruner{Cleaner: c, PruneOptions: o}
+	prefix := func(kind storage.Kind) string { return kind.Prefix(o.Prefix) }
+
+	err := p.eachKey(ctx, prefix(storage.Keys), func(s *sweeper, it backends.Item, _ []string) error { return p.pruneKey(ctx, s, it) })
+	if err == nil {
+		err = p.cleanFolders(ctx, prefix)
+	}
+	if err == nil && p.minimal.Load() && !o.DryRun {
+		err = p.eachBatch(ctx, prefix(storage.Keys), func(keys []string, _ map[string][]string) error {
+			return c.removeForgotten(ctx, keys)
+		})
+	}
+	return p.sum, c.store.Explain("prune", err)
+}
+
+// eachBatch lists names, and calls f with the names of some keys' documents and what was listed for each.
+func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
+	for names, err := range p.store.Scan(ctx, prefix, storage.ListSize) {
+		if err != nil {
+			return err
+		}
+
+		listed := map[string][]string{}
+		for _, name := range names {
+			if key := storage.KeyOf(name); key != "" && !strings.HasSuffix(name, "/") {
+				listed[storage.KeyName(key)] = append(listed[storage.KeyName(key)], name)
+			}
+		}
+
+		for keys := range slices.Chunk(slices.Sorted(maps.Keys(listed)), storage.MaxLoad) {
+			if err := f(keys, listed); err != nil {
+				return err
+			}
+			if p.Progress != nil {
+				p.Progress(p.sum)
+			}
+		}
+	}
+	return nil
+}
+
+// pruneWorkers is how many keys are worked on at once. Each may send many requests at once itself.
+const pruneWorkers = 8
+
+// eachKey lists names, and calls f for each key that has some, with its document.
+func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, backends.Item, []string) error) error {
+	return p.eachBatch(ctx, prefix, func(keys []string, listed map[string][]string) error {
+		v, err := p.store.Timed().Load(ctx, keys...)
+		if err != nil {
+			return err
+		}
+
+		return backends.Each(pruneWorkers, func(worker int) error {
+			for i := worker; i < len(keys); i += pruneWorkers {
+				d, err := state.Decode(storage.KeyOf(keys[i]), v.Items[i].Data)
+				if err != nil {
+					if storage.Keys.Has(prefix) {
+						p.locked(func() { p.sum.Skipped++ })
+					}
+					continue
+				}
+
+				s := p.sweeper(d, p.store.Moment(v))
+				if err := f(s, v.Items[i], listed[keys[i]]); err != nil {
+					return err
+				}
+				p.locked(func() { p.sum.Documents += s.changed })
+			}
+			return nil
+		})
+	})
+}
+
+func (p *pruner) locked(f func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	f()
+}
+
+func (p *pruner) sweeper(d *state.Document, at state.Moment) *sweeper {
+	s := p.Cleaner.sweeper(d, at)
+	s.limit, s.dry = math.MaxInt, p.DryRun
+	if p.Keep != nil {
+		p.locked(func() { s.retention = d.Retention(p.Keep(d.Key)) })
+	}
+	return s
+}
+
+// pruneKey removes a key that is idle, and compacts any other.
+func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) error {
+	if s.d.Gone() {
+		p.minimal.Store(true)
+		return nil
+	}
+	p.locked(func() { p.sum.Keys++ })
+
+	idle, err := s.idle(ctx, p.Idle)
+	if err != nil {
+		return err
+	}
+	if !idle {
+		return s.compact(ctx, false)
+	}
+
+	if !p.DryRun {
+		if err := p.removeKey(ctx, s.d, it, s.at); err != nil {
+			return storage.IgnoreConflict(err) // it is in use again
+		}
+	}
+
+	p.locked(func() {
+		p.sum.Idle++
+		if p.OnIdle != nil {
+			p.OnIdle(s.d.Key)
+		}
+	})
+	return nil
+}
+
+// removeKey begins to forget a key. One without an archive needs no minimal document.
+func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
+	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
+		err := p.store.Remove(ctx, it)
+		if !errors.Is(err, errors.ErrUnsupported) {
+			return err
+		}
+	}
+
+	p.minimal.Store(true)
+	d.Forget(at)
+	return p.store.Replace(ctx, it, d.Encode(at))
+}
+
+// cleanFolders cleans all other documents of some keys. prefix says how their names begin.
+func (p *pruner) cleanFolders(ctx context.Context, prefix func(storage.Kind) string) error {
+	for _, folder := range folders {
+		err := p.eachKey(ctx, prefix(folder.kind), func(s *sweeper, _ backends.Item, names []string) error {
+			if p.DryRun && !s.d.Gone() { // an idle key would be gone by now
+				idle, err := s.idle(ctx, p.Idle)
+				if err != nil {
+					return err
+				}
+				if idle {
+					s.d.Forget(s.at)
+					s.d.Rev = s.d.Forgot.Rev
+				}
+			}
+
+			return folder.clean(s, ctx, names)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// idle reports whether the key was not used for so long, and has no lease, pause, waiter or done-mark.
+func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) {
+	d := s.d
+	if unused == 0 || d.LastUse().After(s.at.Early.Add(-unused)) {
+		return false, nil
+	}
+
+	for _, mark := range d.Runs {
+		if !mark.Done.IsZero() && d.Retains(mark, s.retention, s.at) {
+			return false, nil
+		}
+	}
+	if legacy.HasCopiedSuccess(d, s.marksSince()) {
+		return false, nil
+	}
+
+	bounded, cancel := context.WithTimeout(ctx, s.store.Timeouts.Request)
+	defer cancel()
+	err := s.inUse(bounded, d, s.at)
+	if state.IsDefinite(err) {
+		return false, nil
+	}
+	if err != nil || !d.Archived {
+		return err == nil, err
+	}
+
+	done, err := s.anyArchivedDone(ctx)
+	return !done, err
+}

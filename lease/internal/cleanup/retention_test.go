@@ -1,0 +1,138 @@
+package cleanup_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/health"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
+	now := Clock(0).Now
+	s := memory.New(func() time.Time { return now })
+	b := host(s)
+	for i := range 6 {
+		r := Request("")
+		r.Holder = fmt.Sprint("holder-", i)
+		Ran(t, b, r, Success)
+		now = now.Add(Day)
+	}
+
+	for range 100 {
+		now = now.Add(Day)
+		Pruned(t, b, backends.PruneOptions{})
+
+		for e, err := range b.Survey(t.Context(), backends.Selection{Keys: []string{"k"}}) {
+			Must(t, err)
+			if got := health.Judge(e).Health; got != health.Late {
+				t.Fatalf("on %v the job is %s", now, got)
+			}
+		}
+	}
+
+	WantHistory(t, b, backends.Query{}, 1)
+	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
+	Must(t, err)
+	if bytes.Contains(items[0].Data, []byte("holder-4")) {
+		t.Errorf("an old record is left: %s", items[0].Data)
+	}
+}
+
+func TestTheLastSuccessOutlivesItsOutput(t *testing.T) {
+	now := Clock(0).Now
+	b := host(memory.New(func() time.Time { return now }))
+	end := Success
+	end.Output = "printed"
+	Ran(t, b, Request(""), end)
+
+	now = now.Add(backends.DefaultKeep.Age + Day)
+	if got := WantHistory(t, b, backends.Query{}, 1)[0].Output; got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+// An older release reads no ranges, and drops the schedule from each mark.
+func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
+	now := Clock(30 * time.Minute).Now
+	s := memory.New(func() time.Time { return now })
+	b := host(s)
+
+	weekly := tickRequest(now)
+	weekly.Schedule = fmt.Sprintf("TZ=UTC 30 0 * * %d", now.Weekday())
+	asked := map[string]backends.Request{
+		"the current tick of a rarer schedule": weekly,
+		"a run id like a recent tick":          Request(Clock(7 * time.Minute).Now.Format(time.RFC3339)),
+		"a run id like an old tick":            Request(Clock(-30 * Day).Now.Format(time.RFC3339)),
+	}
+	for _, r := range asked {
+		Ran(t, b, r, Success)
+	}
+
+	for i := range 60 {
+		now = Clock(time.Duration(i+1) * time.Hour).Now
+		hourly := tickRequest(now)
+		hourly.Schedule = "TZ=UTC @hourly"
+		Ran(t, b, hourly, Success)
+
+		Must(t, storage.New(s, backends.Options{}).Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
+			for id, mark := range d.Runs {
+				mark.Schedule = ""
+				d.Runs[id] = mark
+			}
+			return nil
+		}))
+	}
+	Pruned(t, b, backends.PruneOptions{})
+
+	for what, r := range asked {
+		items, _, err := s.Load(t.Context(), storage.MarkNames("k", r.RunID, now, now)...)
+		Must(t, err)
+		if mark, _ := storage.ArchivedMark(items[0], r.RunID); mark.Done.IsZero() {
+			t.Errorf("%s has no document", what)
+		}
+	}
+	if names := Listed(t, s, "r/"); len(names) > len(asked) {
+		t.Errorf("%d run ids have documents", len(names))
+	}
+}
+
+// unsure is a store whose servers disagree about the time. The right one is the earliest.
+type unsure struct {
+	backends.Store
+	blur *time.Duration
+}
+
+func (s unsure) Blur() time.Duration { return *s.blur }
+
+func TestAnUnsureClockEndsNoPauseAndDeletesNothing(t *testing.T) {
+	var blur time.Duration
+	b := host(unsure{Store: memory.New(func() time.Time { return time.Now().Add(blur) }), blur: &blur})
+	for i := range 40 {
+		Ran(t, b, Request(fmt.Sprint(i)), Success)
+	}
+	Must(t, b.Pause(t.Context(), "k", backends.Pause{For: time.Hour}))
+
+	blur = 1000 * Day
+	if _, err := b.Acquire(t.Context(), Request("")); !strings.HasPrefix(Said(err), "paused") {
+		t.Fatalf("the paused key: %v", err)
+	}
+
+	Must(t, b.Resume(t.Context(), "k"))
+	Ran(t, b, Request(""), Success)
+	for _, id := range []string{"0", "39"} {
+		if _, err := b.Acquire(t.Context(), Request(id)); Said(err) != "done" {
+			t.Errorf("run %s: %v", id, err)
+		}
+	}
+
+	blur = 0
+	WantHistory(t, b, backends.Query{Outcomes: backends.Runs}, 41)
+}

@@ -1,0 +1,158 @@
+package history
+
+import (
+	"context"
+	"hash/maphash"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// refusalSource is the documents with a key's refusals: single ones, and packs. A name has the time of the newest.
+type refusalSource struct {
+	prefix, after string
+	listed        bool
+	names         []string        // oldest first
+	taken         map[string]bool // by name
+	seen          map[uint64]copies
+}
+
+// copies counts equal records. While refusals are being packed, they are in two places.
+type copies struct{ single, packed int32 }
+
+var refusalSeed = maphash.MakeSeed()
+
+// refusalsOf returns the cursor of a key's refusals. It is empty until listRefusals has seen it.
+func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
+	refusals := &refusalSource{prefix: storage.Refusals.Folder(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
+	t := r.newCursor(s, q, refusals)
+	refusals.after = refusals.prefix + storage.TimeName(t.oldest)
+
+	return t
+}
+
+func (s *refusalSource) newest() (time.Time, bool) {
+	if len(s.names) == 0 {
+		return time.Time{}, false
+	}
+
+	digits, _, _ := strings.Cut(strings.TrimPrefix(s.names[len(s.names)-1], s.prefix), "-")
+	millis, _ := strconv.ParseInt(digits, 16, 64)
+
+	return time.UnixMilli(millis + 1), true
+}
+
+func (s *refusalSource) take(n int) []string {
+	cut := max(0, len(s.names)-n)
+	names := s.names[cut:]
+	s.names = s.names[:cut]
+	slices.Reverse(names)
+
+	return names
+}
+
+func (s *refusalSource) open(items []backends.Item) (all []backends.Record) {
+	for _, item := range items {
+		s.taken[item.Name] = true
+		if item.Version == "" {
+			s.listed = false // it may be in a pack by now
+			continue
+		}
+		all = append(all, s.unseen(strings.Split(string(item.Data), "\n"))...)
+	}
+	slices.SortStableFunc(all, backends.NewestFirst)
+
+	return all
+}
+
+// unseen parses the lines of one document, except those that another had.
+func (s *refusalSource) unseen(lines []string) (all []backends.Record) {
+	here := map[uint64]int32{}
+	for _, text := range slices.Backward(lines) {
+		id := maphash.String(refusalSeed, text)
+		here[id]++
+
+		n := s.seen[id]
+		before := max(n.single, n.packed)
+		if len(lines) == 1 {
+			n.single++
+		} else {
+			n.packed = max(n.packed, here[id])
+		}
+		s.seen[id] = n
+
+		if max(n.single, n.packed) > before {
+			all = append(all, state.ParseRecord(text))
+		}
+	}
+
+	return all
+}
+
+// end follows all names of the source.
+func (s *refusalSource) end() string { return s.prefix + "~" }
+
+// fill takes the source's own names from a sorted list.
+func (s *refusalSource) fill(names []string) {
+	from, _ := slices.BinarySearch(names, s.after)
+	to, _ := slices.BinarySearch(names, s.end())
+
+	s.names = slices.DeleteFunc(slices.Clone(names[from:to]), func(name string) bool { return s.taken[name] })
+	s.listed = true
+}
+
+// fewSources is how many are listed one by one without trying to save requests.
+const fewSources = 32
+
+// listRefusals finds the names for the cursors that lack them.
+func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
+	var sources []*refusalSource
+	for _, t := range cursors {
+		if s, ok := t.source.(*refusalSource); ok && !s.listed {
+			sources = append(sources, s)
+		}
+	}
+
+	if len(sources) > fewSources {
+		if err := r.listTogether(ctx, sources); err != nil {
+			return err
+		}
+		sources = slices.DeleteFunc(sources, func(s *refusalSource) bool { return s.listed })
+	}
+
+	return backends.Each(len(sources), func(i int) error {
+		names, err := r.reader.AllPages(ctx, sources[i].prefix, sources[i].after)
+		sources[i].fill(names)
+		return err
+	})
+}
+
+// listTogether fills as many sources as one request covers. In a store with many keys, most have few refusals or none.
+func (r *reporter) listTogether(ctx context.Context, sources []*refusalSource) (err error) {
+	prefix := storage.Refusals.Prefix(r.Prefix)
+	names, more := r.refusals, false
+
+	if r.store.Can.Pager != nil {
+		first := slices.MinFunc(sources, func(a, b *refusalSource) int { return strings.Compare(a.after, b.after) })
+		names, more, err = r.reader.Page(ctx, prefix, first.after, 4*len(sources))
+	} else if names == nil {
+		names, err = r.reader.AllPages(ctx, prefix, "")
+		r.refusals = append([]string{}, names...)
+	}
+	if err != nil {
+		return err
+	}
+
+	for _, s := range sources {
+		if !more || s.end() < names[len(names)-1] {
+			s.fill(names)
+		}
+	}
+
+	return nil
+}

@@ -1,0 +1,204 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// keysAtOnce is how many documents a report asks for in one request.
+const keysAtOnce = 128
+
+// reporter reads the store for one report. Of all keys it keeps only the names in memory.
+type reporter struct {
+	backends.Selection
+	*Reports
+	reader   storage.Reader
+	refusals []string // the names of all refusals, once a store that has no pages was asked for them
+}
+
+// keys returns the selected keys.
+func (r *reporter) keys(ctx context.Context) (keys []string, err error) {
+	if len(r.Keys) > 0 {
+		other := func(key string) bool { return !strings.HasPrefix(key, r.Prefix) }
+		return slices.DeleteFunc(slices.Clone(r.Keys), other), nil
+	}
+
+	names, err := r.reader.AllPages(ctx, storage.Keys.Prefix(r.Prefix), "")
+	if err == nil && len(names) == 0 {
+		return nil, r.requireMigrated(ctx, &state.Document{})
+	}
+
+	for _, name := range names {
+		key := storage.KeyOf(name)
+		if key != "" && storage.KeyName(key) == name { // object stores also list folder markers
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys) // escaping changes the order
+
+	return keys, err
+}
+
+// requireMigrated keeps a store that has only old data from looking empty.
+func (r *reporter) requireMigrated(ctx context.Context, d *state.Document) error {
+	ctx, cancel := r.reader.Bound(ctx)
+	defer cancel()
+	return r.legacy.RequireMigrated(ctx, d)
+}
+
+// snapshot is a key's document at one moment.
+type snapshot struct {
+	*state.Document
+	at      state.Moment
+	known   bool
+	runs    []backends.Record // in the document, the last written first
+	crashes []backends.Record // that nobody has recorded yet
+}
+
+// olderSuccess returns the last success, unless it is among the runs.
+func (s *snapshot) olderSuccess() *backends.Record {
+	good := s.Log.Good
+	if good == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, good) }) {
+		return nil
+	}
+	return good
+}
+
+func sameRecord(a, b *backends.Record) bool {
+	return a.Token == b.Token && (a.Token != 0 || a.EndedAt.Equal(b.EndedAt))
+}
+
+// snapshots reads the documents of these keys.
+//
+// A holder that releases its lease and exits just after the read looks dead. So a holder only counts as dead if it is
+// still in a document that was read after its end.
+func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, error) {
+	all, err := r.documents(ctx, keys)
+	if len(r.Keys) > 0 {
+		for _, s := range all {
+			if err := r.requireMigrated(ctx, s.Document); err != nil {
+				return nil, err
+			}
+		}
+	}
+
+	dead := map[string]bool{}
+	for _, s := range all {
+		for _, l := range s.Slots {
+			if !l.Released && l.Died(s.at) {
+				dead[l.Proof] = true
+			}
+		}
+	}
+	if len(dead) > 0 {
+		all, err = r.documents(ctx, keys)
+	}
+
+	for _, s := range all {
+		s.at.Died = func(proof string) bool { return dead[proof] }
+		for _, l := range s.Slots {
+			if !l.Recorded && !l.Live(s.at) {
+				s.crashes = append(s.crashes, l.CrashRecord(s.Key, s.at))
+			}
+		}
+		for _, text := range slices.Backward(s.Log.Recent) {
+			s.runs = append(s.runs, state.ParseRecord(text))
+		}
+	}
+
+	return all, err
+}
+
+// documents loads and decodes. Unless the keys were named, it leaves out those that are gone or of a newer format.
+func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapshot, err error) {
+	names := make([]string, len(keys))
+	for i, key := range keys {
+		names[i] = storage.KeyName(key)
+	}
+
+	v, err := r.reader.Load(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+
+	named := len(r.Keys) > 0
+	for i, item := range v.Items {
+		d, err := state.Decode(keys[i], item.Data)
+		if errors.Is(err, backends.ErrVersion) && !named {
+			if r.Skipped != nil {
+				r.Skipped(keys[i], err)
+			}
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		known := item.Version != "" && !d.Forgotten()
+		if known || named {
+			all = append(all, &snapshot{Document: d, at: r.store.Moment(v), known: known})
+		}
+	}
+
+	return all, nil
+}
+
+// listQueues returns the waiting runs by key, the next one first. prefix says how the names of their places begin.
+func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) string) (map[string][]backends.Queued, error) {
+	if err := r.store.Ready(ctx); err != nil {
+		return nil, err
+	}
+
+	all := map[string][]backends.Queued{}
+
+	for _, kind := range []storage.Kind{storage.Places, storage.OldPlaces} {
+		for names, err := range r.store.Batches(ctx, prefix(kind), storage.ListSize) {
+			if err != nil {
+				return nil, err
+			}
+
+			v, err := r.store.Timed().Load(ctx, names...)
+			if err != nil {
+				return nil, err
+			}
+
+			for _, p := range state.ParsePlaces(v.Items) {
+				if key := storage.KeyOf(p.Item.Name); p.Live(v.Now) {
+					queued := backends.Queued{Holder: p.Holder, Host: p.Host, PID: p.PID, RunID: p.RunID, Since: p.Since}
+					all[key] = append(all[key], queued)
+				}
+			}
+		}
+	}
+	return all, nil
+}
+
+// readOutputs puts what the runs printed in the place of the names. One that was deleted, or is not wanted, is empty.
+func (r *reporter) readOutputs(ctx context.Context, all []backends.Record) error {
+	var names []string
+	var of []*backends.Record
+	for i := range all {
+		if r.Outputs && all[i].Output != "" {
+			names = append(names, all[i].Output)
+			of = append(of, &all[i])
+		}
+		all[i].Output = ""
+	}
+
+	v, err := r.reader.Load(ctx, names...)
+	if err != nil {
+		return err
+	}
+
+	for i, rec := range of {
+		rec.Output = storage.ParseOutput(v.Items[i])
+	}
+
+	return nil
+}

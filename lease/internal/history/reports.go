@@ -1,0 +1,84 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/legacy"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// Reports reads one store for people and for monitoring.
+type Reports struct {
+	store  *storage.Client
+	legacy *legacy.Gate
+}
+
+// New returns the reports of a store.
+func New(store *storage.Client, gate *legacy.Gate) *Reports {
+	return &Reports{store: store, legacy: gate}
+}
+
+// begin starts a report. timeout bounds each of its requests; with 0, only the caller's deadline does.
+func (h *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
+	return &reporter{Selection: s, Reports: h, reader: h.store.Reader(keysAtOnce, timeout)}
+}
+
+// Status is that of backends.Backend.
+func (h *Reports) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
+	r := h.begin(backends.Selection{Keys: keys, Queues: true}, 0)
+	err = r.survey(ctx, func(e *backends.Entry) error {
+		all = append(all, e.States...)
+		return nil
+	})
+
+	return all, h.store.Explain("read the status", err)
+}
+
+// Query is History of backends.Backend.
+func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
+	r := h.begin(backends.Selection{Outputs: true}, 0)
+	err = r.history(ctx, q, func(rec backends.Record) error {
+		all = append(all, rec)
+		return nil
+	})
+
+	return all, h.store.Explain("read the history", err)
+}
+
+// Survey is that of backends.Surveyor.
+func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
+	return sequence(func(emit func(*backends.Entry) error) error {
+		r := h.begin(s, h.store.Timeouts.Request)
+		return h.store.Explain("read the status", r.survey(ctx, emit))
+	})
+}
+
+// Records is that of backends.Surveyor.
+func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
+	return sequence(func(emit func(backends.Record) error) error {
+		r := h.begin(s, h.store.Timeouts.Request)
+		return h.store.Explain("read the history", r.history(ctx, q, emit))
+	})
+}
+
+// sequence yields what produce emits, and then its error.
+func sequence[T any](produce func(emit func(T) error) error) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		enough := errors.New("the reader has enough")
+		err := produce(func(v T) error {
+			if yield(v, nil) {
+				return nil
+			}
+			return enough
+		})
+
+		if err != nil && !errors.Is(err, enough) {
+			var none T
+			yield(none, err)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package history_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/survey"
+	"github.com/lockrun/lockrun/lease/internal/history"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// readMeter counts reads as the cloud stores bill them, and can make them slow.
+type readMeter struct {
+	*memory.Store
+	delay     time.Duration
+	calls     atomic.Int64
+	requests  atomic.Int64 // of a store that loads one document at a time
+	documents atomic.Int64 // loaded or listed; an empty list costs one
+}
+
+func (m *readMeter) count(requests, documents int) {
+	time.Sleep(m.delay)
+	m.calls.Add(1)
+	m.requests.Add(int64(requests))
+	m.documents.Add(int64(max(1, documents)))
+}
+
+func (m *readMeter) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	m.count(len(names), len(names))
+	return m.Store.Load(ctx, names...)
+}
+
+func (m *readMeter) List(ctx context.Context, prefix string) ([]string, error) {
+	names, err := m.Store.List(ctx, prefix)
+	m.count(1, len(names))
+	return names, err
+}
+
+func (m *readMeter) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	names, err := m.Store.ListFrom(ctx, prefix, after, limit)
+	m.count(1, len(names))
+	return names, err
+}
+
+// contested runs a key once, and has some hosts refused meanwhile. It returns the records, as sketch writes them.
+func contested(t *testing.T, s backends.Store, key string, refused int) (sketches []string) {
+	b, r := host(s), Request("")
+	r.Key, r.Last, r.Loose = key, true, true
+	l := Acquired(t, b, r)
+
+	for range refused {
+		time.Sleep(time.Second)
+		r.Owner = backends.NewOwner()
+		sketches = append(sketches, sketch(backends.Record{Key: key, Outcome: backends.Skipped, EndedAt: time.Now()}))
+		_, _ = b.Acquire(t.Context(), r)
+	}
+
+	time.Sleep(time.Second)
+	l, err := host(s).Attach(t.Context(), key, l.Grant().Token) // another host goes by the store's clock alone
+	Must(t, err)
+
+	var ended time.Time
+	Must(t, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded, At: &ended}))
+
+	return append(sketches, sketch(backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: ended}))
+}
+
+func sketch(r backends.Record) string {
+	return fmt.Sprintln(r.Key, r.Outcome, r.EndedAt.UnixMicro())
+}
+
+// copyKey copies the documents of the key "original" to n further keys.
+func copyKey(t *testing.T, s *memory.Store, n int) {
+	names, err := s.List(t.Context(), "")
+	Must(t, err)
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, "original") })
+	items, _, err := s.Load(t.Context(), names...)
+	Must(t, err)
+
+	for i := range n {
+		rename := strings.NewReplacer("original", fmt.Sprint("copy-", i)).Replace
+		for _, item := range items {
+			_, _, err := s.Swap(t.Context(), rename(item.Name), "", []byte(rename(string(item.Data))))
+			Must(t, err)
+		}
+	}
+}
+
+func TestFullHistoriesAreCheapToWatch(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		m := &readMeter{Store: memory.New(nil)}
+		for range 1000 {
+			contested(t, m.Store, "original", 1)
+		}
+		copyKey(t, m.Store, 19)
+
+		WantHistory(t, host(m), backends.Query{Limit: 20}, 20)
+		if n := m.requests.Load(); n > 100 {
+			t.Errorf("the newest 20 records took %d requests", n)
+		}
+
+		feed := survey.Feed{Selection: backends.Selection{Queues: true, Outputs: true}, First: survey.Lately}
+		for range 2 {
+			time.Sleep(time.Minute)
+			m.documents.Store(0)
+			Must(t, feed.Poll(t.Context(), host(m), func(*backends.Entry, []survey.News) {}))
+		}
+		if n := m.documents.Load(); n > 70 {
+			t.Errorf("a poll of an idle store read %d documents", n)
+		}
+	})
+}
+
+func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const keys = 1100
+		m := &readMeter{Store: memory.New(nil), delay: backends.DefaultTimeout / 2}
+		contested(t, m.Store, "original", 1)
+		copyKey(t, m.Store, keys-1)
+
+		entries, err := survey.Collect(host(m).Survey(t.Context(), backends.Selection{History: survey.Everything}))
+		Must(t, err)
+		records, err := survey.Collect(host(m).Records(t.Context(), backends.Query{}, backends.Selection{}))
+		Must(t, err)
+		if len(entries) != keys || len(records) != 2*keys || m.calls.Load() > keys/10 {
+			t.Errorf("%d keys and %d records in %d requests", len(entries), len(records), m.calls.Load())
+		}
+
+		m.delay = 2 * backends.DefaultTimeout
+		_, err = survey.Collect(host(m).Survey(t.Context(), backends.Selection{}))
+		if err == nil {
+			t.Error("a request outlasted the timeout")
+		}
+	})
+}
+
+// Keys, pages and packs are merged by time, with few keys and many, on stores with pages of names and without.
+func TestHistoryIsWhatHappened(t *testing.T) {
+	t.Parallel()
+
+	for _, keys := range []int{3, 2 * history.KeysAtOnce} {
+		synctest.Test(t, func(t *testing.T) {
+			s, random := memory.New(nil), rand.New(rand.NewPCG(1, 2))
+
+			var happened []string
+			for i := range 600 {
+				n := random.IntN([]int{keys, keys, 2}[i%3])
+				key := fmt.Sprint([]string{"a/", "a-", "ä"}[n%3], n)
+				happened = append(happened, contested(t, s, key, random.IntN(4))...)
+			}
+			slices.Reverse(happened)
+
+			for _, store := range []backends.Store{s, struct{ backends.Store }{s}} {
+				for _, q := range []backends.Query{{}, {Limit: 50}, {Prefix: "a"}, {Prefix: "a/", Limit: 70}} {
+					want := slices.DeleteFunc(slices.Clone(happened), func(s string) bool { return !strings.HasPrefix(s, q.Prefix) })
+					if q.Limit > 0 {
+						want = want[:q.Limit]
+					}
+
+					for i, r := range WantHistory(t, host(store), q, len(want)) {
+						if sketch(r) != want[i] {
+							t.Fatalf("%T, %+v: record %d is %s, want %s", store, q, i, sketch(r), want[i])
+						}
+					}
+				}
+			}
+		})
+	}
+}
+
+// If all keys run each day, the merge cannot keep their cursors open from one day to the next.
+func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
+	t.Parallel()
+
+	synctest.Test(t, func(t *testing.T) {
+		const keys, days = history.MostOpen + 200, 3
+		s := memory.New(nil)
+		for range days {
+			contested(t, s, "original", 0)
+			time.Sleep(Day)
+		}
+		copyKey(t, s, keys-1)
+
+		records := WantHistory(t, host(s), backends.Query{}, days*keys)
+		distinct := map[string]bool{}
+		for _, r := range records {
+			distinct[sketch(r)] = true
+		}
+
+		if len(distinct) != len(records) || !slices.IsSortedFunc(records, backends.NewestFirst) {
+			t.Errorf("the records are out of order, or only %d differ", len(distinct))
+		}
+	})
+}
+
+// Between the list of refusals and their load, other hosts may pack them.
+func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &interrupted{Store: memory.New(nil)}
+		contested(t, s.Store, "k", 5)
+
+		names, err := s.List(t.Context(), storage.Refusals.Folder("k"))
+		Must(t, err)
+		slices.Sort(names)
+		items, _, err := s.Load(t.Context(), names...)
+		Must(t, err)
+
+		pack := func() {
+			var lines []string
+			for _, item := range items {
+				lines = append(lines, string(item.Data))
+			}
+
+			_, _, err := s.Swap(t.Context(), names[4]+"-pack", "", []byte(strings.Join(lines, "\n")))
+			Must(t, err)
+			Must(t, s.Delete(t.Context(), names...))
+		}
+		s.afterLoad = func() { s.afterLoad = pack } // after the key, and the newest refusal
+
+		WantHistory(t, host(s), backends.Query{Outcomes: backends.Refusals}, 5)
+	})
+}

@@ -1,0 +1,141 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// survey emits an entry for each selected key.
+func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error) error {
+	keys, err := r.keys(ctx)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+
+	queues, err := r.queues(ctx)
+	if err != nil {
+		return err
+	}
+
+	for batch := range slices.Chunk(keys, keysAtOnce) {
+		snapshots, err := r.snapshots(ctx, batch)
+		if err != nil {
+			return err
+		}
+
+		entries := make([]*backends.Entry, len(snapshots))
+		cursors := make([][]*cursor, len(snapshots))
+		for i, s := range snapshots {
+			entries[i] = r.entry(s, queues[s.Key])
+			if r.History != nil {
+				cursors[i] = r.cursorsTo(s, r.History(entries[i], len(keys)))
+			}
+		}
+
+		if err := r.emitWithRecords(ctx, entries, cursors, emit); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// queues returns the waiting runs of the selected keys.
+func (r *reporter) queues(ctx context.Context) (map[string][]backends.Queued, error) {
+	if !r.Queues {
+		return nil, nil
+	}
+
+	if len(r.Keys) == 1 {
+		return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Folder(r.Keys[0]) })
+	}
+	return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Prefix(r.Prefix) })
+}
+
+// entry describes a key by its document alone.
+func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
+	e := &backends.Entry{Key: s.Key, Known: s.known, At: s.at.Now, States: s.States(s.at)}
+	if r.Queues {
+		for i := range e.States {
+			e.States[i].Queue = queue
+			e.States[i].Waiters = new(len(queue))
+		}
+	}
+
+	e.Recent = slices.Concat(s.crashes, s.runs)
+	if good := s.olderSuccess(); good != nil {
+		e.Recent = append(e.Recent, *good)
+	}
+	for _, text := range s.Log.Traces {
+		if old := state.ParseRecord(text); s.Log.Good == nil || !sameRecord(&old, s.Log.Good) {
+			e.Recent = append(e.Recent, old)
+		}
+	}
+	if s.Log.Unanswered != nil {
+		e.Recent = append(e.Recent, *s.Log.Unanswered)
+	}
+	for i := range e.Recent {
+		e.Recent[i].Output = ""
+	}
+	slices.SortStableFunc(e.Recent, backends.NewestFirst)
+
+	revision := fnv.New64a()
+	fmt.Fprint(revision, s.Token, len(s.crashes), s.Log.Recent)
+	e.Revision = revision.Sum64()
+
+	return e
+}
+
+// cursorsTo returns the cursors that lead to this depth.
+func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) {
+	query := func(since *time.Time) backends.Query { return backends.Query{Since: *since, Limit: depth.Limit} }
+
+	if depth.Runs != nil {
+		all = append(all, r.runsOf(s, query(depth.Runs)))
+	}
+	if depth.Refusals != nil {
+		all = append(all, r.refusalsOf(s, query(depth.Refusals)))
+	}
+
+	return all
+}
+
+// emitWithRecords reads the cursors of each entry, and emits it. All cursors take their first step together, which is
+// the only one for most keys of a large store.
+func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entry, cursors [][]*cursor,
+	emit func(*backends.Entry) error) error {
+	if err := r.listRefusals(ctx, slices.Concat(cursors...)); err != nil {
+		return err
+	}
+	if err := r.advance(ctx, slices.Concat(cursors...)...); err != nil {
+		return err
+	}
+
+	for i, e := range entries {
+		for _, t := range cursors[i] {
+			found, err := r.drain(ctx, t)
+			if err != nil {
+				return err
+			}
+			e.Records = append(e.Records, found...)
+		}
+		slices.SortStableFunc(e.Records, backends.NewestFirst)
+
+		if err := r.readOutputs(ctx, e.Records); err != nil {
+			return err
+		}
+		if err := emit(e); err != nil {
+			return err
+		}
+		entries[i], cursors[i] = nil, nil // long histories need not be in memory together
+	}
+
+	return nil
+}

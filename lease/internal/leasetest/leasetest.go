@@ -1,0 +1,167 @@
+// Package leasetest has the helpers that the tests of lease and its internal packages share. Their key is "k".
+package leasetest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// Day is 24 hours.
+const Day = 24 * time.Hour
+
+// Clock is a moment of a store whose clock is exact.
+func Clock(since time.Duration) state.Moment {
+	t := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(since)
+	return state.Moment{Early: t, Now: t, Late: t}
+}
+
+// Request is that of a new run with this run id, or without one.
+func Request(id string) backends.Request {
+	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1, RunID: id}
+}
+
+// Success is the end of a run that went well.
+var Success = backends.End{Outcome: backends.Succeeded}
+
+// Must ends the test on an error.
+func Must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Acquired takes a lease.
+func Acquired(t *testing.T, b backends.Backend, r backends.Request) backends.Lease {
+	t.Helper()
+	l, err := b.Acquire(t.Context(), r)
+	Must(t, err)
+	return l
+}
+
+// Ran takes a lease and releases it.
+func Ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End) {
+	t.Helper()
+	Must(t, Acquired(t, b, r).Release(t.Context(), end))
+}
+
+// Said is an answer in a few words.
+func Said(err error) string {
+	var held *backends.HeldError
+	var done *backends.DoneError
+	switch {
+	case err == nil:
+		return ""
+	case errors.As(err, &done):
+		return strings.TrimSpace("done " + done.Schedule + " " + done.Zone)
+	case errors.Is(err, backends.ErrLost):
+		return "lost"
+	case errors.Is(err, backends.ErrNotHeld):
+		return "not held"
+	case !errors.As(err, &held):
+		return err.Error()
+	case held.Final:
+		return "never: " + held.Reason
+	case held.Reason == backends.Waiting:
+		return fmt.Sprintf("after %s, place %d", held.Holder, held.Place)
+	}
+	s := backends.State{State: "held", Holder: held.Holder, Reason: held.Reason}
+	if held.Paused {
+		s.State = "paused"
+	}
+	if !held.Until.IsZero() {
+		s.ExpiresIn = &held.Left
+	}
+	return Describe(s)
+}
+
+// Describe is a state in a few words.
+func Describe(s backends.State) string {
+	text := s.State
+	if s.Holder != "" {
+		text += " by " + s.Holder
+	}
+	if s.ExpiresIn != nil {
+		text += " for " + s.ExpiresIn.Round(time.Second).String()
+	}
+	if s.Reason != "" {
+		text += ": " + s.Reason
+	}
+	return text
+}
+
+// WantHistory returns the records of a query, which must be n.
+func WantHistory(t *testing.T, b backends.Backend, q backends.Query, n int) []backends.Record {
+	t.Helper()
+	records, err := b.History(t.Context(), q)
+	if err != nil || len(records) != n {
+		t.Fatalf("%+v: %d records, %v; want %d", q, len(records), err, n)
+	}
+	return records
+}
+
+// WantSmallDocument checks that the key's document has not grown.
+func WantSmallDocument(t *testing.T, s backends.Store) {
+	t.Helper()
+	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
+	Must(t, err)
+	d, err := state.Decode("k", items[0].Data)
+	Must(t, err)
+	if size := len(items[0].Data); size > 20_000 || len(d.Log.Recent) >= 2*state.PageSize || len(d.Runs) > 32 {
+		t.Errorf("the key's document has %d bytes, %d records and %d run ids", size, len(d.Log.Recent), len(d.Runs))
+	}
+}
+
+// Listed returns the names in a folder.
+func Listed(t *testing.T, s backends.Store, prefix string) []string {
+	names, err := s.List(t.Context(), prefix)
+	Must(t, err)
+	return names
+}
+
+// Stored returns the text of a document.
+func Stored(t *testing.T, s backends.Store, name string) string {
+	t.Helper()
+	items, _, err := s.Load(t.Context(), name)
+	Must(t, err)
+	return string(items[0].Data)
+}
+
+// Rewritten changes the document of k, as another release would.
+func Rewritten(t *testing.T, s backends.Store, change func(string) string) {
+	t.Helper()
+	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
+	Must(t, err)
+
+	_, _, err = s.Swap(t.Context(), storage.KeyName("k"), items[0].Version, []byte(change(string(items[0].Data))))
+	Must(t, err)
+}
+
+// Full hides nothing, unlike Basic.
+func Full(s backends.Store) backends.Store { return s }
+
+// Basic hides all that is optional.
+func Basic(s backends.Store) backends.Store { return struct{ backends.Store }{s} }
+
+// Backend is all that lease.New returns.
+type Backend interface {
+	backends.Backend
+	backends.Cleaner
+	backends.Prober
+	backends.Surveyor
+}
+
+// Pruned prunes a store.
+func Pruned(t *testing.T, b backends.Cleaner, o backends.PruneOptions) backends.Pruned {
+	t.Helper()
+	sum, err := b.Prune(t.Context(), o)
+	Must(t, err)
+	return sum
+}

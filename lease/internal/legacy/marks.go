@@ -1,0 +1,75 @@
+package legacy
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// RestoreCopied finds the success of a run id among the records that an older release copied here without a done-mark.
+// The current tick of a schedule would be among the newest, so no page is read for it.
+func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
+	if _, known := d.Runs[r.RunID]; known || r.RunID == "" {
+		return nil
+	}
+
+	copied := func(rec backends.Record) bool { return rec.Backend != "" }
+	if d.Log.Newest(copied) == nil {
+		return nil
+	}
+
+	all := state.ParsePage([]byte(strings.Join(d.Log.Recent, "\n")))
+	if d.Log.Good != nil {
+		all = append(all, *d.Log.Good)
+	}
+
+	if r.Schedule == "" {
+		d.Log.NoteUnmarked()
+		end := min(*d.Log.Unmarked, d.Log.Next)
+		pages, err := g.store.Load(ctx, storage.PageRange(d.Key, max(d.Log.First, end-storage.MaxLoad), end)...)
+		if err != nil {
+			return err
+		}
+		all = append(all, archive.Records(pages.Items)...)
+	}
+
+	for _, rec := range all {
+		mark := state.Mark{Rev: d.Rev, At: rec.EndedAt, Done: rec.EndedAt, Schedule: rec.Schedule, Zone: rec.Zone}
+		if copied(rec) && rec.RunID == r.RunID && rec.Outcome == backends.Succeeded && d.Retains(mark, d.Retention(g.store.Settings), at) {
+			d.RestoreMark(r.RunID, mark)
+		}
+	}
+	return nil
+}
+
+// GuessTick finds the tick of a mark that an older release archived. Only its hash was kept, but most runs end soon
+// after their tick. The marks of the others stay where they are until they expire.
+func GuessTick(name string, mark state.Mark) (id string, found bool) {
+	want, _ := hex.DecodeString(path.Base(name))
+	tick := mark.At.UTC().Truncate(time.Minute).Add(time.Minute)
+
+	var text []byte
+	for range state.LatestEnd / time.Minute {
+		text = tick.AppendFormat(text[:0], time.RFC3339)
+		if sum := sha256.Sum256(text); bytes.Equal(sum[:], want) {
+			return string(text), true
+		}
+		tick = tick.Add(-time.Minute)
+	}
+	return "", false
+}
+
+// HasCopiedSuccess reports whether the key's last success is one that RestoreCopied would find, and ended after since.
+func HasCopiedSuccess(d *state.Document, since time.Time) bool {
+	good := d.Log.Good
+	return good != nil && good.Backend != "" && good.RunID != "" && good.EndedAt.After(since)
+}

@@ -1,0 +1,29 @@
+package legacy_test
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+)
+
+func TestSuccessesThatAnOlderReleaseCopiedAreDone(t *testing.T) {
+	s := memory.New(nil)
+	b := host(s)
+	for i := range 30 {
+		rec := backends.Record{Key: "k", RunID: fmt.Sprint(i), Outcome: backends.Succeeded, Backend: "redis://r"}
+		Must(t, b.Record(t.Context(), rec))
+		Rewritten(t, s, func(text string) string {
+			return regexp.MustCompile(`"runs":\{.*?\}\},|,"unmarked":\d+`).ReplaceAllString(text, "")
+		})
+	}
+
+	for id, want := range map[string]string{"0": "done", "29": "done", "30": ""} {
+		if err := b.Probe(t.Context(), Request(id)); Said(err) != want {
+			t.Errorf("run %s: %v", id, err)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package legacy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// merger adds one old key to today's documents, which other hosts may be using. Each step can be repeated.
+type merger struct {
+	*migration
+	store *storage.Client // on the target
+	old   layout0.Key
+
+	marksSeen int
+	lastRun   time.Time // the end of the old release's last one
+}
+
+func (m *migration) merger(k layout0.Key) *merger {
+	store := storage.New(m.target, backends.Options{Keep: m.into.Settings, Timeout: m.into.Timeouts.Request})
+	return &merger{migration: m, store: store, old: k}
+}
+
+// all merges the state last, since that lets runs start.
+func (m *merger) all(ctx context.Context) error {
+	err := m.source.Marks(ctx, m.old.Name, func(marks []layout0.Mark) error { return m.marks(ctx, marks) })
+	if err != nil || m.MarksOnly {
+		return err
+	}
+
+	if err := m.history(ctx); err != nil {
+		return err
+	}
+	return m.state(ctx)
+}
+
+// change writes the key's document if edit has changed it.
+func (m *merger) change(ctx context.Context, edit storage.Decision) error {
+	return m.store.Change(ctx, m.old.Name, "", func(d *state.Document, at state.Moment) error {
+		text := func() string { return fmt.Sprint(string(state.MarshalPreserving(d)), d.Log.Recent) }
+
+		before := text()
+		if err := edit(d, at); err != nil {
+			return err
+		}
+		if text() == before {
+			return storage.ErrUnchanged
+		}
+
+		d.Did = "migrated"
+		return nil
+	})
+}
+
+// current reads the key's document.
+func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
+	err = m.change(ctx, func(is *state.Document, _ state.Moment) error {
+		d = is
+		return storage.ErrUnchanged
+	})
+	return d, err
+}
+
+// marks archives run ids. Those in the key's document are merged there, both before and after, since a run may move
+// one in or out meanwhile.
+func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
+	if len(marks) == 0 {
+		return nil
+	}
+
+	var seen *state.Document
+	var now state.Moment
+	inDocument := func(d *state.Document, at state.Moment) error {
+		seen, now = d, at
+		mergeMarks(d, marks, at)
+		return nil
+	}
+
+	if err := m.change(ctx, inDocument); err != nil {
+		return err
+	}
+	if err := m.archiveMarks(ctx, seen, marks, now); err != nil {
+		return err
+	}
+
+	for _, mark := range marks {
+		if tick, ok := state.TickOf(mark.RunID); ok && !mark.Done.IsZero() && tick.After(now.Late.Add(time.Minute)) {
+			m.count.Ahead = append(m.count.Ahead, backends.DoneError{Key: m.old.Name, RunID: mark.RunID, At: mark.Done})
+		}
+	}
+	m.count.RunIDs += len(marks)
+	m.marksSeen += len(marks)
+	m.report()
+	return m.change(ctx, inDocument)
+}
+
+func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
+	d.Archived = true
+	for _, old := range marks {
+		if have, known := d.Runs[old.RunID]; known {
+			d.Runs[old.RunID] = mergeMark(have, old)
+		}
+		if tick, ok := state.TickOf(old.RunID); ok && tick.After(at.Early) {
+			d.Layout.Early = state.Latest(d.Layout.Early, old.Done)
+		}
+	}
+}
+
+// mergeMark has the higher number of attempts, and is done if either one is.
+func mergeMark(r state.Mark, old layout0.Mark) state.Mark {
+	merged := r
+	merged.Attempts, merged.At, merged.Done = max(r.Attempts, old.Attempts), state.Latest(r.At, old.At), cmp.Or(r.Done, old.Done)
+	if merged != r {
+		merged.Rev = max(r.Rev+1, old.At.UnixMicro())
+	}
+	return merged
+}
+
+// archiveMarks gives each run id a document, which every release reads. Only the past ticks of a busy schedule go into
+// ranges.
+func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
+	const busySchedule, past = 1024, 48 * time.Hour
+
+	ticks := map[string]state.Mark{}
+	var others []layout0.Mark
+	for _, old := range marks {
+		tick, isTick := state.TickOf(old.RunID)
+		if isTick && m.marksSeen >= busySchedule && at.Now.Sub(tick) > past {
+			ticks[old.RunID] = mergeMark(state.Mark{}, old)
+		} else {
+			others = append(others, old)
+		}
+	}
+
+	err := archive.Ticks(ctx, m.store, d, ticks)
+	if errors.Is(err, archive.ErrTicksFull) {
+		others = marks
+	} else if err != nil {
+		return err
+	}
+
+	return backends.Each(len(others), func(i int) error { return m.archiveMark(ctx, d, others[i], at) })
+}
+
+func (m *merger) archiveMark(ctx context.Context, d *state.Document, old layout0.Mark, at state.Moment) error {
+	names := storage.MarkNames(d.Key, old.RunID, at.Early.Add(-d.Retention(m.store.Settings).DoneAge), at.Now)
+	for {
+		v, err := m.store.Load(ctx, names...)
+		if err != nil {
+			return err
+		}
+
+		var archived state.Document
+		for _, it := range v.Items {
+			if mark, found := storage.ArchivedMark(it, old.RunID); found {
+				archived.RestoreMark(old.RunID, mark)
+			}
+		}
+		have := archived.Runs[old.RunID]
+		merged := mergeMark(have, old)
+		if merged == have {
+			return nil
+		}
+
+		err = m.store.Replace(ctx, v.Items[0], state.MarshalPreserving(&merged))
+		if !errors.Is(err, backends.ErrConflict) {
+			return err
+		}
+	}
+}
+
+// state merges token, attempts, pause and slots.
+func (m *merger) state(ctx context.Context) error {
+	busy := m.old.Held() != nil
+	return m.change(ctx, func(d *state.Document, at state.Moment) error {
+		if busy && d.Layout.Checked {
+			return storage.ErrUnchanged // another process has seen the job end
+		}
+
+		d.Token = max(d.Token, m.old.Token)
+		if good := d.Log.Good; !busy && (good == nil || !good.EndedAt.After(m.lastRun)) {
+			d.Starts = max(d.Starts, m.old.Starts)
+		}
+		mergePause(d, m.old.Pause, at)
+
+		if m.origin == "" {
+			d.Slots = slices.DeleteFunc(d.Slots, func(l state.Slot) bool { return mirrorsOldLease(&l) })
+			d.Layout.Checked = !busy
+		}
+		for _, l := range m.old.Leases {
+			mergeLease(d, l, at)
+		}
+		return nil
+	})
+}
+
+// mergePause takes an old pause that still lasts, unless somebody has paused or resumed the key since.
+func mergePause(d *state.Document, old *layout0.Pause, at state.Moment) {
+	if old == nil || !old.Until.IsZero() && !at.Now.Before(old.Until) {
+		return
+	}
+
+	pausedSince := d.Pause != nil && !d.Pause.At.Before(old.At)
+	resumedSince := slices.ContainsFunc(d.Pauses, func(p state.Pause) bool { return p.Until.After(old.At) })
+	if pausedSince || resumedSince {
+		return
+	}
+
+	d.EndPause(at)
+	d.Pause = &state.Pause{By: old.By, Reason: old.Reason, At: old.At, Until: old.Until}
+}

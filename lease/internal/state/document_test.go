@@ -1,0 +1,42 @@
+package state
+
+import (
+	"slices"
+	"testing"
+)
+
+// What can be read can be written, and read again.
+func FuzzDocument(f *testing.F) {
+	f.Add(`{"lockrun":1,"key":"k","token":7,"runs":{"r":{"n":1,"new":[1]}},"log":{"next":2},"new":{}}` + "\n" + `{"token":7}`)
+	f.Add(`{"lockrun":1,"key":"k","pause":{"by":"ops"},"slots":[{"slot":1,"new":null}],"log":{"good":{"token":3}}}`)
+	f.Add(`{"lockrun":1,"key":"k","pause":null,"slots":[null],"runs":{"":null},"log":{"good":null},"new":1}`)
+	f.Add(`{"lockrun":2,"key":[]}`)
+
+	f.Fuzz(func(t *testing.T, text string) {
+		d, err := Decode("k", []byte(text))
+		if err != nil {
+			return
+		}
+
+		written := d.Encode(clock(0))
+		again, err := Decode("k", written)
+		must(t, err)
+
+		same := again.Token == d.Token && len(again.Slots) == len(d.Slots) && len(again.Runs) == len(d.Runs)
+		if !same || !slices.Equal(again.Log.Recent, d.Log.Recent) {
+			t.Errorf("it became %s", written)
+		}
+	})
+}
+
+// Whoever can write to the store can write nonsense. Nobody counts up to it, or breaks down.
+func TestNonsenseIsRefused(t *testing.T) {
+	for _, field := range []string{
+		`"log":{"next":1000000000000}`, `"log":{"first":-1000000000000}`, `"log":{"first":2,"next":1}`, `"log":{"keep":-5}`,
+		`"token":-1`, `"token":9007199254740992`, `"token":9223372036854775807`,
+	} {
+		if _, err := Decode("k", []byte(`{"lockrun":1,"key":"k",`+field+`}`)); err == nil {
+			t.Errorf("%s is accepted", field)
+		}
+	}
+}

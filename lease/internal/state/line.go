@@ -1,0 +1,79 @@
+package state
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// EncodeRecord returns a record as it is stored: one line of JSON, without the members that are null. The others keep
+// their order, because lines are compared as they are.
+func EncodeRecord(r backends.Record) string {
+	text, _ := r.MarshalJSON() // it has only texts and finite numbers
+	in := json.NewDecoder(bytes.NewReader(text))
+	_, _ = in.Token() // the opening brace
+
+	var members []string
+	for in.More() {
+		name, _ := in.Token()
+
+		var value *json.RawMessage
+		_ = in.Decode(&value)
+		if value != nil {
+			members = append(members, fmt.Sprintf("%q:%s", name, *value))
+		}
+	}
+	return "{" + strings.Join(members, ",") + "}"
+}
+
+// ParseRecord reads what EncodeRecord wrote.
+func ParseRecord(l string) (r backends.Record) {
+	_ = r.UnmarshalJSON([]byte(l)) // what cannot be read is shown as an empty record
+	return r
+}
+
+// ParsePage returns the records of a page.
+func ParsePage(text []byte) (all []backends.Record) {
+	for l := range strings.SplitSeq(string(text), "\n") {
+		all = append(all, ParseRecord(l))
+	}
+	return all
+}
+
+// rewrite returns the line of r, with the unknown fields of the line that it replaces.
+func rewrite(old string, r backends.Record) string {
+	rest := parseObject(old)
+	for name := range parseObject(string(Marshal(r))) {
+		delete(rest, name)
+	}
+	if len(rest) == 0 {
+		return EncodeRecord(r)
+	}
+
+	return strings.TrimSuffix(EncodeRecord(r), "}") + "," + string(Marshal(rest)[1:])
+}
+
+// storedRecord is a record in the document's first line. Its text stays as it is until the record is replaced.
+type storedRecord struct {
+	json.RawMessage
+	parsed *backends.Record
+}
+
+func (s *storedRecord) record() *backends.Record {
+	if len(s.RawMessage) > 0 && s.RawMessage[0] == '{' {
+		s.parsed = new(ParseRecord(string(s.RawMessage)))
+	}
+	return s.parsed
+}
+
+func (s *storedRecord) set(r *backends.Record) {
+	switch {
+	case r == nil:
+		*s = storedRecord{}
+	case r != s.parsed:
+		*s = storedRecord{RawMessage: []byte(EncodeRecord(*r)), parsed: r}
+	}
+}

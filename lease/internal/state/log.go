@@ -1,0 +1,178 @@
+package state
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Log has the records of finished runs: the newest in the key's document, the others in pages.
+type Log struct {
+	Recent []string `json:"-"`               // each a record in JSON, oldest first
+	First  int      `json:"first,omitempty"` // pages First to Next-1 exist
+	Next   int      `json:"next,omitempty"`
+	Runs   int      `json:"keep,omitempty"` // how many records are kept, and as many refusals
+
+	// Good is the last success. It is kept however many failures came after it, since people ask when a job last succeeded.
+	Good     *backends.Record `json:"-"`
+	GoodLine storedRecord     `json:"good,omitzero"`
+
+	// Unanswered is the last run that could not reach its store. Only a store for records hears of those.
+	Unanswered     *backends.Record `json:"-"`
+	UnansweredLine storedRecord     `json:"unanswered,omitzero"`
+
+	// Traces are the times and outcomes of the records that have expired since the last run. Without them, a job that
+	// has stopped running would no longer be missed.
+	Traces []string `json:"traces,omitempty"`
+
+	// Unmarked is the page before which copied successes may lack a done-mark. nil: all of them may.
+	Unmarked *int `json:"unmarked,omitempty"`
+	unknown  unknown
+}
+
+// A page has 10 records. The document has 5 to 14: each renewal writes it, and only one release in 10 writes a page.
+const (
+	PageSize    = 10
+	LeastRecent = 5
+)
+
+// add appends a record, or completes the one with the same token, and forgets old ones.
+func (g *Log) add(r backends.Record, k backends.Keep, at Moment) {
+	if i := g.indexOf(r.Token); i >= 0 {
+		r = backends.Complete(ParseRecord(g.Recent[i]), r)
+		g.Recent[i] = rewrite(g.Recent[i], r)
+	} else {
+		g.Recent = append(g.Recent, EncodeRecord(r))
+	}
+	if r.Outcome == backends.Succeeded {
+		g.Good = &r
+	}
+
+	g.Runs = k.Runs
+	g.expire(k, at)
+	g.Traces = nil
+}
+
+// expire forgets old records. The newest stays, so that a job which failed and never ran again does not look healthy.
+func (g *Log) expire(k backends.Keep, at Moment) {
+	for len(g.Recent) > 1 && (len(g.Recent) > k.Runs || Expired(ParseRecord(g.Recent[0]), k, at)) {
+		g.Traces = append(g.Traces, EncodeRecord(trace(ParseRecord(g.Recent[0]))))
+		g.Recent = g.Recent[1:]
+	}
+}
+
+// trace returns as much of a record as tells when the job is due.
+func trace(r backends.Record) backends.Record {
+	return backends.Record{Key: r.Key, Token: r.Token, Slot: r.Slot, Outcome: r.Outcome,
+		StartedAt: r.StartedAt, EndedAt: r.EndedAt, Schedule: r.Schedule, Zone: r.Zone}
+}
+
+// Newest returns the last record in the document that matches, or nil.
+func (g *Log) Newest(match func(backends.Record) bool) *backends.Record {
+	for _, l := range slices.Backward(g.Recent) {
+		if r := ParseRecord(l); match(r) {
+			return &r
+		}
+	}
+	return nil
+}
+
+// Expired reports whether a record is too old to be retained.
+func Expired(r backends.Record, k backends.Keep, at Moment) bool {
+	return r.EndedAt.Before(at.Early.Add(-k.Age))
+}
+
+// indexOf returns the position of a token's record in Recent, or -1. Token 0 stands for none, and is never found.
+func (g *Log) indexOf(token int64) int {
+	if token == 0 {
+		return -1
+	}
+
+	return slices.IndexFunc(g.Recent, func(line string) bool {
+		var record struct {
+			Token int64 `json:"token"`
+		}
+		_ = json.Unmarshal([]byte(line), &record) // a damaged line has no token
+		return record.Token == token
+	})
+}
+
+// Find returns the record of a token if the document has it.
+func (g *Log) Find(token int64) *backends.Record {
+	if i := g.indexOf(token); i >= 0 {
+		r := ParseRecord(g.Recent[i])
+		return &r
+	}
+	return nil
+}
+
+// AddRecord records a run that had no release. old is what a page has with the same token.
+func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
+	k = d.AdoptRetention(k, at)
+	d.Log.NoteUnmarked()
+
+	if l := d.FindSlot(func(l *Slot) bool { return r.Token != 0 && l.Token == r.Token && !l.Recorded }); l != nil {
+		l.Recorded = true
+		d.Log.add(l.CrashRecord(d.Key, at), k, at)
+	}
+	if old != nil && d.Log.indexOf(r.Token) < 0 {
+		r = backends.Complete(*old, r)
+	}
+	r = Dated(r, at)
+	d.Log.add(r, k, at)
+
+	if r.Outcome == backends.Succeeded && r.RunID != "" {
+		d.countAttempts(r.RunID, max(0, r.Attempt-d.Runs[r.RunID].Attempts), time.Time{}, at)
+		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
+		d.countAttempts(r.RunID, 0, r.EndedAt, at)
+	}
+}
+
+// NoteUnmarked remembers in which pages the records so far will end up.
+func (g *Log) NoteUnmarked() {
+	if g.Unmarked == nil {
+		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
+	}
+}
+
+// Dated returns the record with the times that its writer left to the store.
+func Dated(r backends.Record, at Moment) backends.Record {
+	if r.StartedAt.IsZero() {
+		r.StartedAt = at.Now
+	}
+	if r.EndedAt.IsZero() {
+		r.EndedAt = at.Now
+	}
+	return r
+}
+
+// FullPage is the text for the next page, nil if there are too few records.
+func (g *Log) FullPage() []byte {
+	if len(g.Recent) < PageSize+LeastRecent {
+		return nil
+	}
+	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
+}
+
+// DropPaged removes the records that page n has by now. page is what the store has under that name, which another host
+// may have written from an earlier document. A record that was completed since differs from its line there, and stays.
+func (g *Log) DropPaged(n int, page []byte) {
+	if n != g.Next {
+		return // somebody else did it
+	}
+
+	have := strings.Split(string(page), "\n")
+	g.Recent = slices.DeleteFunc(g.Recent, func(l string) bool { return slices.Contains(have, l) })
+	g.Next++
+}
+
+// FirstNeeded is the oldest page with one of the newest n records.
+func (g *Log) FirstNeeded(n int) int {
+	if len(g.Recent) >= n {
+		return g.Next
+	}
+	return max(g.First, g.Next-1-(n-1)/PageSize)
+}

@@ -1,0 +1,264 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
+)
+
+// Mark is what is known about a run id.
+type Mark struct {
+	Rev      int64     `json:"rev"`
+	Attempts int       `json:"n"`
+	At       time.Time `json:"at"` // last change
+	Done     time.Time `json:"done,omitzero"`
+
+	Schedule string `json:"schedule,omitempty"` // of the success, or else of the last attempt
+	Zone     string `json:"zone,omitempty"`
+	Failed   int    `json:"failed,omitempty"` // the last attempt that no standby may repeat
+	unknown  unknown
+}
+
+// A mark is what the document knows about a run id: its attempts, and whether it is done.
+
+// RunRefusal is why r would get no lease because of its run id, whatever slots are free.
+func (d *Document) RunRefusal(r backends.Request, at Moment) error {
+	if r.RunID == "" {
+		return nil
+	}
+
+	mark := d.Runs[r.RunID]
+	if !mark.Done.IsZero() && !r.Rerun {
+		return &backends.DoneError{Key: d.Key, RunID: r.RunID, At: mark.Done, Schedule: mark.Schedule, Zone: mark.Zone}
+	}
+
+	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID && l.Live(at) }); l != nil {
+		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
+		no.Final = r.Replace && r.Schedule != "" && !r.Rerun // or each host of a fleet would start the tick anew
+		no.Unstoppable = r.Replace && !no.Final && !l.Stoppable
+		return no
+	}
+
+	if r.Standby && !r.Rerun {
+		return d.standbyRefusal(r.RunID)
+	}
+	return nil
+}
+
+// standbyRefusal refuses a run id whose last attempt must not be repeated. An older release says so only in its record.
+func (d *Document) standbyRefusal(id string) error {
+	mark := d.Runs[id]
+	if mark.Attempts == 0 {
+		return nil
+	}
+
+	last := d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && r.Outcome != backends.NotStarted })
+	no := &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At}
+	switch {
+	case last != nil && last.Attempt == mark.Attempts && !d.running(id) && conclusive(*last):
+		no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
+		no.Reason = fmt.Sprintf("run %q has already ended on %s: %s", id, last.Holder, last.Outcome)
+	case mark.Failed == mark.Attempts:
+		no.Reason = fmt.Sprintf("run %q has already ended without success", id)
+	default:
+		return nil
+	}
+	return no
+}
+
+// conclusive reports whether the job itself or an operator ended a run without success, and not trouble on its host.
+func conclusive(r backends.Record) bool {
+	return r.Outcome == backends.TimedOut || r.Outcome == backends.Stopped ||
+		r.Outcome == backends.Failed && r.Signal == ""
+}
+
+// countAttempts adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A done-mark that is there
+// stays, whatever becomes of a rerun or of a run that had lost its lease.
+func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) int {
+	mark := d.Runs[id]
+	mark.Rev, mark.At = d.NextRev(at), at.Now
+	mark.Attempts = max(0, mark.Attempts+n)
+	if mark.Done.IsZero() {
+		mark.Done = done
+	}
+
+	d.SetMark(id, mark)
+	return mark.Attempts
+}
+
+// SetMark replaces the mark of a run id.
+func (d *Document) SetMark(id string, mark Mark) {
+	if d.Runs == nil {
+		d.Runs = map[string]Mark{}
+	}
+	d.Runs[id] = mark
+}
+
+func (d *Document) noteSchedule(id, schedule, zone string) {
+	if mark, ok := d.Runs[id]; ok && mark.Done.IsZero() {
+		mark.Schedule, mark.Zone = schedule, zone
+		d.Runs[id] = mark
+	}
+}
+
+func (d *Document) noteFailure(r backends.Record) {
+	if mark, ok := d.Runs[r.RunID]; ok && conclusive(r) {
+		mark.Failed = mark.Attempts
+		d.Runs[r.RunID] = mark
+	}
+}
+
+// LastZone is the zone of the previous run with the schedule of r.
+func (d *Document) LastZone(r backends.Request) string {
+	if r.Schedule == "" {
+		return ""
+	}
+	same := func(expr, zone string) bool {
+		return zone != "" && (expr == r.Schedule || schedule.Same(expr, r.Schedule))
+	}
+
+	if l := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && same(l.Schedule, l.Zone) }); l != nil {
+		return l.Zone
+	}
+	if last := d.Log.Newest(func(r backends.Record) bool { return same(r.Schedule, r.Zone) }); last != nil {
+		return last.Zone
+	}
+	for _, id := range d.newestMarks() {
+		if mark := d.Runs[id]; same(mark.Schedule, mark.Zone) {
+			return mark.Zone
+		}
+	}
+	return ""
+}
+
+// OtherSchedule reports whether the previous scheduled run had other times than r.
+func (d *Document) OtherSchedule(r backends.Request) bool {
+	if r.Schedule == "" {
+		return false
+	}
+
+	last := d.Log.Newest(func(r backends.Record) bool { return r.Schedule != "" })
+	return last != nil && last.Schedule != r.Schedule && !schedule.Same(last.Schedule, r.Schedule)
+}
+
+// running reports whether a slot still needs what is known about a run id.
+func (d *Document) running(id string) bool {
+	return d.FindSlot(func(l *Slot) bool { return l.RunID == id && !l.Released }) != nil
+}
+
+// Scheduled reports whether a schedule names this key's runs.
+func (d *Document) Scheduled() bool {
+	for _, mark := range d.Runs {
+		if mark.Schedule != "" {
+			return true
+		}
+	}
+	return d.Log.Newest(func(r backends.Record) bool { return r.Schedule != "" }) != nil
+}
+
+// newestMarks returns the run ids, the one that changed last first.
+func (d *Document) newestMarks() []string {
+	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int { return cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev) })
+}
+
+const (
+	RecentMarks     = 8 // stay in the document
+	recentSchedules = 4 // and the last tick of so many schedules, since older releases do not read ranges
+)
+
+// MarksToArchive returns the run ids that can be archived. Those that still run stay.
+func (d *Document) MarksToArchive() []string {
+	ids := d.newestMarks()
+
+	lastTick := map[string]string{} // by schedule
+	for _, id := range ids {
+		expr := d.Runs[id].Schedule
+		_, isTick := TickOf(id)
+		if isTick && (lastTick[expr] != "" || len(lastTick) < recentSchedules) {
+			lastTick[expr] = max(lastTick[expr], id)
+		}
+	}
+
+	return slices.DeleteFunc(ids[min(len(ids), RecentMarks):], func(id string) bool {
+		return d.running(id) || id == lastTick[d.Runs[id].Schedule]
+	})
+}
+
+// DropArchived removes the marks of ids, which were archived as old has them.
+//
+// Between that copy and this write, one of the run ids may have run again. Its mark here then says more than the archive,
+// perhaps that the run is done. Such a mark stays, and is archived by a later compaction.
+func (d *Document) DropArchived(old *Document, ids []string) {
+	for _, id := range ids {
+		d.Archived = true
+		if d.Runs[id] == old.Runs[id] {
+			delete(d.Runs, id)
+		}
+	}
+}
+
+// RestoreMark takes an archived mark back into the document, unless that knows better. A done-mark beats any other.
+func (d *Document) RestoreMark(id string, mark Mark) {
+	have, known := d.Runs[id]
+	better := mark.Rev > have.Rev
+	if mark.Done.IsZero() != have.Done.IsZero() {
+		better = have.Done.IsZero()
+	}
+
+	if better || !known {
+		d.SetMark(id, mark)
+	}
+}
+
+// Schedules are those of a key's recent runs.
+type Schedules []*schedule.Schedule
+
+// LatestEnd is how long after its tick a run may end and still be recognised without its schedule.
+const LatestEnd = 25 * time.Hour
+
+// Schedules returns those that the document's marks and records name.
+func (d *Document) Schedules() (all Schedules) {
+	type named struct{ expr, zone string }
+
+	used := map[named]bool{}
+	for _, mark := range d.Runs {
+		used[named{expr: mark.Schedule, zone: mark.Zone}] = true
+	}
+	for _, text := range d.Log.Recent {
+		r := ParseRecord(text)
+		used[named{expr: r.Schedule, zone: r.Zone}] = true
+	}
+
+	for s := range used {
+		if s.expr == "" {
+			continue
+		}
+		if parsed, err := schedule.ParseIn(s.expr, s.zone); err == nil {
+			all = append(all, parsed)
+		}
+	}
+	return all
+}
+
+// Foldable reports whether a mark may go into the ranges, where older releases do not look.
+//
+// A mark without a schedule may have lost it to an older release, or be a run id that only looks like a tick. It counts
+// as a tick if one of the schedules has it, it ran at that time, and no run would be named after it any more.
+func (all Schedules) Foldable(id string, mark Mark, at Moment) bool {
+	tick, isTick := TickOf(id)
+	if !isTick || mark.unknown != "" {
+		return false
+	}
+	if mark.Schedule != "" {
+		return true
+	}
+
+	has := func(s *schedule.Schedule) bool { return s.Before(tick).Equal(tick) }
+	current := func(s *schedule.Schedule) bool { return !s.Before(at.Early).After(tick) && has(s) }
+	return mark.At.Sub(tick) < LatestEnd && slices.ContainsFunc(all, has) && !slices.ContainsFunc(all, current)
+}

@@ -1,0 +1,160 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// naive is the reference: who holds the key by what was promised to the holders, and nothing else. It knows no document.
+type naive struct {
+	leases map[string]*promise // by owner
+	slots  int
+	last   int64           // token
+	done   map[string]bool // run ids
+}
+
+type promise struct {
+	token int64
+	runID string
+	until time.Time
+}
+
+// live are the leases that their holders rely on.
+func (n *naive) live(now time.Time, but string) (all []*promise) {
+	for owner, p := range n.leases {
+		if owner != but && now.Before(p.until) {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// grant complains if the rules gave what they must not give.
+func (n *naive) grant(r backends.Request, l *Slot, now time.Time) error {
+	if old := n.leases[r.Owner]; old != nil && now.Before(old.until) {
+		if old.token != l.Token {
+			return fmt.Errorf("a repetition got token %d instead of %d", l.Token, old.token)
+		}
+		old.until = now.Add(r.TTL)
+		return nil
+	}
+	others := n.live(now, r.Owner)
+	for _, p := range others {
+		if r.RunID != "" && p.runID == r.RunID {
+			return fmt.Errorf("run id %s runs twice", r.RunID)
+		}
+	}
+	switch {
+	case len(others) >= n.slots:
+		return fmt.Errorf("%d others hold the key, and there are %d slots", len(others), n.slots)
+	case l.Token <= n.last:
+		return fmt.Errorf("token %d came after %d", l.Token, n.last)
+	case n.done[r.RunID]:
+		return fmt.Errorf("run id %s has succeeded before", r.RunID)
+	}
+	n.last = l.Token
+	n.leases[r.Owner] = &promise{l.Token, r.RunID, now.Add(r.TTL)}
+	return nil
+}
+
+// refuse complains if the rules refused for no reason.
+func (n *naive) refuse(r backends.Request, err error, now time.Time) error {
+	var held *backends.HeldError
+	if errors.As(err, &held) && len(n.live(now, r.Owner)) == 0 {
+		return fmt.Errorf("refused although nobody holds the key: %w", err)
+	}
+	if !errors.As(err, &held) && !n.done[r.RunID] {
+		return fmt.Errorf("%s is called done: %w", r.RunID, err)
+	}
+	return nil
+}
+
+// history plays what random numbers say, and returns the first thing that the reference objects to.
+func history(next func(n int) int) error {
+	d, _ := Decode("k", nil)
+	n := &naive{leases: map[string]*promise{}, slots: 1 + next(3), done: map[string]bool{}}
+	var asked []backends.Request // requests come again, late or repeated
+	for now := time.Duration(0); len(asked) < 60; now += time.Duration(next(40)) * time.Second {
+		at := clock(now)
+		var r backends.Request
+		if len(asked) > 0 && next(2) == 0 {
+			r = asked[next(len(asked))]
+		} else {
+			r = request([]string{"", "", "a", "b", "c"}[next(5)])
+			r.Owner, r.Slots = fmt.Sprintf("%032x", len(asked)), n.slots
+		}
+		asked = append(asked, r)
+		if err := step(d, n, r, next(6), at); err != nil {
+			return fmt.Errorf("after %v: %w", now, err)
+		}
+		if next(10) == 0 { // nothing may be kept beside the text
+			var err error
+			if d, err = Decode("k", d.Encode(at)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// step is one request of one host.
+func step(d *Document, n *naive, r backends.Request, what int, at Moment) error {
+	p := n.leases[r.Owner]
+	switch {
+	case what < 3 || p == nil:
+		l, err := d.Acquire(r, backends.DefaultKeep, at)
+		if err != nil {
+			return n.refuse(r, err, at.Now)
+		}
+		return n.grant(r, l, at.Now)
+	case what == 3:
+		if err := d.Renew(r.Owner, p.token, r.TTL, at); err == nil {
+			p.until = at.Now.Add(r.TTL)
+		} else if at.Now.Before(p.until) {
+			return fmt.Errorf("token %d was lost %v early", p.token, p.until.Sub(at.Now))
+		}
+	case what == 4:
+		err := d.Release(r.Owner, p.token, backends.End{Outcome: backends.Succeeded}, backends.DefaultKeep, at, nil)
+		if live := at.Now.Before(p.until); live != (err == nil) {
+			return fmt.Errorf("release of token %d, live %v: %w", p.token, live, err)
+		}
+		if p.until = at.Now; err == nil && p.runID != "" {
+			n.done[p.runID] = true
+		}
+	default:
+		d.Abandon(r.Owner, at)
+		p.until = at.Now
+	}
+	return nil
+}
+
+func TestRandomHistories(t *testing.T) {
+	for seed := range uint64(500) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		if err := history(r.IntN); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+func FuzzHistories(f *testing.F) {
+	f.Add([]byte("lockrun"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		i := 0
+		err := history(func(n int) int {
+			if len(b) == 0 {
+				return n - 1
+			}
+			i++
+			return int(b[i%len(b)]+byte(i/len(b))) % n
+		})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}

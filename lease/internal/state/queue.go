@@ -1,0 +1,166 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Waiting runs are served in the order in which they came. Each has a place, which is a document named by a ticket, and
+// writes it again every few seconds to show that it lives. The key's document says whether there may be any, so that a
+// run without rivals reads nothing else.
+//
+// The queue only orders runs. The key's document alone keeps them apart, so an older release may pass the queue.
+
+// QueueNote is what the key's document says about the queue. Waiters write it again if it gets lost.
+type QueueNote struct {
+	Until    time.Time `json:"until,omitzero"`     // no place lasts longer
+	Served   string    `json:"served,omitempty"`   // the last ticket that got a lease
+	Replacer string    `json:"replacer,omitempty"` // the newest ticket of a run that replaces others
+	unknown  unknown
+}
+
+// MayHaveQueue reports whether anybody may be waiting. If not, no place needs to be listed.
+func (d *Document) MayHaveQueue(at Moment) bool { return at.Now.Before(d.Queue.Until) }
+
+// Place is a waiting run, as others see it.
+type Place struct {
+	Holder  string    `json:"holder"`
+	Host    string    `json:"host"`
+	PID     int       `json:"pid"`
+	RunID   string    `json:"run_id,omitempty"`
+	Slots   int       `json:"limit"`
+	Rerun   bool      `json:"rerun,omitempty"`
+	Standby bool      `json:"standby,omitempty"`
+	Replace bool      `json:"replace,omitempty"`
+	Since   time.Time `json:"since"`
+	Until   time.Time `json:"until"` // then it counts as dead
+
+	Ticket string        `json:"-"` // the end of the name: a number that follows the clock, and the owner
+	Item   backends.Item `json:"-"` // as it was read or written
+}
+
+func splitTicket(ticket string) (number int64, owner string) {
+	digits, owner, _ := strings.Cut(ticket, "-")
+	number, _ = strconv.ParseInt(digits, 10, 64)
+	return number, owner
+}
+
+// ParsePlaces leaves out those that are gone. One that cannot be read counts as dead.
+func ParsePlaces(items []backends.Item) (all []Place) {
+	for _, it := range items {
+		if it.Version == "" {
+			continue
+		}
+
+		p := Place{Ticket: path.Base(it.Name), Item: it}
+		if err := json.Unmarshal(it.Data, &p); err != nil { // older releases write only a time
+			number, _ := splitTicket(p.Ticket)
+			p.Since = time.UnixMicro(number).UTC()
+			p.Until, _ = time.Parse(time.RFC3339Nano, string(it.Data))
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// Live reports whether the waiter has written its place recently enough.
+func (p *Place) Live(now time.Time) bool { return now.Before(p.Until) }
+
+// Abandoned returns the names of the places whose runs have been silent for long.
+func Abandoned(places []Place, now time.Time) (names []string) {
+	for _, p := range places {
+		if !p.Live(now.Add(-time.Minute)) {
+			names = append(names, p.Item.Name)
+		}
+	}
+	return names
+}
+
+// Served reports whether a waiter has got its lease, and only has not removed its place yet.
+func (d *Document) Served(p *Place, at Moment) bool {
+	_, owner := splitTicket(p.Ticket)
+	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
+}
+
+func (d *Document) overtaken(p *Place) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
+
+// wants reports whether a waiter would take a slot that is free.
+func (d *Document) wants(p *Place, at Moment) bool {
+	r := backends.Request{RunID: p.RunID, Rerun: p.Rerun, Standby: p.Standby}
+	return !d.Served(p, at) && !d.overtaken(p) && d.RunRefusal(r, at) == nil
+}
+
+// Obstacle is why the waiters ahead of a run leave no slot for it. The zero value means that they leave one.
+type Obstacle struct {
+	*Place          // one of them
+	Sufficient bool // they would leave none even if nobody held the key, so nothing changes before this one goes
+}
+
+// ObstacleTo counts each waiter ahead of r as a holder. They come with the nearest first, and must have lived at asOf.
+func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time, at Moment) Obstacle {
+	var last *Place
+	waiting, limit, ids := 0, r.Slots, map[string]bool{}
+
+	for i := range ahead {
+		p := &ahead[i]
+		if !p.Live(asOf) || ids[p.RunID] || !d.wants(p, at) {
+			continue
+		}
+
+		last = p
+		waiting++
+		limit = min(limit, p.Slots)
+		ids[p.RunID] = p.RunID != ""
+		if waiting >= limit || ids[r.RunID] {
+			return Obstacle{Place: p, Sufficient: true}
+		}
+	}
+
+	taken, limit, _ := d.occupancy(limit, at)
+	if taken+waiting >= limit {
+		return Obstacle{Place: last}
+	}
+	return Obstacle{}
+}
+
+// HeldError is the refusal of a run that has to let this waiter go first.
+func (p *Place) HeldError(key string, at Moment) *backends.HeldError {
+	return &backends.HeldError{Key: key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
+		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting}
+}
+
+// RefusalInQueue is why r would get no lease now, apart from the waiters ahead. own is its place, or nil if it has none.
+func (d *Document) RefusalInQueue(r backends.Request, own *Place, at Moment) error {
+	err := d.refusal(r, at)
+	if own != nil && d.overtaken(own) && !IsFinal(err) {
+		return &backends.HeldError{Key: d.Key, Since: at.Now, Until: at.Now, Reason: backends.Replaced, Final: true}
+	}
+	return err
+}
+
+// NextTicket draws a ticket for an owner. newest is the highest one that was listed, or "". The ticket is higher than all
+// that can be seen, since a store's clock may have only whole seconds.
+func (d *Document) NextTicket(owner, newest string, at Moment) string {
+	number, _ := splitTicket(max(d.Queue.Served, d.Queue.Replacer, newest))
+	return fmt.Sprintf("%016d-%s", max(number+1, at.Now.UnixMicro()), owner)
+}
+
+// Unannounced reports whether newcomers, or earlier replacers, could overlook the waiter in this place.
+func (d *Document) Unannounced(p *Place) bool {
+	return d.Queue.Until.Before(p.Until) || p.Replace && d.Queue.Replacer < p.Ticket
+}
+
+// Announce notes a waiter. The note outlasts the place by margin, since each write costs the holder a round trip.
+func (d *Document) Announce(p *Place, margin time.Duration) {
+	d.Did = "awaited by " + p.Holder
+	d.Queue.Until = Latest(d.Queue.Until, p.Until.Add(margin))
+	if p.Replace {
+		d.Queue.Replacer = max(d.Queue.Replacer, p.Ticket)
+	}
+}

@@ -1,0 +1,295 @@
+package state
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// FindSlot returns the first slot that matches, or nil.
+func (d *Document) FindSlot(f func(l *Slot) bool) *Slot {
+	if i := slices.IndexFunc(d.Slots, func(l Slot) bool { return f(&l) }); i >= 0 {
+		return &d.Slots[i]
+	}
+	return nil
+}
+
+// LeaseOf is the live lease of an owner.
+func (d *Document) LeaseOf(owner string, at Moment) *Slot {
+	return d.FindSlot(func(l *Slot) bool { return l.Owner == owner && l.Live(at) })
+}
+
+func (d *Document) free(n int) {
+	d.Slots = slices.DeleteFunc(d.Slots, func(l Slot) bool { return l.N == n })
+}
+
+// Acquire takes a slot for r, or says why not. k has the settings that were given, see AdoptRetention.
+//
+// A request may come twice, if the answer to the first was lost. The owner is a random id of one run, so a live lease with
+// the same owner is that run's own. It is renewed and returned, with the same token and attempt. Once it has run out,
+// somebody else may have had the key, and the request is judged like any other.
+func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slot, error) {
+	if l := d.LeaseOf(r.Owner, at); l != nil { // the answer to an earlier request was lost
+		l.Renewed, l.Expires, l.For, l.TTL = at.Now, at.Late.Add(r.TTL), r.TTL, r.TTL
+		l.Terms = termsOf(r)
+		return l, nil
+	}
+
+	k = d.AdoptRetention(k, at)
+	if err := d.refusal(r, at); err != nil {
+		return nil, err
+	}
+
+	l := Slot{N: d.lowestFree(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule,
+		Holder: r.Holder, Host: r.Host, PID: r.PID, Waited: r.Waited,
+		TTL: r.TTL, At: at.Now, Renewed: at.Now, Expires: at.Late.Add(r.TTL), For: r.TTL, Attachable: r.Loose, AutoRenewed: r.Minded}
+	l.Terms = termsOf(r)
+	if r.HoldAtLeast > 0 {
+		l.Hold = at.Now.Add(r.HoldAtLeast)
+	}
+
+	l.Takeover = d.evict(l.N, k, at)
+	//lint:ignore SA1019 older programs set it
+	l.Token = d.NextToken(r.Token, at)
+	if r.RunID == "" {
+		d.Starts++
+		l.Attempt = d.Starts
+	} else {
+		l.Attempt = d.countAttempts(r.RunID, 1, time.Time{}, at)
+		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
+	}
+
+	d.Did = "acquired by " + r.Holder
+	i, _ := slices.BinarySearchFunc(d.Slots, l.N, func(l Slot, n int) int { return l.N - n })
+	d.Slots = slices.Insert(d.Slots, i, l)
+	return &d.Slots[i], nil
+}
+
+// NextToken returns a token above all earlier ones of the key.
+//
+// One more than the last would do, if the document were never lost. But a store may lose its last writes in a failover,
+// and a key may be forgotten. So the token is also at least the store's clock in microseconds. A key gets far less than a
+// million leases a second, which keeps the counter from running ahead of the clock.
+func (d *Document) NextToken(wanted int64, at Moment) int64 {
+	if wanted <= 0 || wanted >= 1<<52 {
+		wanted = at.Now.UnixMicro()
+	}
+
+	d.Token = max(d.Token+1, wanted)
+	return d.Token
+}
+
+// lowestFree is the lowest number of a slot that nobody has, from n on.
+func (d *Document) lowestFree(n int, at Moment) int {
+	for i := range d.Slots {
+		if d.Slots[i].N == n && d.Slots[i].occupied(at) {
+			n++
+		}
+	}
+	return n
+}
+
+// evict clears a slot whose lease has ended, and reports whether that ended without a release. Then it records the crash.
+func (d *Document) evict(n int, k backends.Keep, at Moment) (crashed bool) {
+	old := d.FindSlot(func(l *Slot) bool { return l.N == n })
+	if old == nil {
+		return false
+	}
+	if crashed = !old.Released; crashed && !old.Recorded {
+		d.Log.add(old.CrashRecord(d.Key, at), k, at)
+	}
+	d.free(n)
+	return crashed
+}
+
+// refusal is why r would get no lease now, apart from the queue. A run that is done is told so even while the key is
+// held: it need not wait.
+func (d *Document) refusal(r backends.Request, at Moment) error {
+	err := d.RunRefusal(r, at)
+	if r.Replace && d.Paused(at) && !IsFinal(err) {
+		return d.pausedError(at) // the holder is not what is in its way
+	}
+	if err != nil {
+		return err
+	}
+
+	taken, limit, first := d.occupancy(r.Slots, at)
+	full := taken > 0 && (taken >= limit || d.lowestFree(r.FirstSlot, at) >= r.Slots)
+	switch {
+	case full && !first.Live(at):
+		return first.heldError(d.Key, backends.MinimumHold, first.until(at), at)
+	case full:
+		no := first.heldError(d.Key, "", first.until(at), at)
+		no.Unstoppable = r.Replace && !first.Stoppable
+		return no
+	case d.Paused(at):
+		return d.pausedError(at)
+	}
+	return nil
+}
+
+// occupancy returns how many slots are taken, how many may be, and the one that will be free first. The smallest limit
+// wins, so a holder that asked for one slot is alone.
+func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slot) {
+	limit = slots
+	for i := range d.Slots {
+		l := &d.Slots[i]
+		if !l.occupied(at) {
+			continue
+		}
+
+		taken++
+		if l.Limit > 0 {
+			limit = min(limit, l.Limit)
+		}
+		if first == nil || l.until(at).Before(first.until(at)) {
+			first = l
+		}
+	}
+	return taken, limit, first
+}
+
+// countOutcome counts how a run ended.
+func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
+	n, done := 0, time.Time{}
+	switch o {
+	case backends.NotStarted:
+		n = -1
+	case backends.Succeeded:
+		done = at.Now
+	}
+	if l.RunID != "" {
+		d.countAttempts(l.RunID, n, done, at)
+	} else {
+		d.Starts = max(0, d.Starts+n)
+	}
+	if o == backends.Succeeded {
+		d.Starts = 0
+	}
+}
+
+// Abandon undoes an acquire whose answer nobody got. Only the token stays used up.
+func (d *Document) Abandon(owner string, at Moment) {
+	for {
+		l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released })
+		if l == nil {
+			return
+		}
+		d.Did = "given back by " + l.Holder
+		d.countOutcome(l, backends.NotStarted, at)
+		d.free(l.N)
+	}
+}
+
+// Attach finds a live lease that anybody with its token may renew and release.
+func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
+	l := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) })
+	switch {
+	case l == nil:
+		return nil, backends.ErrLost
+	case !l.Attachable:
+		return nil, l.heldError(d.Key, backends.NotLoose, l.until(at), at)
+	}
+	return l, nil
+}
+
+// Renew makes the lease last for ttl from now on.
+func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment) error {
+	l := d.LeaseOf(owner, at)
+	if l == nil || l.Token != token {
+		return backends.ErrLost
+	}
+	if l.AutoRenewed {
+		ttl = max(ttl, l.TTL)
+	}
+	l.Renewed, l.Expires, l.For = at.Now, at.Late.Add(ttl), ttl
+	d.Did = "renewed by " + l.Holder
+	return nil
+}
+
+// Release ends the lease, counts the run, marks it done and records it. The record names the run's output by outputName.
+func (d *Document) Release(owner string, token int64, end backends.End, k backends.Keep, at Moment,
+	outputName func(backends.Record) string) error {
+	l := d.LeaseOf(owner, at)
+	if l == nil || l.Token != token {
+		return backends.ErrLost
+	}
+	rec := l.Record(d.Key)
+	rec.Outcome, rec.ExitCode, rec.Duration, rec.Reason, rec.EndedAt, rec.Tries = end.Outcome, end.ExitCode, &end.Duration, end.Reason, at.Now, end.Tries
+	rec.Signal = end.Signal
+	if end.Output != "" {
+		rec.Output = outputName(rec)
+	}
+	d.Log.add(rec, d.Retention(k), at)
+
+	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
+	d.countOutcome(l, end.Outcome, at)
+	d.noteFailure(rec)
+
+	d.Did = "released by " + l.Holder
+	l.Released, l.Recorded = true, true
+	if end.Outcome == backends.NotStarted || !at.Now.Before(l.Hold) {
+		d.free(l.N)
+	}
+	return nil
+}
+
+// Unlock ends the lease with this token, or all leases for token 0, whoever holds them.
+func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
+	for _, s := range d.States(at) {
+		if s.State != backends.Held || token != 0 && s.Token != token {
+			continue
+		}
+		broken = append(broken, s)
+		l := d.FindSlot(func(l *Slot) bool { return l.N == *s.Slot })
+		if !l.Recorded {
+			rec := l.Record(d.Key)
+			rec.Outcome, rec.Reason, rec.EndedAt = backends.Unlocked, by, at.Now
+			d.Log.add(rec, d.Retention(k), at)
+		}
+		d.free(l.N)
+	}
+	if broken == nil {
+		return nil, backends.ErrNotHeld
+	}
+	d.Did = "unlocked: " + by
+	return broken, nil
+}
+
+// ToReplace returns the tokens of the holders that have to go for r to run: the one with its run id, and the oldest.
+func (d *Document) ToReplace(r backends.Request, at Moment) (tokens []int64) {
+	if d.Paused(at) {
+		return nil
+	}
+
+	rest := *d
+	rest.Slots = slices.DeleteFunc(slices.Clone(d.Slots), func(l Slot) bool { return !l.Live(at) })
+
+	for len(rest.Slots) > 0 {
+		no, isHeld := errors.AsType[*backends.HeldError](rest.refusal(r, at))
+		if !isHeld || no.Final {
+			break
+		}
+
+		token := no.Token
+		if no.Reason != backends.SameRun {
+			token = slices.MinFunc(rest.Slots, func(a, b Slot) int { return cmp.Compare(a.Token, b.Token) }).Token
+		}
+		tokens = append(tokens, token)
+		rest.Slots = slices.DeleteFunc(rest.Slots, func(l Slot) bool { return l.Token == token })
+	}
+	return tokens
+}
+
+// IsFinal reports whether err is a refusal that waiting does not change.
+func IsFinal(err error) bool {
+	no, isHeld := errors.AsType[*backends.HeldError](err)
+	_, isDone := errors.AsType[*backends.DoneError](err)
+	return isDone || isHeld && no.Final
+}
+
+// IsDefinite reports whether err is an answer, like "held" or "lost". Any other error leaves open what has happened.
+func IsDefinite(err error) bool { return backends.Positive(err) }

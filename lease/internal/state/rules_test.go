@@ -1,0 +1,83 @@
+package state
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+const day = 24 * time.Hour
+
+// clock is a moment of a store whose clock is exact.
+func clock(since time.Duration) Moment {
+	t := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(since)
+	return Moment{Early: t, Now: t, Late: t}
+}
+
+func request(id string) backends.Request {
+	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1, RunID: id}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func take(t *testing.T, d *Document, r backends.Request, at Moment) *Slot {
+	t.Helper()
+	l, err := d.Acquire(r, backends.DefaultKeep, at)
+	must(t, err)
+	return l
+}
+
+// A document that was lost and made anew must count as newer than what was archived of the old one.
+func TestRevFollowsTheClock(t *testing.T) {
+	old, _ := Decode("k", nil)
+	for i := range 100 {
+		old.countAttempts("id", 1, time.Time{}, clock(time.Duration(i)))
+		old.Encode(clock(0))
+	}
+	d, _ := Decode("k", nil)
+	d.countAttempts("id", 1, time.Time{}, clock(time.Second))
+	if d.Runs["id"].Rev <= old.Runs["id"].Rev {
+		t.Error("the archived mark would win")
+	}
+}
+
+func TestBlurredClock(t *testing.T) {
+	d, _ := Decode("k", nil)
+	at := func(since time.Duration) Moment {
+		m := clock(since)
+		m.Early, m.Late = m.Early.Add(-time.Second), m.Late.Add(time.Second)
+		return m
+	}
+	take(t, d, request(""), at(0))
+	for since, free := range map[time.Duration]bool{61 * time.Second: false, 62*time.Second - 1: false, 62 * time.Second: true} {
+		err := d.refusal(request(""), at(since))
+		if (err == nil) != free {
+			t.Errorf("after %v: %v", since, err)
+		}
+		var held *backends.HeldError
+		if errors.As(err, &held) && held.Left > time.Minute {
+			t.Errorf("%v left of a minute", held.Left)
+		}
+	}
+}
+
+func TestADeadHolderKeepsNobodyWaiting(t *testing.T) {
+	d, _ := Decode("k", nil)
+	take(t, d, request(""), clock(0)).Proof = "its process"
+	at := clock(time.Second)
+	at.Died = func(proof string) bool { return proof == "another" }
+	if d.refusal(request(""), at) == nil {
+		t.Error("a live holder was taken for dead")
+	}
+	at.Died = func(proof string) bool { return proof == "its process" }
+	if next := take(t, d, request(""), at); !next.Takeover || ParseRecord(d.Log.Recent[0]).EndedAt != at.Now {
+		t.Errorf("%+v after %v", next, d.Log.Recent)
+	}
+}

@@ -1,0 +1,102 @@
+package state
+
+import (
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Slot is one lease.
+type Slot struct {
+	N           int           `json:"slot"`
+	Owner       string        `json:"owner"`
+	Token       int64         `json:"token"`
+	Attempt     int           `json:"attempt"`
+	RunID       string        `json:"run_id,omitempty"`
+	Schedule    string        `json:"schedule,omitempty"`
+	Holder      string        `json:"holder"`
+	Host        string        `json:"host"`
+	PID         int           `json:"pid"`
+	Waited      time.Duration `json:"waited,omitempty"`
+	TTL         time.Duration `json:"ttl"`
+	At          time.Time     `json:"at"`
+	Renewed     time.Time     `json:"renewed"`
+	Expires     time.Time     `json:"expires"`
+	For         time.Duration `json:"for"`              // the ttl of the last renewal
+	Proof       string        `json:"proof,omitempty"`  // that the holder lives, see backends.Witness
+	Hold        time.Time     `json:"hold,omitzero"`    // end of the minimum hold
+	Attachable  bool          `json:"loose,omitempty"`  // anybody with the token may renew and release it
+	AutoRenewed bool          `json:"minded,omitempty"` // a heartbeat relies on TTL, so no renewal may ask for less
+	Takeover    bool          `json:"takeover,omitempty"`
+	Released    bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
+	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
+
+	Terms
+	unknown unknown
+}
+
+// Terms are what older releases drop from a slot. Its holder puts them back with each write.
+type Terms struct {
+	// Limit is the holder's number of slots. 0 sets no limit: taking it for 1 would skip the runs of a fleet with several
+	// slots while some of its hosts are older.
+	Limit     int    `json:"limit,omitempty"`
+	Zone      string `json:"zone,omitempty"`
+	Stoppable bool   `json:"stoppable,omitempty"`
+}
+
+func termsOf(r backends.Request) Terms {
+	return Terms{Limit: r.Slots, Zone: r.Zone, Stoppable: r.Stoppable}
+}
+
+// Live reports whether the lease lasts. It ends by the clock, and before that if its holder is known to have died.
+func (l *Slot) Live(at Moment) bool {
+	return !l.Released && at.Early.Before(l.Expires) && !l.Died(at)
+}
+
+// Died reports whether the holder is known to have ended, see backends.Witness.
+func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
+
+// occupied also counts a minimum hold.
+func (l *Slot) occupied(at Moment) bool { return l.Live(at) || at.Now.Before(l.Hold) }
+
+// until is when the slot will be free without a renewal.
+func (l *Slot) until(at Moment) time.Time {
+	if l.Live(at) && l.Expires.After(l.Hold) {
+		return l.Expires
+	}
+	return l.Hold
+}
+
+// left is the time until then. With an uncertain clock it is still never more than was asked for.
+func (l *Slot) left(until time.Time, at Moment) time.Duration {
+	if until.Equal(l.Expires) {
+		return min(until.Sub(at.Now), l.For)
+	}
+	return until.Sub(at.Now)
+}
+
+// Grant is what the holder is told about its lease.
+func (l *Slot) Grant() backends.Grant {
+	return backends.Grant{Token: l.Token, Slot: l.N, Attempt: l.Attempt, AcquiredAt: l.At, TTL: l.TTL, Drift: Drift(l.TTL), Takeover: l.Takeover}
+}
+
+func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
+	return &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
+		Left: l.left(until, at), Reason: reason}
+}
+
+// Record returns the part of a run's record that is known from its start.
+func (l Slot) Record(key string) backends.Record {
+	return backends.Record{Key: key, RunID: l.RunID, Schedule: l.Schedule, Attempt: l.Attempt, Holder: l.Holder, Host: l.Host, PID: l.PID,
+		Token: l.Token, Slot: &l.N, StartedAt: l.At, Waited: l.Waited, Zone: l.Zone}
+}
+
+// CrashRecord is the record of a lease that ended without a release. If its holder died earlier, nobody knows when, so it is dated now.
+func (l *Slot) CrashRecord(key string, at Moment) backends.Record {
+	rec := l.Record(key)
+	rec.Outcome, rec.EndedAt = backends.Crashed, l.Expires
+	if at.Now.Before(l.Expires) {
+		rec.EndedAt = at.Now
+	}
+	return rec
+}

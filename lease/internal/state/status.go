@@ -1,0 +1,46 @@
+package state
+
+import "github.com/lockrun/lockrun/backends"
+
+// States has one State for each taken slot, or one for a key that is free or paused.
+func (d *Document) States(at Moment) (all []backends.State) {
+	for i := range d.Slots {
+		if l := &d.Slots[i]; l.occupied(at) {
+			all = append(all, l.state(d, at))
+		}
+	}
+	if all != nil {
+		all[0].Pauses = d.pastPauses(at)
+		return all
+	}
+	return []backends.State{d.idleState(at)}
+}
+
+// idleState is the state of the key apart from its slots: free or paused.
+func (d *Document) idleState(at Moment) backends.State {
+	s := backends.State{Key: d.Key, State: backends.Free, Token: d.Token, Pauses: d.pastPauses(at)}
+	if p := d.Pause; d.Paused(at) {
+		s.State, s.Holder, s.Reason, s.AcquiredAt = backends.Paused, p.By, p.Reason, &p.At
+		if !p.Until.IsZero() {
+			in := max(0, p.Until.Sub(at.Now))
+			s.ExpiresAt, s.ExpiresIn = &p.Until, &in
+		}
+	}
+	return s
+}
+
+func (l Slot) state(d *Document, at Moment) backends.State {
+	until := l.until(at)
+	in := l.left(until, at)
+	s := backends.State{Key: d.Key, State: backends.Held, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: &l.N,
+		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in,
+		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable}
+	if !l.Live(at) {
+		s.Ended, s.Reason = true, backends.MinimumHold
+	}
+	if d.Paused(at) {
+		s.AlsoPaused(d.pausedError(at))
+		s.Pause = new(d.idleState(at))
+	}
+	return s
+}

@@ -1,0 +1,198 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Old ticks of a schedule are archived as ranges. A document covers 100 days, and has a line for each:
+//
+//	2026-03-01 1772409540000000 1772409540 60 600Bb2.837B
+//
+// After the date come the revision and the time of the line's newest mark, the seconds from one position to the next,
+// and the positions from midnight on. A capital letter is a tick that is done, a small one a tick that is not, and a dot
+// no tick. B or b stands for one attempt, C for two, and so on. A number repeats what follows it.
+
+const (
+	daySeconds = 24 * 60 * 60
+	TicksSpan  = 100 * daySeconds
+	TicksBytes = 200 << 10 // every store takes a document of this size
+	noTick     = '.'
+)
+
+// TickOf returns the time that a run id names, if it is written like a tick.
+func TickOf(id string) (time.Time, bool) {
+	t, err := time.Parse(time.RFC3339, id)
+	return t, err == nil && t.Unix() >= 0 && t.UTC().Format(time.RFC3339) == id
+}
+
+// TickLines are the lines of such a document, by date and without it.
+type TickLines map[string]string
+
+// ParseTicks reads a document of ranges. Without data it has no days.
+func ParseTicks(data []byte) TickLines {
+	lines := TickLines{}
+	for l := range strings.Lines(string(data)) {
+		date, rest, _ := strings.Cut(strings.TrimSpace(l), " ")
+		lines[date] = rest
+	}
+	return lines
+}
+
+// Encode returns the document, with its days in order.
+func (lines TickLines) Encode() []byte {
+	text := []byte{}
+	for _, date := range slices.Sorted(maps.Keys(lines)) {
+		text = append(text, date+" "+lines[date]+"\n"...)
+	}
+	return text
+}
+
+// Mark returns what the ranges say about a tick.
+func (lines TickLines) Mark(tick time.Time) (mark Mark, found bool) {
+	day := parseDay(lines[tick.Format(time.DateOnly)])
+	return day.mark(tick)
+}
+
+// Add merges the mark of a tick into its day. A day from before the key was forgotten begins anew, or the new revision
+// would bring its other ticks back.
+func (lines TickLines) Add(tick time.Time, mark Mark, forgot Forgetting) {
+	date := tick.Format(time.DateOnly)
+	day := parseDay(lines[date])
+	if forgot.covers(day.newest) {
+		day = parseDay("")
+	}
+
+	day.add(tick, mark)
+	lines[date] = day.encode()
+}
+
+// Erase takes a tick out of its day.
+func (lines TickLines) Erase(tick time.Time) {
+	date := tick.Format(time.DateOnly)
+	day := parseDay(lines[date])
+	*day.position(tick) = noTick
+	lines[date] = day.encode()
+}
+
+// Retain removes the days whose newest mark is not to be retained.
+func (lines TickLines) Retain(retains func(newest Mark) bool) {
+	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
+}
+
+// AnyDone reports whether a tick is done.
+func (lines TickLines) AnyDone() bool {
+	for _, text := range lines {
+		if bytes.ContainsFunc(parseDay(text).states, unicode.IsUpper) {
+			return true
+		}
+	}
+	return false
+}
+
+// tickDay is one line. Its ticks expire together.
+type tickDay struct {
+	newest Mark // only Rev and At
+	step   int
+	states []byte // one for each step of the day
+}
+
+// parseDay returns an empty day for a line that is missing or damaged.
+func parseDay(text string) tickDay {
+	var day tickDay
+	var seconds int64
+	var ranges string
+	_, err := fmt.Sscan(text, &day.newest.Rev, &seconds, &day.step, &ranges)
+	if err != nil || day.step <= 0 || daySeconds%day.step != 0 {
+		return tickDay{step: daySeconds, states: []byte{noTick}}
+	}
+
+	day.newest.At = time.Unix(seconds, 0).UTC()
+	day.states = bytes.Repeat([]byte{noTick}, daySeconds/day.step)
+
+	next, times := 0, 0
+	for _, c := range []byte(ranges) {
+		if '0' <= c && c <= '9' {
+			times = min(10*times+int(c-'0'), daySeconds)
+			continue
+		}
+
+		for end := min(next+max(times, 1), len(day.states)); next < end; next++ {
+			day.states[next] = c
+		}
+		times = 0
+	}
+	return day
+}
+
+func (day *tickDay) encode() string {
+	text := fmt.Appendf(nil, "%d %d %d ", day.newest.Rev, day.newest.At.Unix(), day.step)
+
+	for left := day.states; len(left) > 0; {
+		times := 1
+		for times < len(left) && left[times] == left[0] {
+			times++
+		}
+
+		if times > 1 {
+			text = strconv.AppendInt(text, int64(times), 10)
+		}
+		text = append(text, left[0])
+		left = left[times:]
+	}
+	return string(text)
+}
+
+// position returns the position of a tick. It makes the steps finer if the tick lies between two.
+func (day *tickDay) position(tick time.Time) *byte {
+	second := int(tick.Unix() % daySeconds)
+
+	step := day.step
+	for rest := second; rest > 0; { // the greatest common divisor
+		step, rest = rest, step%rest
+	}
+
+	if step < day.step {
+		finer := bytes.Repeat([]byte{noTick}, daySeconds/step)
+		for i, c := range day.states {
+			finer[i*day.step/step] = c
+		}
+		day.step, day.states = step, finer
+	}
+	return &day.states[second/step]
+}
+
+func (day *tickDay) mark(tick time.Time) (mark Mark, found bool) {
+	mark = day.newest
+
+	switch c := *day.position(tick); {
+	case 'A' <= c && c <= 'Z':
+		mark.Attempts, mark.Done = int(c-'A'), tick
+	case 'a' <= c && c <= 'z':
+		mark.Attempts = int(c - 'a')
+	default:
+		return Mark{}, false
+	}
+	return mark, true
+}
+
+// add merges a mark into the day. Nothing is taken back, so it does not matter in which order hosts archive.
+func (day *tickDay) add(tick time.Time, mark Mark) {
+	old, _ := day.mark(tick)
+	letter := byte('A')
+	if mark.Done.IsZero() && old.Done.IsZero() {
+		letter = 'a'
+	}
+	*day.position(tick) = letter + byte(min(max(mark.Attempts, old.Attempts), 'z'-'a'))
+
+	day.newest.Rev = max(day.newest.Rev, mark.Rev)
+	if mark.At.After(day.newest.At) {
+		day.newest.At = mark.At.Add(time.Second - 1).Truncate(time.Second)
+	}
+}

@@ -1,0 +1,54 @@
+package state
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func TestRangesKeepEachTick(t *testing.T) {
+	for _, unit := range []time.Duration{7 * time.Second, time.Minute, 90 * time.Minute} {
+		random := rand.New(rand.NewPCG(uint64(unit), 0))
+		text, want := "", map[time.Time]Mark{}
+
+		for range 100 {
+			tick := clock(time.Duration(random.Int64N(int64(day/unit))) * unit).Now
+			mark := want[tick]
+			mark.Attempts++
+			if random.IntN(2) == 0 {
+				mark.Done = tick
+			}
+			want[tick] = mark
+
+			ranges := parseDay(text)
+			ranges.add(tick, mark)
+			text = ranges.encode()
+		}
+
+		ranges := parseDay(text)
+		for since := time.Duration(0); since < day; since += time.Second {
+			tick := clock(since).Now
+			if got, _ := ranges.mark(tick); got.Attempts != want[tick].Attempts || got.Done != want[tick].Done {
+				t.Fatalf("%v is %+v in %s", tick, got, text)
+			}
+		}
+	}
+}
+
+// A tick that was added is done, however damaged its line was.
+func FuzzTickRanges(f *testing.F) {
+	f.Add("1772409540000000 1772409540 60 600Bb2.837B", uint16(61))
+	f.Add("1 1 86400 99999999999999999999z", uint16(0))
+	f.Add("1 1 -60 B", uint16(7))
+
+	f.Fuzz(func(t *testing.T, text string, second uint16) {
+		tick := clock(time.Duration(second) * time.Second).Now
+		ranges := parseDay(text)
+		ranges.add(tick, Mark{Attempts: 1, At: tick, Done: tick})
+
+		again := parseDay(ranges.encode())
+		if mark, _ := again.mark(tick); mark.Done.IsZero() {
+			t.Errorf("%v is not done in %s", tick, ranges.encode())
+		}
+	})
+}

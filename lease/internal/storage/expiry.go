@@ -1,0 +1,76 @@
+package storage
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// minLifetime is the least that done-marks and endless pauses need. The store rewrites the documents that runs read, so a
+// week keeps those of a daily job for ever.
+const minLifetime = 7 * 24 * time.Hour
+
+// CheckLeaseLasts refuses a lease that the store would forget. It warns if a done-mark may be forgotten before its time.
+func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error) {
+	store := c.Can.expiring
+	if store == nil {
+		return "", nil
+	}
+
+	if err := c.requireLifetime("this lease", max(r.TTL, r.HoldAtLeast)); err != nil {
+		return "", err
+	}
+
+	if r.RunID != "" {
+		if err := c.requireLifetime("a done-mark", min(c.Retention.DoneAge, minLifetime)); err != nil {
+			return "", err
+		}
+	}
+
+	switch age, bySize := store.Retention(); {
+	case bySize:
+		warning = "drops records to save space, so it may forget leases, pauses and done runs;"
+	case r.RunID != "" && age > 0 && age < c.Retention.DoneAge:
+		warning = "keeps records for only " + inDays(age) + ", so a done run may then run again; lower done_days, or"
+	default:
+		return "", nil
+	}
+
+	return fmt.Sprintf("%s %s %s", c.Name(), warning, store.RetentionRemedy(c.Retention.DoneAge)), nil
+}
+
+// CheckPauseLasts refuses a pause that the store would forget.
+func (c *Client) CheckPauseLasts(p backends.Pause) error {
+	if p.For == 0 {
+		return c.requireLifetime("a pause without --for", minLifetime)
+	}
+
+	return c.requireLifetime("this pause", min(p.For, minLifetime))
+}
+
+func (c *Client) requireLifetime(what string, needed time.Duration) error {
+	store := c.Can.expiring
+	if store == nil {
+		return nil
+	}
+
+	age, _ := store.Retention()
+	if age == 0 || age >= needed {
+		return nil
+	}
+
+	cause := fmt.Sprintf("it keeps records for only %s, and %s needs %s", inDays(age), what, inDays(needed))
+
+	return backends.Permanent(cause, store.RetentionRemedy(max(needed, c.Retention.DoneAge)))
+}
+
+// inDays writes whole days as the options do.
+func inDays(d time.Duration) string {
+	const day = 24 * time.Hour
+	if d%day != 0 {
+		return d.String()
+	}
+
+	return fmt.Sprintf("%dd", d/day)
+}

@@ -1,0 +1,20 @@
+package storage_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+func TestAnArchivedRunIsFoundAsLongAsItCounts(t *testing.T) {
+	at := Clock(0).Now
+	name := storage.MarkNames("k", "id", at, at)[0]
+	for age := time.Duration(0); age <= 400*Day; age += 10 * Day {
+		if names := storage.MarkNames("k", "id", at.Add(age-400*Day), at.Add(age)); len(names) > 2 || !slices.Contains(names, name) {
+			t.Errorf("after %v it is not among %v", age, names)
+		}
+	}
+}

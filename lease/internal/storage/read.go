@@ -1,0 +1,145 @@
+package storage
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/lease/internal/state"
+)
+
+// View is what the store said, and when.
+type View struct {
+	Items          []backends.Item // the key's document first, and then what was archived about the run id asked for
+	Extra          []backends.Item // what else Read was asked for
+	Now            time.Time       // the store's clock at some time between
+	sent, received time.Duration   // these, by the host's clock that goes on while it is suspended
+	Stale          bool            // it was said in answer to an earlier question, so others may have changed the document since
+}
+
+// Moment is the store's clock as it was with an answer. For a stale view it is the clock as it must be by now: at least
+// the time since the answer came has passed, and at most the time since the request was sent.
+func (c *Client) Moment(v View) state.Moment {
+	early, late := v.Now, v.Now
+	if v.Stale {
+		least, most := boottime.Now()-v.received, boottime.Now()-v.sent
+		early, late = early.Add(least-state.Drift(least)), late.Add(most+state.Drift(most))
+	}
+	uncertainty := c.ClockUncertainty()
+	at := state.Moment{Early: state.Micros(early.Add(-uncertainty)), Now: state.Micros(early), Late: state.Micros(late.Add(uncertainty))}
+	if c.Can.Witness != nil {
+		at.Died = c.Can.Witness.Ended
+	}
+	return at
+}
+
+// Now returns the store's clock.
+func (c *Client) Now(ctx context.Context) (time.Time, error) {
+	v, err := c.Load(ctx, KeyName("now"))
+	if err != nil {
+		return time.Time{}, c.Explain("read the clock", err)
+	}
+	return c.Moment(v).Now, nil
+}
+
+// MaxLoad is how many documents are asked for at once.
+const MaxLoad = 256
+
+// Load reads documents, within the caller's deadline. The view has the store's clock as it was with the first one.
+func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) {
+	if err := c.Ready(ctx); err != nil {
+		return v, err
+	}
+	v.sent = boottime.Now()
+	for first := 0; first < len(names); first += MaxLoad {
+		items, now, err := c.Raw.Load(ctx, names[first:min(first+MaxLoad, len(names))]...)
+		if err != nil {
+			return v, err
+		}
+		if first == 0 {
+			v.Now, v.received = now, boottime.Now()
+		}
+		v.Items = append(v.Items, items...)
+	}
+	return v, nil
+}
+
+// Read loads a key's document, with a run id what may have been archived about it, and any extra documents.
+//
+// The order matters. A mark is archived before it leaves the key's document, and a store reads the first name first. So if
+// the document lacks the mark, the archive that is read after it has the mark. The other way round, both could lack it.
+//
+// Which archives can have the mark depends on the store's clock and the key's retention, and both come with the answer.
+// Read guesses them from the host's, which saves an exchange. If the guess missed a name, it loads everything again.
+func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (View, error) {
+	var archives []string
+	if runID != "" { // a guess
+		now := time.Now().Add(time.Duration(c.skew.Load()))
+		archives = ArchiveNames(key, runID, c.Retention.DoneAge, state.Moment{Early: now, Late: now})
+	}
+
+	for {
+		v, err := c.Load(ctx, slices.Concat([]string{KeyName(key)}, archives, extra)...)
+		if err != nil {
+			return v, err
+		}
+
+		v.Items, v.Extra = v.Items[:1+len(archives)], v.Items[1+len(archives):]
+		if runID == "" {
+			return v, nil
+		}
+
+		c.skew.Store(int64(time.Until(v.Now)))
+		needed := ArchiveNames(key, runID, max(c.Retention.DoneAge, doneAgeOf(v.Items[0].Data)), c.Moment(v))
+		missing := slices.DeleteFunc(needed, func(name string) bool { return slices.Contains(archives, name) })
+		if len(missing) == 0 {
+			return v, nil
+		}
+		archives = append(archives, missing...)
+	}
+}
+
+// doneAgeOf returns the DoneAge of a document. One that cannot be read is reported by Decode.
+func doneAgeOf(data []byte) time.Duration {
+	d, err := state.Decode("", data)
+	if err != nil {
+		return 0
+	}
+	return d.DoneAge
+}
+
+// Decode reads a key's document, and adds what was archived about the run id.
+func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Document, error) {
+	d, err := state.Decode(key, v.Items[0].Data)
+	if err != nil || runID == "" {
+		return d, err
+	}
+
+	k := d.AdoptRetention(c.Settings, at)
+	if _, known := d.Runs[runID]; known || !d.Archived {
+		return d, nil
+	}
+
+	for _, it := range v.Items[1:] {
+		if mark, found := ArchivedMark(it, runID); found && d.Retains(mark, k, at) {
+			d.RestoreMark(runID, mark)
+		}
+	}
+	return d, nil
+}
+
+// ArchivedMark returns what one of the documents of ArchiveNames says about the run id.
+func ArchivedMark(it backends.Item, id string) (mark state.Mark, found bool) {
+	if it.Version == "" {
+		return mark, false
+	}
+
+	if tick, ok := state.TickOf(id); ok && Ticks.Has(it.Name) {
+		return state.ParseTicks(it.Data).Mark(tick)
+	}
+
+	err := state.UnmarshalPreserving(string(it.Data), &mark)
+	return mark, err == nil
+}

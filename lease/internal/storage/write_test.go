@@ -1,0 +1,32 @@
+package storage_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+)
+
+// immutable is a store that answers each write as if another had won.
+type immutable struct{ backends.Store }
+
+func (s immutable) Swap(ctx context.Context, name, _ string, _ []byte) (backends.Item, time.Time, error) {
+	return backends.Conflict(ctx, s, name)
+}
+
+func TestAConflictWithoutAChangeIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
+		defer cancel()
+
+		_, err := host(immutable{memory.New(nil)}).Acquire(ctx, Request(""))
+		if !strings.Contains(Said(err), "refuses to write") {
+			t.Error(err)
+		}
+	})
+}

@@ -1,0 +1,295 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// host connects one host to a store.
+func host(s backends.Store) *backend { return New(s, backends.Options{}).(*backend) }
+
+// counted counts the exchanges with a store.
+type counted struct {
+	*memory.Store
+	n, syncs atomic.Int32
+}
+
+func (c *counted) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	c.n.Add(1)
+	return c.Store.Load(ctx, names...)
+}
+
+func (c *counted) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	c.n.Add(1)
+	return c.Store.Swap(ctx, name, version, data)
+}
+
+func (c *counted) List(ctx context.Context, prefix string) ([]string, error) {
+	c.n.Add(1)
+	return c.Store.List(ctx, prefix)
+}
+
+func (c *counted) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	c.n.Add(1)
+	return c.Store.ListFrom(ctx, prefix, after, limit)
+}
+
+func (c *counted) Sync(context.Context) error { c.syncs.Add(1); return nil }
+
+// Each exchange is a round trip, so an added one has to be on purpose. Only a done-mark waits for the disk.
+func TestExchanges(t *testing.T) {
+	s := &counted{Store: memory.New(nil)}
+	took := func(what string, exchanges, syncs int32) {
+		t.Helper()
+		if n, synced := s.n.Swap(0), s.syncs.Swap(0); n != exchanges || synced != syncs {
+			t.Errorf("%s took %d exchanges and %d syncs, want %d and %d", what, n, synced, exchanges, syncs)
+		}
+	}
+	l := Acquired(t, host(s), Request(""))
+	took("acquire", 2, 0)
+	Must(t, l.Renew(t.Context(), time.Minute))
+	took("renew", 1, 0)
+	wantHeld(t, s)
+	took("skip", 1, 0)
+	Must(t, l.Release(t.Context(), Success))
+	took("release", 1, 0)
+	Ran(t, host(s), Request("tick"), backends.End{Outcome: backends.Failed})
+	took("a failure with a run id", 3, 0)
+	Ran(t, host(s), Request("tick"), Success)
+	took("a success with a run id", 3, 1)
+}
+
+// wantHeld checks that another host is refused, for the rest of the TTL.
+func wantHeld(t *testing.T, s backends.Store) {
+	t.Helper()
+	_, err := host(s).Acquire(t.Context(), Request(""))
+	if held, ok := errors.AsType[*backends.HeldError](err); !ok || held.Left <= 0 || held.Left > time.Minute {
+		t.Errorf("another host got %+v", err)
+	}
+}
+
+// No host's clock decides. And setting the server's clock forward must not end a lease that was renewed a moment ago.
+func TestWrongClocks(t *testing.T) {
+	for _, off := range []time.Duration{-9 * time.Hour, 0, 9 * time.Hour} {
+		s := memory.New(func() time.Time { return time.Now().Add(off) })
+		l := Acquired(t, host(s), Request(""))
+		wantHeld(t, s)
+		off += 35 * time.Second
+		Must(t, l.Renew(t.Context(), time.Minute))
+		off += 35 * time.Second
+		wantHeld(t, s)
+	}
+}
+
+// A release must wake one waiting run, and the one that has waited longest.
+func TestWaitingRunsStandInLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		l := Acquired(t, host(s), Request(""))
+		const waiting = 50
+		woken := make(chan int, waiting)
+		leases := make(chan backends.Lease, waiting)
+		for i := range waiting {
+			b, r := host(s), Request("")
+			go func() {
+				for b.Wait(t.Context(), r) == nil {
+					woken <- i
+					if l, err := b.Acquire(t.Context(), r); err == nil {
+						leases <- l
+						return
+					}
+				}
+			}()
+			time.Sleep(10 * time.Millisecond)
+		}
+		states, err := host(s).Status(t.Context(), "k")
+		if err != nil || *states[0].Waiters != waiting {
+			t.Errorf("%v waiters, %v", states[0].Waiters, err)
+		}
+		for i := range waiting {
+			time.Sleep(time.Second)
+			Must(t, l.Release(t.Context(), Success))
+			l = <-leases
+			if synctest.Wait(); len(woken) != 1 {
+				t.Errorf("%d runs were woken for release %d", len(woken), i)
+			}
+			if who := <-woken; who != i {
+				t.Errorf("run %d was woken instead of %d", who, i)
+			}
+		}
+	})
+}
+
+func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
+	b := host(remote{memory.New(nil)})
+	r := Request("")
+	Acquired(t, b, r)
+	r.TTL = 4 * time.Second
+	var usage *backends.UsageError
+	if _, err := b.Acquire(t.Context(), r); !errors.As(err, &usage) {
+		t.Errorf("a TTL of 4s is answered by %v", err)
+	}
+}
+
+// distant is a store whose answers take long.
+type distant struct{ backends.Store }
+
+func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	defer time.Sleep(150 * time.Millisecond)
+	return s.Store.Load(ctx, names...)
+}
+
+// What was done is not done again, and then told as nothing to do.
+func TestASlowAnswerIsNoClockThatWasSet(t *testing.T) {
+	b := host(distant{memory.New(nil)})
+	Acquired(t, b, Request(""))
+	if broken, err := b.Break(t.Context(), "k", 0, "ann"); err != nil || len(broken) != 1 {
+		t.Errorf("unlock: %+v, %v", broken, err)
+	}
+}
+
+// No key is taken for another, whatever a store makes of names.
+func TestOddKeys(t *testing.T) {
+	keys := []string{"\x01", " job", "'", "-rf", "..", "/a", "0", "Job", "a\nb", "a b", "a%2Fb", "a/b", "jo\u0308b", "job", "job ", "j\u00f6b", "{a}{b}", strings.Repeat("k", 255)}
+	slices.Sort(keys)
+	b := host(memory.New(nil))
+	for _, key := range keys {
+		r := Request("run")
+		r.Key = key
+		Ran(t, b, r, Success)
+		WantHistory(t, b, backends.Query{Key: key}, 1)
+	}
+	states, err := b.Status(t.Context())
+	if !slices.EqualFunc(states, keys, func(s backends.State, key string) bool { return s.Key == key }) {
+		t.Errorf("%+v, %v", states, err)
+	}
+	for _, key := range []string{"", "a\x00b", "\xff", strings.Repeat("k", 256)} {
+		if b.Pause(t.Context(), key, backends.Pause{}) == nil || b.Record(t.Context(), backends.Record{Key: key}) == nil {
+			t.Errorf("%.9q is a key", key)
+		}
+	}
+}
+
+// What is not known is never reported as a refusal or a loss.
+func TestUnknownAnswers(t *testing.T) {
+	s := memory.New(nil)
+	b, closed := host(s), host(s)
+	l := Acquired(t, b, Request(""))
+	Must(t, closed.Close())
+	foreign, _, err := s.Swap(t.Context(), storage.KeyName("foreign"), "", []byte("not ours"))
+	Must(t, err)
+	r := Request("")
+	r.Key = "foreign"
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	for what, f := range map[string]func() error{
+		"somebody's document": func() error { _, err := b.Acquire(t.Context(), r); return err },
+		"a closed backend":    func() error { _, err := closed.Acquire(t.Context(), Request("")); return err },
+		"Acquire":             func() error { _, err := b.Acquire(ended, Request("")); return err },
+		"Renew":               func() error { return l.Renew(ended, time.Minute) },
+		"Release":             func() error { return l.Release(ended, backends.End{Outcome: backends.Failed}) },
+		"Abandon":             func() error { return b.Abandon(ended, backends.Request{Key: "k", Owner: l.(*held).slot.Owner}) },
+		"Attach":              func() error { _, err := b.Attach(ended, "k", l.Grant().Token); return err },
+		"Status":              func() error { _, err := b.Status(ended); return err },
+		"History":             func() error { _, err := b.History(ended, backends.Query{}); return err },
+		"Break":               func() error { _, err := b.Break(ended, "k", 0, "ann"); return err },
+		"Pause":               func() error { return b.Pause(ended, "k", backends.Pause{}) },
+		"Resume":              func() error { return b.Resume(ended, "k") },
+		"Now":                 func() error { _, err := b.Now(ended); return err },
+	} {
+		if err := f(); err == nil || state.IsDefinite(err) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	if items, _, _ := s.Load(t.Context(), foreign.Name); string(items[0].Data) != "not ours" {
+		t.Errorf("somebody's document is now %s", items[0].Data)
+	}
+}
+
+// remote is a store with a round trip of 20 ms, whose clock has only whole seconds.
+type remote struct{ backends.Store }
+
+func (s remote) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	time.Sleep(10 * time.Millisecond)
+	defer time.Sleep(10 * time.Millisecond)
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func (remote) Blur() time.Duration { return time.Second }
+
+// All slots are in one document, so their renewals compete.
+func TestFiftyHoldersRenewTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := remote{memory.New(nil)}
+		var all sync.WaitGroup
+		start := make(chan struct{})
+		for range 50 {
+			r := Request("")
+			r.Slots = 50
+			l := Acquired(t, host(s), r)
+			all.Go(func() {
+				<-start
+				ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
+				defer cancel()
+				if err := l.Renew(ctx, time.Minute); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		close(start)
+		all.Wait()
+	})
+}
+
+// mute is a store on a connection that a firewall has dropped.
+type mute struct{ backends.Store }
+
+func (mute) Load(ctx context.Context, _ ...string) ([]backends.Item, time.Time, error) {
+	<-ctx.Done()
+	return nil, time.Time{}, ctx.Err()
+}
+
+func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		began := time.Now()
+		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).Wait(ctx, Request(""))
+		if err == nil || time.Since(began) != time.Second {
+			t.Errorf("Wait = %v after %v", err, time.Since(began))
+		}
+	})
+}
+
+// TERM must not break the connection that is needed to give the lease back, nor cause requests if nothing was taken.
+func TestInterruptedRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &counted{Store: memory.New(nil)}
+		b, r := host(remote{s}), Request("")
+		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 0 {
+			t.Errorf("giving back nothing took %d exchanges: %v", s.n.Load(), err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(5*time.Millisecond, cancel)
+		if _, err := b.Acquire(ctx, r); err != nil {
+			t.Errorf("the write was cut off: %v", err)
+		}
+		s.n.Store(0)
+		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 1 {
+			t.Errorf("giving back took %d exchanges: %v", s.n.Load(), err)
+		}
+	})
+}

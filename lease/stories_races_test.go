@@ -1,0 +1,86 @@
+package lease
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+)
+
+// lateNews is a store that reports a change only when it is told to, with the document as it is by then.
+type lateNews struct {
+	*memory.Store
+	deliver chan struct{}
+}
+
+func (s lateNews) Next(ctx context.Context, name, _ string) (backends.Item, error) {
+	select {
+	case <-s.deliver:
+	case <-ctx.Done():
+		return backends.Item{}, ctx.Err()
+	}
+
+	items, _, err := s.Load(ctx, name)
+	if err != nil {
+		return backends.Item{}, err
+	}
+	return items[0], nil
+}
+
+func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// A run waits for the key.
+		s := lateNews{Store: memory.New(nil), deliver: make(chan struct{})}
+		holder := Acquired(t, host(s), Request(""))
+		b, r := host(s), Request("r")
+		woken := make(chan error)
+		go func() { woken <- b.Wait(t.Context(), r) }()
+		synctest.Wait()
+
+		// Its run id succeeds elsewhere, and so many others after it that the mark is archived.
+		succeeded := func(id string) {
+			Must(t, host(s).Record(t.Context(), backends.Record{Key: "k", RunID: id, Outcome: backends.Succeeded}))
+		}
+		succeeded("r")
+		for i := range 30 {
+			succeeded(fmt.Sprint(i))
+		}
+
+		// The first that the waiter hears of all this is a document in which the key is free, and its run id unknown.
+		Must(t, holder.Release(t.Context(), Success))
+		s.deliver <- struct{}{}
+		Must(t, <-woken)
+
+		if _, err := b.Acquire(t.Context(), r); Said(err) != "done" {
+			t.Errorf("the run has succeeded, and is not refused as done: %v", err)
+		}
+	})
+}
+
+func TestACachedDocumentRefusesNothing(t *testing.T) {
+	s := memory.New(nil)
+	shared := func() backends.Request {
+		r := Request("")
+		r.Slots, r.Loose = 2, true
+		return r
+	}
+
+	// A process takes one slot, and caches the document.
+	b := host(s)
+	Acquired(t, b, shared())
+
+	// A script takes the other, and hands its token to that process.
+	token := Acquired(t, host(s), shared()).Grant().Token
+	handed, err := b.Attach(t.Context(), "k", token)
+	Must(t, err)
+
+	// The cached document does not have that lease, but the store's does.
+	if err := handed.Renew(t.Context(), time.Minute); err != nil {
+		t.Errorf("a live lease cannot be renewed: %v", err)
+	}
+}

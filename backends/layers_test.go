@@ -135,7 +135,7 @@ func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
 
 // A rule gets the time as an argument, and can do nothing but return a result.
 func TestTheRulesArePure(t *testing.T) {
-	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime)(/.*)?"$`)
+	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime|.*/jitter)(/.*)?"$`)
 	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|backends\.(Sleep|Each|NewOwner))$`)
 
 	for name, file := range sourceOf(t, module+"/lease/internal/state") {

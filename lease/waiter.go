@@ -6,7 +6,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +42,9 @@ type waiter struct {
 	owner  string
 	pace   pace
 	served atomic.Bool
-	left   sync.Once
+
+	leaving atomic.Bool
+	left    chan struct{} // closed when the place is gone
 
 	place state.Place // as last written
 	ahead []string    // as last listed, the nearest first
@@ -103,7 +104,7 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	ticket := d.NextTicket(r.Owner, newest, at)
 
 	w := &waiter{name: storage.Places.Folder(r.Key) + ticket, owner: r.Owner, pace: paceOf(q.store), ahead: ahead,
-		seen: at.Now, moved: time.Now()}
+		seen: at.Now, moved: time.Now(), left: make(chan struct{})}
 	w.place = state.Place{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Replace: r.Replace, Since: at.Now, Ticket: ticket}
 
@@ -204,20 +205,25 @@ func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	}
 }
 
+// leave removes the place once. A second caller waits for the first, on a channel: simulated time stops at a mutex.
 func (q *queue) leave(ctx context.Context, w *waiter) {
-	w.left.Do(func() {
-		ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Leave)
-		defer cancel()
-		if err := q.store.Raw.Delete(ctx, w.name); err != nil {
-			_ = q.store.Raw.Delete(ctx, w.name) // ending the wait may have broken the connection
-		}
+	if w.leaving.Swap(true) {
+		<-w.left
+		return
+	}
+	defer close(w.left)
 
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		if q.waiters[w.owner] == w {
-			delete(q.waiters, w.owner)
-		}
-	})
+	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Leave)
+	defer cancel()
+	if err := q.store.Raw.Delete(ctx, w.name); err != nil {
+		_ = q.store.Raw.Delete(ctx, w.name) // ending the wait may have broken the connection
+	}
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiters[w.owner] == w {
+		delete(q.waiters, w.owner)
+	}
 }
 
 // leaveAll removes the places of all waiters, within one timeout.

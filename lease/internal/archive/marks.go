@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -68,7 +70,8 @@ func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks 
 		byName[name] = append(byName[name], tick)
 	}
 
-	for name, ticks := range byName {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		ticks := byName[name]
 		err := store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
 			lines := state.ParseTicks(it.Data)
 			for _, tick := range ticks {

@@ -3,12 +3,12 @@ package cleanup
 import (
 	"bytes"
 	"context"
-	"math/rand/v2"
 	"path"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -29,7 +29,7 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 		return err
 	}
 
-	if rand.N(packSize) == 0 && !d.Gone() {
+	if jitter.N(packSize) == 0 && !d.Gone() {
 		s := c.sweeper(d, c.store.Moment(v))
 		s.settle = time.Minute // or a crowd would pack the same ones many times
 		_ = s.sweep(ctx, refusalFolder)

@@ -3,12 +3,12 @@ package cleanup
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/jitter"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -87,7 +87,7 @@ func (s *sweeper) shorten(ctx context.Context, it backends.Item, data []byte) er
 // delete deletes documents whose names are never used again.
 func (s *sweeper) delete(ctx context.Context, names []string) error {
 	if len(names) > s.limit { // other runs may be cleaning too
-		from := rand.N(len(names) - s.limit + 1)
+		from := jitter.N(len(names) - s.limit + 1)
 		names = names[from : from+s.limit]
 	}
 

@@ -163,7 +163,9 @@ func (d *Document) Scheduled() bool {
 
 // newestMarks returns the run ids, the one that changed last first.
 func (d *Document) newestMarks() []string {
-	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int { return cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev) })
+	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int {
+		return cmp.Or(cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev), cmp.Compare(b, a))
+	})
 }
 
 const (

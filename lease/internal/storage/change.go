@@ -3,11 +3,11 @@ package storage
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/jitter"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
@@ -62,7 +62,7 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 		default:
 			return answer
 		}
-		if try > 1 && !backends.Sleep(ctx, rand.N(time.Millisecond<<min(try, 6))) {
+		if try > 1 && !backends.Sleep(ctx, jitter.N(time.Millisecond<<min(try, 6))) {
 			return ctx.Err()
 		}
 	}

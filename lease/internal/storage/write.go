@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/jitter"
 )
 
 var errNoWrites = &backends.Error{
@@ -109,7 +109,7 @@ func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 
 // DeleteSome limits how much cleaning a single run does. It picks at random, because other runs may be cleaning too.
 func (c *Client) DeleteSome(ctx context.Context, names []string) {
-	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	jitter.Shuffle(names)
 	if names = names[:min(len(names), MaxDelete)]; len(names) > 0 {
 		_ = c.Raw.Delete(ctx, names...) // the next one tries again
 	}

@@ -72,6 +72,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
 		case r.Standby > 0 && o.conclusive() && !triedBetween(o, r, rivals):
+			limits = append(limits, w.pruned(span{o.life.from, r.grantedAt}))
 			w.violateUnless(limits, DoneOnce, "the standby %s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
 	}

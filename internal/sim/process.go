@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/fnv"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -41,15 +40,19 @@ type process struct {
 
 // newProcess draws from a generator of its own. So its luck stays the same when other steps are taken out of the plan.
 func (w *world) newProcess(kind, host string, mishap Mishap) *process {
-	stream := fnv.New64a()
-	fmt.Fprint(stream, now(), host)
+	var stream uint64
+	for _, p := range w.processes {
+		if p.life.from == now() {
+			stream++
+		}
+	}
 
 	p := &process{
 		w:          w,
 		name:       fmt.Sprintf("%s%d", kind, len(w.processes)+1),
 		host:       cmp.Or(host, "a"),
 		mishap:     mishap,
-		random:     rand.New(rand.NewPCG(w.plan.Seed, stream.Sum64())),
+		random:     rand.New(rand.NewPCG(w.plan.Seed, uint64(now())+stream)),
 		onTerm:     func() {},
 		onDeath:    func() {},
 		life:       span{now(), never},

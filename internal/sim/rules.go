@@ -34,13 +34,14 @@ func (w *world) violate(rule Rule, format string, args ...any) {
 // limit is an exception that the manual states. "" is none.
 type limit string
 
-// The first three are under Limits in docs/design.md, and so is unlock. docs/operating.md has forget and the retention.
+// The first three are under Limits in docs/design.md, and so is unlock. docs/operating.md has the others.
 const (
 	frozenHost limit = "a frozen host"
 	clockJump  limit = "the store's clock jumps forward"
 	dataLoss   limit = "data loss"
 	unlocked   limit = "lockrun unlock"
 	forgotten  limit = "lockrun forget"
+	idleKey    limit = "lockrun prune --idle"
 	retention  limit = "the retention is over"
 )
 
@@ -92,6 +93,13 @@ func (w *world) forgot(key, runID string, during span) limit {
 	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Forget && c.Key == key && (c.RunID == "" || c.RunID == runID) && c.effect().meets(during)
 	}), forgotten)
+}
+
+// pruned applies if a key without a done-mark may have been removed as idle during that time.
+func (w *world) pruned(during span) limit {
+	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
+		return c.Verb == Prune && c.For > 0 && c.effect().meets(during)
+	}), idleKey)
 }
 
 // leaseLimits are the reasons why a run's lease may have ended before until without its knowing.

@@ -198,6 +198,9 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 // The notification brings only the key's document, and the write that follows only proves that this is current. If the key
 // has archived marks, the waiter's run id may be done although the document does not say so. Then the waiter has to look
 // again, and read the archives after the document.
+//
+// Nor does it bring the store's clock. If that was set back, a lease that has just been renewed would seem to have run out.
+// So only a new reading may find a lease expired.
 func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
 	v.Items, v.Stale = []backends.Item{next}, true
@@ -205,6 +208,11 @@ func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 
 	d, err := q.store.Decode(r.Key, r.RunID, v, at)
 	if err != nil || r.RunID != "" && d.Archived || d.RefusalInQueue(r, o.w.ownPlace(), at) != nil {
+		return false
+	}
+
+	expired := func(l *state.Slot) bool { return !l.Released && !l.Live(at) }
+	if d.FindSlot(expired) != nil {
 		return false
 	}
 

@@ -18,12 +18,17 @@ import (
 // After the date come the revision and the time of the line's newest mark, the seconds from one position to the next,
 // and the positions from midnight on. A capital letter is a tick that is done, a small one a tick that is not, and a dot
 // no tick. B or b stands for one attempt, C for two, and so on. A number repeats what follows it.
+//
+// A day on which a tick has failed for good has a second line, with failedSuffix after the date. Its letters stand for the
+// attempt that no standby may repeat. Older releases keep that line, and never look at it.
 
 const (
 	daySeconds = 24 * 60 * 60
 	TicksSpan  = 100 * daySeconds
 	TicksBytes = 200 << 10 // every store takes a document of this size
 	noTick     = '.'
+
+	failedSuffix = "-failed"
 )
 
 // TickOf returns the time that a run id names, if it is written like a tick.
@@ -56,29 +61,51 @@ func (lines TickLines) Encode() []byte {
 
 // Mark returns what the ranges say about a tick.
 func (lines TickLines) Mark(tick time.Time) (mark Mark, found bool) {
-	day := parseDay(lines[tick.Format(time.DateOnly)])
-	return day.mark(tick)
+	date := tick.Format(time.DateOnly)
+	day := parseDay(lines[date])
+	mark, found = day.mark(tick)
+
+	if failures, some := lines[date+failedSuffix]; some && found {
+		day = parseDay(failures)
+		failed, _ := day.mark(tick)
+		mark.Failed = failed.Attempts
+	}
+	return mark, found
 }
 
 // Add merges the mark of a tick into its day. A day from before the key was forgotten begins anew, or the new revision
 // would bring its other ticks back.
 func (lines TickLines) Add(tick time.Time, mark Mark, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
-	day := parseDay(lines[date])
-	if forgot.covers(day.newest) {
-		day = parseDay("")
+	for _, name := range []string{date, date + failedSuffix} {
+		if forgot.covers(parseDay(lines[name]).newest) {
+			delete(lines, name)
+		}
 	}
 
+	lines.add(date, tick, mark)
+	if mark.Done.IsZero() && mark.Failed > 0 {
+		mark.Attempts = mark.Failed
+		lines.add(date+failedSuffix, tick, mark)
+	}
+}
+
+func (lines TickLines) add(name string, tick time.Time, mark Mark) {
+	day := parseDay(lines[name])
 	day.add(tick, mark)
-	lines[date] = day.encode()
+	lines[name] = day.encode()
 }
 
 // Erase takes a tick out of its day.
 func (lines TickLines) Erase(tick time.Time) {
 	date := tick.Format(time.DateOnly)
-	day := parseDay(lines[date])
-	*day.position(tick) = noTick
-	lines[date] = day.encode()
+	for _, name := range []string{date, date + failedSuffix} {
+		if text, found := lines[name]; found {
+			day := parseDay(text)
+			*day.position(tick) = noTick
+			lines[name] = day.encode()
+		}
+	}
 }
 
 // Retain removes the days whose newest mark is not to be retained.

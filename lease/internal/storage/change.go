@@ -92,13 +92,22 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.Write(ctx, KeyName(key), v.Items[0].Version, d.Encode(at))
 	c.updateCache(d, is, err == nil)
 
-	if err == nil && v.Items[0].Version == "" && len(d.Slots) > 0 && state.CreationTooSlow(at.Now, is.Now) {
+	// Only taking and renewing may be repeated. Anything else would find its own work done, and say that there was none.
+	if err != nil || !c.hasLeaseIn(d) {
+		return is, err
+	}
+
+	if v.Items[0].Version == "" && state.CreationTooSlow(at.Now, is.Now) {
 		return is, backends.ErrConflict // the lease needs a newer token
 	}
-	if err == nil && is.Now.After(at.Late.Add(is.received-began+100*time.Millisecond)) {
+	if c.Moment(is).Early.After(at.Late.Add(is.received - began + 100*time.Millisecond)) {
 		return is, backends.ErrConflict // somebody set the server's clock, and the lease ends too early by the new time
 	}
-	return is, err
+	return is, nil
+}
+
+func (c *Client) hasLeaseIn(d *state.Document) bool {
+	return c.Owns != nil && d.FindSlot(func(l *state.Slot) bool { return !l.Released && c.Owns(l.Owner) }) != nil
 }
 
 // updateCache keeps a document that was written for the next change, as long as this process has a lease in it.
@@ -107,8 +116,7 @@ func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	defer c.mu.Unlock()
 
 	delete(c.cache, d.Key)
-	own := func(l *state.Slot) bool { return !l.Released && c.Owns(l.Owner) }
-	if written && c.Owns != nil && d.FindSlot(own) != nil {
+	if written && c.hasLeaseIn(d) {
 		v.Stale = true
 		c.cache[d.Key] = v
 	}

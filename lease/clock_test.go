@@ -1,0 +1,33 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+)
+
+func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
+	now := time.Now()
+	store := memory.New(func() time.Time {
+		now = now.Add(500 * time.Millisecond) // far more than a request takes
+		return now
+	})
+
+	steady := New(memory.New(nil), backends.Options{})
+	r := backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Hour, Slots: 1}
+	if _, err := steady.Acquire(t.Context(), r); err != nil {
+		t.Fatal(err)
+	}
+
+	held, _, _ := steady.(*backend).store.Raw.Load(t.Context(), KeyName("k"))
+	if _, _, err := store.Swap(t.Context(), KeyName("k"), "", held[0].Data); err != nil {
+		t.Fatal(err)
+	}
+
+	broken, err := New(store, backends.Options{}).Break(t.Context(), "k", 0, "by ann")
+	if err != nil || len(broken) != 1 {
+		t.Errorf("got %v, %v; want the lease that was broken", broken, err)
+	}
+}

@@ -47,6 +47,8 @@ TESTFLAGS ?=
 TORTUREFLAGS ?=
 # Extra flags for the measurements: make bench BENCHFLAGS='-only start,memory'
 BENCHFLAGS ?=
+# Extra flags for the simulator: make simulate SIMFLAGS='-first 10000 -test.v'
+SIMFLAGS ?=
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore.
@@ -55,7 +57,7 @@ TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null 
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race purego cross bench dist package-test torture mutants clean help
+.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race seeds simulate purego cross bench dist package-test torture mutants clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -76,7 +78,7 @@ check: fmt vet staticcheck ## the inner loop: the quick tests that need nothing 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 	$(TEST) -race -count=1 $(TESTFLAGS) ./backends/$*/...
 
-test: needs lint race purego cross ## everything that has to pass
+test: needs lint race seeds purego cross ## everything that has to pass
 
 lint: fmt vet staticcheck tidy actionlint ## what needs no test run
 
@@ -124,6 +126,16 @@ SAME_CC := $(if $(BUILD_CC),-exec "env 'CC=$(BUILD_CC)'")
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
 	$(TEST) -race -count=1 -vet=off -p 3 $(SAME_CC) $(TESTFLAGS) ./testscripts ./...
+
+# The simulator is fastest on one processor, and ten times slower with the race detector.
+seeds: # the simulator's fixed seeds
+	GOMAXPROCS=1 $(TEST) -count=1 -vet=off $(TESTFLAGS) ./internal/sim -run TestFixedSeeds -fixed 1500
+
+SEEDS ?= 10000
+simulate: ## play SEEDS seeds twice each, and print those that fail; SEED=7 prints one trace, and SHRINK=1 cuts it down
+	@dir=$$(mktemp -d); trap 'rm -r $$dir' EXIT; $(GO) test -vet=off -c -o $$dir/sim ./internal/sim; \
+	GOMAXPROCS=1 $$dir/sim -test.run TestSimulate $(if $(SEED),-seed $(SEED) $(if $(SHRINK),-shrink),-seeds $(SEEDS)) $(SIMFLAGS) | \
+		sed -E 's/^(--- FAIL: [A-Za-z]+) .*/\1/'
 
 # The scripts in which lockrun is killed or frozen.
 GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_

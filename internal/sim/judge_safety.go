@@ -111,8 +111,7 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from &&
 			!slices.ContainsFunc(w.leaseLimits(r, r.job.ran.from), func(l limit) bool { return l != "" })
 		if o.granted() && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
-			clockAndData := limitIf(w.setBack() > 0 && w.lostData(o.life, r.grantedAt) != "", dataLoss)
-			w.violateUnless([]limit{clockAndData}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+			w.violateUnless([]limit{w.lostDataAndTime()}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
 }

@@ -98,6 +98,7 @@ func (w *world) judgeRecords(r *run, records []backends.Record) {
 		w.forgot(r.Key, "", span{r.life.from - w.tolerance(), never}),
 		w.pruned(span{r.life.from - w.tolerance(), never}),
 		w.lostData(r.life.longer(never), never),
+		w.lostDataAndTime(),
 		limitIf(w.plan.Keep > 0 || now()-r.life.from > backends.DefaultKeep.Age-time.Hour, retention),
 	}
 

@@ -69,6 +69,11 @@ func (w *world) lostData(made span, until time.Duration) limit {
 	}), dataLoss)
 }
 
+// lostDataAndTime applies if a token may have been given twice.
+func (w *world) lostDataAndTime() limit {
+	return limitIf(w.setBack() > 0 && w.lostData(span{0, never}, never) != "", dataLoss)
+}
+
 func (w *world) jumped(during span) limit {
 	return limitIf(slices.ContainsFunc(w.clockSteps, func(c ClockStep) bool { return c.By > 0 && during.has(c.At) }), clockJump)
 }

@@ -18,11 +18,11 @@
 package sim
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	mathrand "math/rand/v2"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -36,6 +36,7 @@ import (
 type Result struct {
 	Trace      string
 	Violations []Violation
+	Outcomes   []string       // of the plan's runs, in the order of their starts; "killed" if there is none
 	Reached    map[string]int // how often each rare case occurred, and each limit excused something
 }
 
@@ -59,6 +60,12 @@ func Play(t *testing.T, plan Plan) (result Result) {
 			w.log("judge", "%v", v)
 		}
 		result = Result{Trace: w.trace.String(), Violations: w.violations, Reached: w.reached}
+
+		for _, r := range w.runs {
+			if r.life.from < w.calmAt {
+				result.Outcomes = append(result.Outcomes, cmp.Or(string(r.outcome), "killed"))
+			}
+		}
 	})
 
 	return result
@@ -72,15 +79,6 @@ func (r Result) Breaks(rule Rule) bool {
 		}
 	}
 	return false
-}
-
-// Verdict has a line for each violation.
-func (r Result) Verdict() string {
-	var lines []string
-	for _, v := range r.Violations {
-		lines = append(lines, v.String())
-	}
-	return strings.Join(lines, "\n")
 }
 
 var simulateHost = sync.OnceFunc(func() {

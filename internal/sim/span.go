@@ -11,8 +11,10 @@ const never = 100 * 365 * 24 * time.Hour
 // span is a time from and including from, up to to.
 type span struct{ from, to time.Duration }
 
-func (s span) has(t time.Duration) bool    { return s.from <= t && t < s.to }
-func (s span) meets(o span) bool           { return s.from <= o.to && o.from <= s.to && s.from < never && o.from < never }
+func (s span) has(t time.Duration) bool { return s.from <= t && t < s.to }
+func (s span) meets(o span) bool {
+	return s.from <= o.to && o.from <= s.to && s.from < never && o.from < never
+}
 func (s span) longer(d time.Duration) span { return span{s.from, s.to + d} }
 
 func between(r *rand.Rand, least, most time.Duration) time.Duration {

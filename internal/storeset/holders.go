@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// holder is one run with its leases, in the order of the stores.
-type holder []lease
+// runLeases is one run with its leases, in the order of the stores.
+type runLeases []lease
 
 // lease is what one store has granted.
 type lease struct {
@@ -18,7 +18,7 @@ type lease struct {
 
 // holders returns the runs that hold a key in any store. With a token other than 0, it returns the run that has this
 // token in one of them.
-func (v *Visit) holders(ctx context.Context, key string, token int64) (all []holder) {
+func (v *Visit) holders(ctx context.Context, key string, token int64) (all []runLeases) {
 	v.Each(Leases, func(m *Member, b backends.Backend) error {
 		var states []backends.State
 		err := v.set.retry(ctx, func(ctx context.Context) (err error) {
@@ -27,18 +27,18 @@ func (v *Visit) holders(ctx context.Context, key string, token int64) (all []hol
 		})
 
 		for _, s := range states {
-			i := slices.IndexFunc(all, func(h holder) bool { return SameRun(h[0].State, s) })
+			i := slices.IndexFunc(all, func(h runLeases) bool { return SameRun(h[0].State, s) })
 			switch {
 			case i >= 0:
 				all[i] = append(all[i], lease{s, m})
 			case s.State == backends.Held:
-				all = append(all, holder{{s, m}})
+				all = append(all, runLeases{{s, m}})
 			}
 		}
 		return err
 	})
 
-	return slices.DeleteFunc(all, func(h holder) bool {
+	return slices.DeleteFunc(all, func(h runLeases) bool {
 		return token != 0 && !slices.ContainsFunc(h, func(l lease) bool { return l.Token == token })
 	})
 }

@@ -42,7 +42,7 @@ type Stopped struct {
 func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	v := s.Visit(Backend)
 
-	var asked []holder
+	var asked []runLeases
 	for _, h := range v.holders(ctx, r.Key, r.Token) {
 		h = slices.DeleteFunc(h, func(l lease) bool { return l.Ended })
 		if v.askToStop(ctx, h, r.Reason) {
@@ -73,7 +73,7 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 }
 
 // askToStop reports whether one of the stores has taken the request. The holder looks in all of them.
-func (v *Visit) askToStop(ctx context.Context, h holder, reason string) bool {
+func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) bool {
 	return slices.ContainsFunc(h, func(l lease) bool {
 		return v.Ask(l.member, func(b backends.Backend) error {
 			stopper, err := ability[backends.Stopper](b)
@@ -91,7 +91,7 @@ func (v *Visit) askToStop(ctx context.Context, h holder, reason string) bool {
 
 // awaitStop waits for a record of the job. That its lease is gone proves nothing: if the store has lost it, the job runs
 // on until its next heartbeat. Then it writes a record, so none is to be expected after one more TTL.
-func (s *Set) awaitStop(ctx, patience context.Context, h holder) Stopped {
+func (s *Set) awaitStop(ctx, patience context.Context, h runLeases) Stopped {
 	ttl := h[0].ExpiresAt.Sub(*h[0].RenewedAt)
 
 	var vanished time.Time
@@ -109,7 +109,7 @@ func (s *Set) awaitStop(ctx, patience context.Context, h holder) Stopped {
 }
 
 // fateOf believes the first store that knows something about the job.
-func (s *Set) fateOf(ctx context.Context, h holder) Stopped {
+func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 	job := Stopped{Job: h[0].State, Fate: Running}
 
 	for _, l := range h {

@@ -28,7 +28,7 @@ func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string
 
 // breakLeases returns the leases that it has ended. It goes in reverse order, so that whoever gets the first store's lease
 // finds the others free.
-func (v *Visit) breakLeases(ctx context.Context, h holder, reason string) (ended holder) {
+func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (ended runLeases) {
 	for _, l := range slices.Backward(h) {
 		v.Ask(l.member, func(b backends.Backend) error {
 			return v.set.request(ctx, func(ctx context.Context) error {
@@ -45,7 +45,7 @@ func (v *Visit) breakLeases(ctx context.Context, h holder, reason string) (ended
 }
 
 // recordUnlock tells the record store of a broken lease, since its holder may be gone.
-func (v *Visit) recordUnlock(ctx context.Context, ended holder, reason string) {
+func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string) {
 	l := ended[0]
 	if l.Ended || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {
 		return

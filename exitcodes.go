@@ -2,11 +2,11 @@ package main
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/verbs"
 )
 
 // lockrun's own exit codes. They follow sysexits.h, timeout(1) and the shell where possible. The command's code is passed on
@@ -43,10 +43,7 @@ var exitCodes = []config.ExitCode{
 }
 
 // codeNamed is the code that has this name.
-func codeNamed(name string) int {
-	i := slices.IndexFunc(exitCodes, func(e config.ExitCode) bool { return e.Name == name })
-	return exitCodes[i].Code
-}
+func codeNamed(name string) int { return config.CodeNamed(exitCodes, name) }
 
 // exitAs applies --exit-code to one of lockrun's own codes. Never call it with the command's.
 func exitAs(cfg *config.Config, code int) int {
@@ -81,6 +78,24 @@ func codeOf(err error) int {
 	default:
 		return codeUnavailable
 	}
+}
+
+// explainedCode returns the exit code of a command of package verbs, if there is nothing left to say about its end.
+func explainedCode(err error) (code int, explained bool) {
+	var sig verbs.Signalled
+	switch {
+	case err == nil:
+		return codeOK, true
+	case errors.As(err, &sig):
+		return 128 + int(sig), true
+	case errors.Is(err, verbs.No):
+		return codeNo, true
+	case errors.Is(err, verbs.Misused):
+		return codeUsage, true
+	case errors.Is(err, verbs.Unfinished):
+		return codeSkipped, true
+	}
+	return 0, false
 }
 
 // exitCode returns the code that lockrun exits with.

@@ -20,7 +20,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"log"
 	"os"
@@ -35,6 +34,7 @@ import (
 	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/observe"
 	"github.com/lockrun/lockrun/internal/ui"
+	"github.com/lockrun/lockrun/internal/verbs"
 )
 
 func main() {
@@ -76,31 +76,12 @@ type call struct {
 	open opener
 }
 
-// verbs are what lockrun can be asked to do.
-var verbs = map[string]func(*call) int{
-	"acquire":    doAcquire,
-	"check":      doCheck,
-	"completion": doCompletion,
-	"crontab":    doCrontab,
-	"doctor":     doDoctor,
-	"forget":     doForget,
-	"help":       doHelp,
-	"history":    doHistory,
-	"init":       doInit,
-	"logs":       doLogs,
-	"metrics":    doMetrics,
-	"migrate":    doMigrate,
-	"pause":      doPause,
-	"prune":      doPrune,
-	"release":    doRelease,
-	"renew":      doRenew,
-	"resume":     doResume,
-	"run":        doRun,
-	"serve":      doServe,
-	"status":     doStatus,
-	"stop":       doStop,
-	"unlock":     doUnlock,
-	"version":    doVersion,
+// leaseVerbs are the commands that take, renew or release a lease. Package verbs has the others.
+var leaseVerbs = map[string]func(*call) int{
+	"run":     doRun,
+	"acquire": doAcquire,
+	"renew":   doRenew,
+	"release": doRelease,
 }
 
 // dispatch carries out a command line, without the program's name, and returns the exit code.
@@ -112,7 +93,7 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	c.cfg, c.ui = cfg, newUI(cfg, std.Err)
 	switch {
 	case cfg.Help:
-		return c.print(manual().Verb(config.FindVerb(cfg.Verb)))
+		return c.delegate(verbs.Explain)
 	case len(problems) > 0:
 		return c.reject(problems)
 	}
@@ -125,7 +106,33 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 		}
 	}
 
-	return verbs[cfg.Verb](c)
+	if do, ok := leaseVerbs[cfg.Verb]; ok {
+		return do(c)
+	}
+	return c.delegate(verbs.ByName[cfg.Verb])
+}
+
+// delegate carries out a command of package verbs, and returns the exit code.
+func (c *call) delegate(do func(*verbs.Call) error) int {
+	err := do(&verbs.Call{
+		Cfg: c.cfg, In: c.io.In, Out: c.io.Out, Env: c.io.Env, UI: c.ui,
+		Manual: manual(), Stores: c.stores, Open: c.openOne,
+	})
+
+	if code, explained := explainedCode(err); explained {
+		return code
+	}
+	return c.failed(err)
+}
+
+// failed prints an error and returns its exit code.
+func (c *call) failed(err error) int {
+	if c.cfg.Key != "" {
+		c.ui.Err("%v (key %q)", err, c.cfg.Key)
+	} else {
+		c.ui.Err("%v", err)
+	}
+	return exitAs(c.cfg, codeOf(err))
 }
 
 func newUI(cfg *config.Config, f *os.File) *ui.Voice {
@@ -145,21 +152,6 @@ func (c *call) reject(problems []config.Problem) int {
 	return code
 }
 
-// print writes text to stdout, and returns the exit code.
-func (c *call) print(text string) int {
-	_, err := c.io.Out.WriteString(text)
-	return c.printed(err, codeOK)
-}
-
-// printed returns code, or 1 if writing to stdout has failed with err.
-func (c *call) printed(err error, code int) int {
-	if err != nil {
-		c.ui.Err("cannot write to stdout: %v", ui.Cause(err))
-		return codeNo
-	}
-	return code
-}
-
 // version is set by the linker in make and in releases.
 var version string
 
@@ -176,34 +168,4 @@ func moduleVersion(info *debug.BuildInfo) string {
 	return info.Main.Version
 }
 
-func doVersion(c *call) int {
-	return c.print(fmt.Sprintf("lockrun %s\n", buildVersion()))
-}
-
 func manual() help.Manual { return help.Manual{Version: buildVersion(), ExitCodes: exitCodes} }
-
-// doHelp prints the help for lockrun, or for one verb.
-func doHelp(c *call) int {
-	if len(c.cfg.Keys) == 0 {
-		return c.print(help.General)
-	}
-	topic := c.cfg.Keys[0]
-	if about := config.FindVerb(topic); about != nil {
-		return c.print(manual().Verb(about))
-	}
-	if topic == "man" {
-		return c.print(manual().Page())
-	}
-	c.ui.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
-	return codeUsage
-}
-
-// doCompletion prints the completion script for a shell.
-func doCompletion(c *call) int {
-	script := manual().Completion(c.cfg.Keys[0])
-	if script == "" {
-		c.ui.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.cfg.Keys[0]))
-		return codeUsage
-	}
-	return c.print(script)
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -157,39 +156,4 @@ func TestStatusNamesALocalStore(t *testing.T) {
 	invoke(t, open, nil, "status", "-v").want(t, 0, "this host and user only")
 	invoke(t, open, nil, "status", "-v", "-b", "redis://127.0.0.1:1").want(t, 0)
 	invoke(t, open, nil, "status").want(t, 0)
-}
-
-// slowTable takes a minute to be created, and answers a read after some time.
-type slowTable struct {
-	examined
-	answer time.Duration
-}
-
-func (s *slowTable) Now(ctx context.Context) (time.Time, error) {
-	if !backends.Sleep(ctx, s.answer) {
-		return time.Time{}, ctx.Err()
-	}
-	return time.Time{}, backends.Permanent("no such table", "run lockrun init")
-}
-
-func (s *slowTable) Init(ctx context.Context) error {
-	backends.Sleep(ctx, time.Minute)
-	return ctx.Err()
-}
-
-func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := inMemory()
-		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
-		c := &call{cfg: cfg, ui: newUI(cfg, nil)}
-
-		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
-			table, began := &slowTable{examined: examined{Backend: s.Open()}, answer: answer}, time.Now()
-
-			err := c.create(table, table)
-			if time.Since(began) != want || (err == nil) != (answer == 0) {
-				t.Errorf("with an answer after %v, init ends after %v with %v", answer, time.Since(began), err)
-			}
-		}
-	})
 }

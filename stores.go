@@ -88,37 +88,17 @@ func (c *call) stores() *storeset.Set {
 	return set
 }
 
-// openStores returns the stores for an operator's command, or the mistake in one of their URLs.
-func (c *call) openStores() (*storeset.Set, error) {
-	set, warn := c.stores(), c.warnOnce()
-	set.LeftOut = func(_ *storeset.Member, why error) { warn("this command leaves out a store: %v", why) }
-	set.Skipped = func(key string, why error) { warn("left out %q: %v", key, why) }
-
-	if err := set.Check(); err != nil {
-		_ = set.Close() // nothing was asked yet
-		return nil, err
-	}
-	return set, nil
-}
-
-// withStores opens the stores for do, and returns its exit code or that of its error.
-func (c *call) withStores(do func(context.Context, *storeset.Set) (int, error)) int {
-	set, err := c.openStores()
-	if err != nil {
-		return c.failed(err)
-	}
-	defer set.Close()
-
-	code, err := do(context.Background(), set)
-	if err != nil {
-		return c.failed(err)
-	}
-	return code
-}
-
 // openMember opens one store of the set.
 func (c *call) openMember(st config.Store, _ storeset.Role) (backends.Backend, error) {
 	return c.openOne(st)
+}
+
+// openOne opens one of the stores that the configuration names.
+func (c *call) openOne(st config.Store) (backends.Backend, error) {
+	cfg := *c.cfg
+	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{st}, nil, nil
+
+	return c.open(&cfg)
 }
 
 // openBackend opens the stores that cfg names. Verbs that do not touch a lease use only the first one.

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
+	"github.com/lockrun/lockrun/internal/verbs"
 )
 
 // A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
@@ -34,7 +35,7 @@ func (c *claim) refusalWarning(err error) string {
 	case errors.As(err, new(nestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", c.req.Key)
 	case isHeld && c.req.Replace && held.Unstoppable:
-		return "nothing ran: " + unstoppable(c.req.Key, held.Holder, held.Token)
+		return "nothing ran: " + verbs.Unstoppable(c.req.Key, held.Holder, held.Token)
 	case isHeld && c.req.Replace && c.cfg.Wait > 0 && !held.Final && !held.Paused:
 		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
 			"with --replace, wait longer or leave --wait out", c.req.Key, ui.Duration(c.cfg.Wait))

@@ -34,7 +34,7 @@ func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// Internal packages may speak of records and states, but they know no store.
+// Internal packages may speak of records and states, but they know no store. verbs has the command that migrates one.
 func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")
@@ -42,7 +42,7 @@ func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 			continue
 		}
 		for dep := range strings.SplitSeq(deps, ",") {
-			if dep == module || dep == module+"/lease" || strings.HasPrefix(dep, module+"/backends/") {
+			if dep == module || dep == module+"/lease" && name != module+"/internal/verbs" || strings.HasPrefix(dep, module+"/backends/") {
 				t.Errorf("%s depends on %s", name, dep)
 			}
 		}

@@ -2,6 +2,7 @@
 package config
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -99,6 +100,12 @@ type ExitCode struct {
 	Name string // as --exit-code takes it
 	Code int
 	Help string // when it is used
+}
+
+// CodeNamed returns the code that has this name, which must be among codes.
+func CodeNamed(codes []ExitCode, name string) int {
+	i := slices.IndexFunc(codes, func(e ExitCode) bool { return e.Name == name })
+	return codes[i].Code
 }
 
 // Problem is one thing that is wrong with an invocation.

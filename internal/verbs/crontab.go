@@ -1,6 +1,7 @@
-package main
+package verbs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -17,75 +18,75 @@ import (
 )
 
 // doCrontab prints a crontab with each job under a lock, or with --check what is wrong with it.
-func doCrontab(c *call) int {
-	text, err := c.readCrontab()
+func doCrontab(c *Call) error {
+	text, err := readCrontab(c)
 	if err != nil {
-		c.ui.Err("%v", err)
-		return codeUsage
+		c.UI.Err("%v", err)
+		return Misused
 	}
 
-	o, err := c.crontabOptions()
+	o, err := crontabOptions(c)
 	if err != nil {
-		c.ui.Err("%v", err)
-		return codeUsage
+		c.UI.Err("%v", err)
+		return Misused
 	}
 
-	if c.cfg.Check {
-		return c.checkCrontab(text, o)
+	if c.Cfg.Check {
+		return checkCrontab(c, text, o)
 	}
-	return c.wrapCrontab(text, o)
+	return wrapCrontab(c, text, o)
 }
 
-func (c *call) wrapCrontab(text string, o crontab.Options) int {
+func wrapCrontab(c *Call, text string, o crontab.Options) error {
 	wrapped, findings := crontab.Wrap(text, o)
 
-	code := codeOK
+	var verdict error
 	for _, f := range findings {
 		switch {
 		case f.Fatal:
-			c.ui.Err("line %d: %s", f.Line, f.Text)
-			code = codeUsage
+			c.UI.Err("line %d: %s", f.Line, f.Text)
+			verdict = Misused
 		case wrapped != "":
-			c.ui.Warn("line %d: %s", f.Line, f.Text)
+			c.UI.Warn("line %d: %s", f.Line, f.Text)
 		}
 	}
-	if code != codeOK {
-		return code
+	if verdict != nil {
+		return verdict
 	}
 
 	if wrapped == "" {
-		c.ui.Warn("the crontab is empty; installing it would remove all jobs")
+		c.UI.Warn("the crontab is empty; installing it would remove all jobs")
 	}
 	return c.print(wrapped)
 }
 
-func (c *call) checkCrontab(text string, o crontab.Options) int {
+func checkCrontab(c *Call, text string, o crontab.Options) error {
 	var report strings.Builder
 	for _, f := range crontab.Check(text, o) {
 		fmt.Fprintf(&report, "line %d: %s\n", f.Line, ui.OneLine(f.Text))
 	}
 
 	if report.Len() == 0 {
-		return codeOK
+		return nil
 	}
-	return max(c.print(report.String()), codeNo)
+	return cmp.Or(c.print(report.String()), error(No))
 }
 
 // readCrontab reads the file that is named, or stdin.
-func (c *call) readCrontab() (string, error) {
+func readCrontab(c *Call) (string, error) {
 	const limit = 16 << 20 // more than cron takes
 
-	in := c.io.In
-	if len(c.cfg.Keys) > 0 && c.cfg.Keys[0] != "-" {
-		file, err := os.Open(c.cfg.Keys[0])
+	in := c.In
+	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
+		file, err := os.Open(c.Cfg.Keys[0])
 		if err != nil {
-			return "", fmt.Errorf("cannot read the crontab %s: %w; check the path", c.cfg.Keys[0], ui.Cause(err))
+			return "", fmt.Errorf("cannot read the crontab %s: %w; check the path", c.Cfg.Keys[0], ui.Cause(err))
 		}
 		defer file.Close()
 		in = file
 	}
 
-	if len(c.cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
+	if len(c.Cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
 		return "", errors.New("no crontab given; name a file, or write crontab -l | lockrun crontab")
 	}
 
@@ -99,8 +100,8 @@ func (c *call) readCrontab() (string, error) {
 	return string(data), nil
 }
 
-func (c *call) crontabOptions() (crontab.Options, error) {
-	o := crontab.Options{System: c.cfg.System, Program: installedPath(), Flags: c.cfg.JobFlags, Prefix: c.cfg.Prefix}
+func crontabOptions(c *Call) (crontab.Options, error) {
+	o := crontab.Options{System: c.Cfg.System, Program: installedPath(), Flags: c.Cfg.JobFlags, Prefix: c.Cfg.Prefix}
 
 	if strings.ContainsAny(o.Prefix+strings.Join(o.Flags, ""), "\r\n") {
 		return o, errors.New("an option has a line break, which a crontab cannot hold; put it into the config file")
@@ -110,13 +111,13 @@ func (c *call) crontabOptions() (crontab.Options, error) {
 	}
 
 	// A misspelt URL would stop every job. Opening a store does not use the network.
-	for _, st := range c.cfg.Backends {
+	for _, st := range c.Cfg.Backends {
 		if !strings.Contains(st.URL, ":") {
 			continue
 		}
 
-		b, err := openStore(c.cfg, st)
-		if codeOf(err) == codeUsage {
+		b, err := c.Open(st)
+		if isUsage(err) {
 			return o, err
 		}
 		if err == nil {
@@ -128,8 +129,8 @@ func (c *call) crontabOptions() (crontab.Options, error) {
 	if err != nil {
 		return o, fmt.Errorf("crontab %w", err)
 	}
-	if system := schedule.SystemZone(); !c.cfg.Check && !schedule.SameZone(zone, system) {
-		c.ui.Warn("the schedules follow TZ=%s, but this host's zone is %s; unset TZ unless cron runs with it", zone, system)
+	if system := schedule.SystemZone(); !c.Cfg.Check && !schedule.SameZone(zone, system) {
+		c.UI.Warn("the schedules follow TZ=%s, but this host's zone is %s; unset TZ unless cron runs with it", zone, system)
 	}
 
 	o.Zone = zone

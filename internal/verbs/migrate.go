@@ -1,8 +1,9 @@
-package main
+package verbs
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -43,42 +44,41 @@ func migrationSteps(cfg *config.Config) (steps []migrationStep) {
 }
 
 // doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
-func doMigrate(c *call) int {
+func doMigrate(c *Call) error {
 	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
 	defer debug.SetGCPercent(debug.SetGCPercent(40))
 
-	steps := migrationSteps(c.cfg)
+	steps := migrationSteps(c.Cfg)
 	opened := map[config.Store]backends.Backend{}
 	for _, step := range steps {
 		st := *cmp.Or(step.from, &step.into)
-		b, err := openStore(c.cfg, st)
+		b, err := c.Open(st)
 		if err != nil {
-			return c.failed(err)
+			return err
 		}
 		defer b.Close()
 		opened[st] = b
 	}
 
-	code := codeOK
+	var left error
 	for _, step := range steps {
-		o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.cfg.Print}
+		o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
 		if step.from != nil {
 			o.From = opened[*step.from]
 		}
 
-		switch got := c.migrate(opened[step.into], o); got {
-		case codeOK:
-		case codeSkipped:
-			code = got
-		default:
-			return exitAs(c.cfg, got)
+		err := migrate(c, opened[step.into], o)
+		if errors.Is(err, Unfinished) {
+			left = err
+		} else if err != nil {
+			return err
 		}
 	}
-	return code // --exit-code skipped=0 is meant for jobs, and would hide that work is left
+	return left // --exit-code skipped=0 is meant for jobs, and would hide that work is left
 }
 
-// migrate carries out one step, says what came of it, and returns an exit code.
-func (c *call) migrate(into backends.Backend, o lease.MigrateOptions) int {
+// migrate carries out one step, and says what came of it.
+func migrate(c *Call, into backends.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {
 		subject += ", from " + o.From.Name()
@@ -88,28 +88,27 @@ func (c *call) migrate(into backends.Backend, o lease.MigrateOptions) int {
 	o.Progress = func(n lease.Migrated) {
 		if !o.DryRun && time.Since(shown) >= time.Second {
 			shown = time.Now()
-			c.ui.Notice("%s: %d of %d keys, %d records", subject, n.Earlier+n.Keys, n.Total, n.Records)
+			c.UI.Notice("%s: %d of %d keys, %d records", subject, n.Earlier+n.Keys, n.Total, n.Records)
 		}
 	}
 
 	n, err := lease.Migrate(context.Background(), into, o)
 	for _, tick := range n.Ahead {
-		c.ui.Warn("the coming tick %s of %q counts as done, since it succeeded at %s; to run it, use lockrun forget with --run-id",
+		c.UI.Warn("the coming tick %s of %q counts as done, since it succeeded at %s; to run it, use lockrun forget with --run-id",
 			tick.RunID, tick.Key, tick.At.Format(time.RFC3339))
 	}
 
-	switch code := codeOf(err); {
-	case code == codeSkipped && o.DryRun:
+	switch held := errors.As(err, new(*backends.HeldError)); {
+	case held && o.DryRun:
 		return c.print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
-	case code == codeSkipped:
-		c.ui.Err("%s: %v; run lockrun migrate again when it has ended", subject, err)
-		return code
+	case held:
+		c.UI.Err("%s: %v; run lockrun migrate again when it has ended", subject, err)
+		return Unfinished
 	case err != nil:
-		c.ui.Err("%v", err)
-		return code
+		return err
 	case !n.Found && o.From != nil && !o.MarksOnly:
-		c.ui.Err("%s has no data of lockrun %s; check --from", o.From.Name(), layout0.Release)
-		return codeNo
+		c.UI.Err("%s has no data of lockrun %s; check --from", o.From.Name(), layout0.Release)
+		return No
 	}
 	return c.print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
 }

@@ -1,0 +1,13 @@
+package verbs
+
+import "github.com/lockrun/lockrun/internal/ui"
+
+// doCompletion prints the completion script for a shell.
+func doCompletion(c *Call) error {
+	script := c.Manual.Completion(c.Cfg.Keys[0])
+	if script == "" {
+		c.UI.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.Cfg.Keys[0]))
+		return Misused
+	}
+	return c.print(script)
+}

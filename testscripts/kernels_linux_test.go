@@ -1,0 +1,53 @@
+package testscripts
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testserver/seccomp"
+)
+
+// onKernel runs lockrun on a kernel that refuses a system call, and returns its stdout and stderr. It has to exit 0.
+func onKernel(h *host, refusal seccomp.Refusal, args ...string) string {
+	h.t.Helper()
+	cmd, out := h.command(h.binary, args...), h.stream()
+	cmd.Stdout, cmd.Stderr = out, out
+	check(h.t, seccomp.Do([]seccomp.Refusal{refusal}, cmd.Start))
+
+	err := cmd.Wait()
+	said := h.read(out.Name())
+	if err != nil {
+		h.t.Fatalf("%v: %v: %s", args, err, said)
+	}
+	return said
+}
+
+func TestHooksWaitForTheirGroupWithoutASubreaper(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
+
+	// The orphan closes its output, or lockrun would wait for that.
+	const hook = "succeeded=(sleep 0.5; touch finished) >/dev/null 2>&1 &"
+	said := onKernel(h, seccomp.Subreaper, "--key", "k", "--hook", hook, "--hook-timeout", "2m", "--", "true")
+
+	if _, err := os.Stat(h.file("finished")); err != nil || said != "" {
+		t.Errorf("lockrun did not wait quietly for the hook's orphan: %v: %s", err, said)
+	}
+}
+
+func TestDoctorNamesAGuardThatCannotStart(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
+
+	if said := h.lockrun(0, "doctor").stdout(); strings.Contains(said, "no guard") {
+		t.Errorf("with a guard, doctor said: %s", said)
+	}
+
+	said := onKernel(h, seccomp.Refusal{Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}, "doctor")
+	if !strings.Contains(said, "no guard") || !strings.Contains(said, "allow socketpair(2)") {
+		t.Errorf("without a guard, doctor said: %s", said)
+	}
+}

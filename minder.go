@@ -110,7 +110,7 @@ func mind(c *claim, orders *json.Decoder, scriptStart string) int {
 		_ = orders.Decode(&confirmed)
 	}()
 
-	err := c.ask(ctx, c.open)
+	err := c.ask(ctx)
 	if err != nil && ctx.Err() != nil {
 		return codeNo // lockrun acquire has hung up
 	}
@@ -163,7 +163,7 @@ func renewWhile(c *claim, working func() bool) {
 
 	// There is no such record if the script has released the lease itself.
 	if rec, crashed := holder.FindRecord(c.store, c.req.Key, c.lease.Token, c.cfg.BackendTimeout, backends.Crashed); crashed {
-		c.copyRecord(context.Background(), rec)
+		c.copyRecord(context.Background(), c.set, rec)
 	}
 }
 

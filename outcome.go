@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -66,7 +67,7 @@ func (c *claim) notFound(err error) ending {
 	e := notStarted(err)
 	c.ui.Err("%v", err)
 
-	c.store, err = c.open(c.cfg)
+	c.store, err = c.set.Main().Open()
 	if err == nil {
 		c.writeRecord(c.store, c.finalRecord(e))
 	}
@@ -109,7 +110,7 @@ func (c *claim) refused(err error) ending {
 // runTaken reports whether a request was refused because of another run with its tick or run id, running or ended.
 func runTaken(err error) bool {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && !held.Paused {
-		return strings.HasPrefix(held.Reason, backends.SameRun) || held.Final && held.Reason != backends.Replaced
+		return held.SameRun || held.Final && held.Reason != backends.Replaced
 	}
 	return codeOf(err) == codeDone
 }
@@ -117,7 +118,7 @@ func runTaken(err error) bool {
 // unavailable ends a run whose store did not answer.
 func (c *claim) unavailable(err error) ending {
 	e := endWith(codeUnavailable, backends.Unavailable, err.Error())
-	if isOutage(err) && c.cfg.OnUnavail == "skip" {
+	if storeset.IsOutage(err) && c.cfg.OnUnavail == "skip" {
 		e.code = codeSkipped
 		c.ui.Alarm("%v; skipped (--on-unavailable skip) (key %q)", err, c.req.Key)
 	} else {

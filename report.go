@@ -12,9 +12,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/internal/observe"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -51,7 +51,7 @@ func (c *claim) measures(e ending) metrics.Measures {
 	m := metrics.Measures{Acquire: max(c.asked-c.req.Waited, 0), ReleaseFailed: e.releaseErr != nil}
 	if c.lease != nil {
 		m.RenewFailures = c.lease.FailedRenewals()
-		m.FellBack = c.outage != nil
+		m.FellBack = c.outage != nil && c.cfg.Fallback != nil
 		m.TookOver = c.lease.Takeover
 	}
 
@@ -80,23 +80,14 @@ func (c *claim) copyEnding(e ending) {
 	}
 
 	_ = c.signals.hurriable(func(ctx context.Context) error {
-		c.copyRecord(ctx, c.finalRecord(e))
+		c.copyRecord(ctx, c.set, c.finalRecord(e))
 		return nil
 	})
 }
 
 // copyRecord writes rec to the --record store.
-func (c *call) copyRecord(ctx context.Context, rec backends.Record) {
-	_, err := holder.Retry(ctx, c.cfg.BackendTimeout, func(ctx context.Context) (none struct{}, err error) {
-		records, err := openStore(c.cfg, *c.cfg.Record)
-		if err != nil {
-			return none, err
-		}
-		defer records.Close()
-
-		return none, records.Record(ctx, rec)
-	})
-	if err != nil {
+func (c *call) copyRecord(ctx context.Context, set *storeset.Set, rec backends.Record) {
+	if err := set.Copy(ctx, rec); err != nil {
 		c.ui.Warn("cannot copy the run to the --record store: %v (key %q)", err, rec.Key)
 	}
 }
@@ -211,8 +202,11 @@ func (c *claim) withOutage(reason string) string {
 	}
 
 	how := "without a lease"
-	if c.lease != nil {
-		how = "under the lease of the fallback " + c.store.Name()
+	switch {
+	case c.lease != nil && c.cfg.Fallback != nil:
+		how = storeset.FellBackNote + c.set.One(storeset.Fallback).Name()
+	case c.lease != nil:
+		how = "without the lease of every store"
 	}
 
 	return strings.TrimPrefix(fmt.Sprintf("%s; %s, because: %v", reason, how, c.outage), "; ")

@@ -34,6 +34,7 @@ func doRun(c *call) int {
 	r.observers = observe.New(r.cfg, r.ui, r.environment)
 	logUnprotected(r.ui)
 
+	defer r.close()
 	e := r.run()
 
 	r.report(e, r.observers)
@@ -43,7 +44,6 @@ func doRun(c *call) int {
 
 // run goes through the steps of a run: find the command, take the lease, keep it, run the job, release the lease.
 func (r *runner) run() ending {
-	defer r.close()
 	defer r.starter.Discard()
 
 	path, err := supervise.Find(r.cfg.Command[0], r.io.Env)
@@ -52,16 +52,12 @@ func (r *runner) run() ending {
 	}
 
 	switch err := r.acquire(); {
-	case isOutage(err) && r.cfg.OnUnavail == "run":
-		r.ui.Alarm("%v; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", err, r.req.Key)
-		r.observers.Event(config.EventUnavailable, r.record(backends.Unavailable, err.Error()))
-		r.outage = err
 	case codeOf(err) == codeUnavailable:
 		return r.unavailable(err)
 	case err != nil:
 		return r.refused(err)
 	case r.outage != nil:
-		r.observers.Event(config.EventFallback, r.record("", r.withOutage("")))
+		r.announceOutage()
 	}
 
 	beat := startHeartbeat(r.lease, r.cfg.OnLost == "kill", r.ui, r.observers)
@@ -78,6 +74,23 @@ func (r *runner) run() ending {
 	}
 
 	return e
+}
+
+// announceOutage says loudly that the job starts although a backend is down.
+func (r *runner) announceOutage() {
+	if r.cfg.Fallback != nil {
+		r.ui.Alarm("%v; using the fallback (%s) instead, so another host may run this job at the same time, and there is no token",
+			r.outage, r.cfg.Fallback.Shown())
+		r.observers.Event(config.EventFallback, r.record("", r.withOutage("")))
+		return
+	}
+
+	how := "WITHOUT A LOCK"
+	if r.lease != nil {
+		how = "WITHOUT A LOCK in that store"
+	}
+	r.ui.Alarm("%v; the command runs %s (--on-unavailable run) (key %q)", r.outage, how, r.req.Key)
+	r.observers.Event(config.EventUnavailable, r.record(backends.Unavailable, r.outage.Error()))
 }
 
 // prepare starts the guard during a wait, so that the handover is quick. Far back in the queue it would only take up memory.

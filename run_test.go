@@ -238,11 +238,12 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 
 // TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
-	s, _ := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
-	cfg := &config.Config{Schedule: "CRON_TZ=UTC 0 * * * *"}
-	c := &claim{call: call{cfg: cfg}, req: newRequest(cfg), store: s.Open(), splayed: 3 * time.Minute}
+	_, open := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
+	cfg, _ := config.Read([]string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 * * * *", "--", "true"}, nil, exitCodes)
+	c := newClaim(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
+	c.splayed = 4 * time.Minute
 
-	if err := c.nameRun(t.Context(), 3*time.Minute); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
+	if err := c.ask(t.Context()); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
 		t.Errorf("%s, %v", c.req.RunID, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/holder"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -56,7 +57,7 @@ func (c *call) printToken(token int64) int {
 
 // doRenew restarts the TTL of a lease.
 func doRenew(c *call) int {
-	return c.withScriptLease(func(store backends.Backend) error {
+	return c.withScriptLease(func(_ *storeset.Set, store backends.Backend) error {
 		ctx, cancel := context.WithTimeout(context.Background(), c.cfg.BackendTimeout)
 		defer cancel()
 
@@ -82,7 +83,7 @@ func doRelease(c *call) int {
 		end.Outcome = backends.Failed
 	}
 
-	return c.withScriptLease(func(store backends.Backend) error {
+	return c.withScriptLease(func(set *storeset.Set, store backends.Backend) error {
 		held, err := holder.ReleaseDetached(context.Background(), store, c.cfg.Key, c.cfg.Token, end, holderOptions(c.cfg))
 		if err != nil {
 			return err
@@ -90,32 +91,34 @@ func doRelease(c *call) int {
 
 		c.ui.Info("released token %d of %q on %s after %s", c.cfg.Token, c.cfg.Key, store.Name(), ui.Duration(held))
 		if c.cfg.Record != nil {
-			c.copyRelease(store, end.Outcome)
+			c.copyRelease(set, store, end.Outcome)
 		}
 		return nil
 	})
 }
 
 // copyRelease copies the record of a script to the --record store. Only the lease's store knows how that run began.
-func (c *call) copyRelease(store backends.Backend, outcome backends.Outcome) {
+func (c *call) copyRelease(set *storeset.Set, store backends.Backend, outcome backends.Outcome) {
 	rec, found := holder.FindRecord(store, c.cfg.Key, c.cfg.Token, c.cfg.BackendTimeout, outcome)
 	if !found {
 		c.ui.Warn("cannot copy the run to the --record store: its record cannot be read from %s (key %q)", store.Name(), c.cfg.Key)
 		return
 	}
 
-	c.copyRecord(context.Background(), rec)
+	c.copyRecord(context.Background(), set, rec)
 }
 
 // withScriptLease opens the store for do, and explains a refusal of the lease that --key and --token name.
-func (c *call) withScriptLease(do func(backends.Backend) error) int {
-	store, err := c.open(c.cfg)
+func (c *call) withScriptLease(do func(*storeset.Set, backends.Backend) error) int {
+	set := c.stores()
+	defer set.Close()
+
+	store, err := set.Combined()
 	if err != nil {
 		return c.failed(err)
 	}
-	defer holder.Close(store)
 
-	err = do(store)
+	err = do(set, store)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
 
 	switch {

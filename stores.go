@@ -22,7 +22,6 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -101,42 +100,9 @@ func (c *call) openOne(st config.Store) (backends.Backend, error) {
 	return c.open(&cfg)
 }
 
-// openBackend opens the stores that cfg names. Verbs that do not touch a lease use only the first one.
+// openBackend opens the first store that cfg names.
 func openBackend(cfg *config.Config) (backends.Backend, error) {
-	for _, later := range []*config.Store{cfg.Record, cfg.Fallback} {
-		if later == nil {
-			continue
-		}
-		b, err := openStore(cfg, *later) // this only checks the URL
-		if codeOf(err) == codeUsage {
-			return nil, err
-		}
-		if err == nil {
-			_ = b.Close()
-		}
-	}
-	if len(cfg.Backends) == 1 || !slices.Contains([]string{"run", "acquire", "renew", "release"}, cfg.Verb) {
-		return openStore(cfg, cfg.Backends[0])
-	}
-
-	var stores []backends.Backend
-	for _, st := range cfg.Backends {
-		store, err := openStore(cfg, st)
-		if err != nil {
-			for _, opened := range stores {
-				_ = opened.Close()
-			}
-			return nil, err
-		}
-		stores = append(stores, store)
-	}
-
-	return holder.Combine(stores...), nil
-}
-
-// openFallback opens the store whose lease is taken if the backend cannot answer.
-func openFallback(cfg *config.Config) (backends.Backend, error) {
-	return openStore(cfg, *cfg.Fallback)
+	return openStore(cfg, cfg.Backends[0])
 }
 
 // openStore opens one store. If its URL is wrong, the error says where the URL was written.

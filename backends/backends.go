@@ -131,6 +131,10 @@ type Request struct {
 	Replace   bool   // ask the holder to stop, and overtake earlier requests that did the same
 	Stoppable bool   // the holder will obey a request to stop; see [Stoppable]
 
+	// Provisional is set while further stores have to grant the lease too. It then lasts only so long, and the refusals that it
+	// causes are Transient, until it is first renewed.
+	Provisional time.Duration
+
 	// Detached makes the lease outlive this process.
 	//
 	// Deprecated: use Loose.

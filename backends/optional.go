@@ -13,6 +13,13 @@ type Prober interface {
 	Probe(ctx context.Context, r Request) error
 }
 
+// Rememberer knows what a waiting run has seen, also while the store is down.
+type Rememberer interface {
+	// LastSeen returns the lease or pause that was last in the way of r, or nil. Its Left is how long it may outlast the
+	// beginning of an outage. Call it between the run's own requests. It does not use the network.
+	LastSeen(r Request) *HeldError
+}
+
 // Stopper asks holders to stop their jobs.
 type Stopper interface {
 	// RequestStop asks the holder of this token to stop, or all holders for token 0. It returns them, also those that are not

@@ -131,6 +131,9 @@ const SameRun = "this tick or run id is already running"
 // Waiting is the reason given if a slot is free, but a run that came earlier waits for it. That run is named as the holder.
 const Waiting = "it came first and is about to start"
 
+// Remembered is the reason given for a lease that a waiter has seen, and that the store no longer shows.
+const Remembered = "the store no longer shows this lease, but its job may still run"
+
 // Replaced is the reason given to a request with Replace that a newer one has overtaken.
 const Replaced = "a newer run replaces this one"
 
@@ -158,6 +161,10 @@ func (r Request) Refused(err error, at time.Time) Record {
 func (e *HeldError) why() string {
 	if e.Final {
 		return e.Reason
+	}
+
+	if e.Reason == Waiting && !e.Paused {
+		return "the key was free, but " + e.Holder + " was waiting for it, or had just died waiting"
 	}
 
 	s := "held by " + e.Holder

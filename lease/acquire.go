@@ -18,7 +18,8 @@ type acquisition struct {
 	b      *backend
 	r      backends.Request
 	waiter *waiter // nil for a newcomer
-	turn   bool    // Wait has just seen that nobody is ahead
+	memory *recollection
+	turn   bool // Wait has just seen that nobody is ahead
 
 	// As of the last decision:
 	d     *state.Document
@@ -38,7 +39,7 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 		}
 	}
 
-	a := &acquisition{b: b, r: r, waiter: b.queue.waiterOf(r.Owner)}
+	a := &acquisition{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.ask(ctx)
 
 	switch c := b.owners.get(r.Owner); {
@@ -86,7 +87,10 @@ func (a *acquisition) decide(ctx context.Context, d *state.Document, at state.Mo
 	warnings := []string{warning, unmigrated, b.store.Warning()}
 
 	if !turn && d.LeaseOf(r.Owner, at) == nil {
-		if err := b.queue.refusal(ctx, d, r, a.waiter, at); err != nil {
+		if err := a.memory.see(d, r, a.waiter.ownPlace(), at); err != nil {
+			return err
+		}
+		if err := b.queue.waiterAhead(ctx, d, r, a.waiter, at); err != nil {
 			return err
 		}
 	}
@@ -109,6 +113,9 @@ func (a *acquisition) decide(ctx context.Context, d *state.Document, at state.Mo
 	if a.waiter != nil {
 		d.Queue.Served = a.waiter.place.Ticket
 	}
+	if r.Replace {
+		d.ServeReplacer(a.memory.ticket)
+	}
 
 	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.Grant()}
 	a.lease.grant.LastZone = lastZone
@@ -119,6 +126,7 @@ func (a *acquisition) decide(ctx context.Context, d *state.Document, at state.Mo
 
 func (a *acquisition) granted(ctx context.Context) {
 	a.b.owners.add(a.r.Owner).creating.Store(false)
+	a.b.queue.forget(a.r.Owner)
 
 	if a.waiter != nil { // the job need not wait for this; Release and Close do
 		a.waiter.served.Store(true)
@@ -138,11 +146,13 @@ func (a *acquisition) refused(ctx context.Context, err error) {
 
 	switch {
 	case a.d == nil:
-	case state.IsFinal(err), isHeld && a.r.Last:
+	case state.IsFinal(err), isHeld && a.r.Last && !no.Transient:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 		a.d.AdoptRetention(a.b.store.Settings, a.at)
 		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now)) // failing to record it changes nothing
-	case isHeld:
+	case isHeld && a.r.Replace:
+		no.Place = 1
+	case isHeld && !a.r.Last:
 		no.Place = a.b.queue.position(ctx, a.d, a.waiter, a.at)
 	}
 }

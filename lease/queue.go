@@ -16,12 +16,13 @@ import (
 type queue struct {
 	store *storage.Client
 
-	mu      sync.Mutex
-	waiters map[string]*waiter // by owner
+	mu       sync.Mutex
+	waiters  map[string]*waiter // by owner
+	memories map[string]*recollection // by owner
 }
 
 func newQueue(store *storage.Client) *queue {
-	return &queue{store: store, waiters: map[string]*waiter{}}
+	return &queue{store: store, waiters: map[string]*waiter{}, memories: map[string]*recollection{}}
 }
 
 // inUse is a cleanup.InUse.
@@ -31,9 +32,16 @@ func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) e
 
 // refusal is why r would get no lease now, the queue included. w is nil for a newcomer.
 func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
-	err := d.RefusalInQueue(r, w.ownPlace(), at)
-	if err != nil || w == nil && !d.MayHaveQueue(at) {
+	if err := d.RefusalInQueue(r, w.ownPlace(), at); err != nil {
 		return err
+	}
+	return q.waiterAhead(ctx, d, r, w, at)
+}
+
+// waiterAhead is the refusal of r because of those who came earlier, or nil.
+func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
+	if r.Replace || w == nil && !d.MayHaveQueue(at) {
+		return nil
 	}
 
 	ahead, err := q.listAhead(ctx, d, w)
@@ -45,7 +53,7 @@ func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Reque
 	if err != nil || o.Place == nil {
 		return err
 	}
-	return o.HeldError(d.Key, at)
+	return o.HeldError(r, at)
 }
 
 // listAhead returns the names of the places before that of w, the nearest first. For nil it returns all.

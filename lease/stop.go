@@ -45,7 +45,8 @@ func askToStop(ctx context.Context, store *storage.Client, key string, token int
 
 // stopHolders asks those to stop whom r replaces, each once.
 func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
-	for _, token := range d.ToReplace(r, at) {
+	for _, l := range d.ToReplace(r, at) {
+		token := l.Token
 		if slices.Contains(w.asked, token) {
 			continue
 		}

@@ -62,7 +62,7 @@ func (q *queue) look(ctx context.Context, r backends.Request) (*wakeup, error) {
 		return nil, err
 	}
 
-	refusal := d.RefusalInQueue(r, w.ownPlace(), at)
+	refusal := q.memoryOf(r.Owner).see(d, r, w.ownPlace(), at)
 	if state.IsFinal(refusal) || d.LeaseOf(r.Owner, at) != nil || refusal == nil && w == nil && !d.MayHaveQueue(at) {
 		return nil, nil
 	}
@@ -112,7 +112,7 @@ func (q *queue) holdPlace(ctx context.Context, d *state.Document, r backends.Req
 		}
 	}
 
-	if no != nil && no.Reason == backends.SameRun { // only the end of that run matters for now
+	if r.Replace || no != nil && no.SameRun { // only the holder matters for now
 		return state.Obstacle{}, nil
 	}
 
@@ -154,12 +154,12 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.Held
 	if ahead.Place != nil {
 		until(ahead.Until.Sub(at.Now))
 	}
-	if ahead.Sufficient && !w.place.Replace { // a replacer has to see each new holder, and newer replacers
+	if ahead.Sufficient {
 		o.watched = ahead.Item
 		return o
 	}
 
-	if ahead.Place == nil && no.Reason != backends.SameRun {
+	if ahead.Place == nil && (!no.SameRun || w.place.Replace) {
 		o.poll = w.interval(d, nil) // whoever is ahead is dead, or has a slot of their own
 	}
 
@@ -207,7 +207,7 @@ func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	at := q.store.Moment(v)
 
 	d, err := q.store.Decode(r.Key, r.RunID, v, at)
-	if err != nil || r.RunID != "" && d.Archived || d.RefusalInQueue(r, o.w.ownPlace(), at) != nil {
+	if err != nil || r.RunID != "" && d.Archived || q.memoryOf(r.Owner).see(d, r, o.w.ownPlace(), at) != nil {
 		return false
 	}
 

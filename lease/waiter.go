@@ -39,6 +39,7 @@ func paceOf(store *storage.Client) pace {
 // waiter is a run of this process that has a place. A run sends one request at a time, so only leaving is guarded.
 type waiter struct {
 	name   string // of its place
+	key    string
 	owner  string
 	pace   pace
 	served atomic.Bool
@@ -102,8 +103,11 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 		newest = path.Base(ahead[0])
 	}
 	ticket := d.NextTicket(r.Owner, newest, at)
+	if r.Replace {
+		ticket, ahead = q.memoryOf(r.Owner).ticket, nil
+	}
 
-	w := &waiter{name: storage.Places.Folder(r.Key) + ticket, owner: r.Owner, pace: paceOf(q.store), ahead: ahead,
+	w := &waiter{name: storage.Places.Folder(r.Key) + ticket, key: r.Key, owner: r.Owner, pace: paceOf(q.store), ahead: ahead,
 		seen: at.Now, moved: time.Now(), left: make(chan struct{})}
 	w.place = state.Place{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Replace: r.Replace, Since: at.Now, Ticket: ticket}
@@ -198,6 +202,7 @@ func (w *waiter) interval(d *state.Document, ahead []string) time.Duration {
 func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	q.mu.Lock()
 	w := q.waiters[owner]
+	delete(q.memories, owner)
 	q.mu.Unlock()
 
 	if w != nil {
@@ -218,12 +223,25 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	if err := q.store.Raw.Delete(ctx, w.name); err != nil {
 		_ = q.store.Raw.Delete(ctx, w.name) // ending the wait may have broken the connection
 	}
+	if w.place.Replace && !w.served.Load() {
+		q.withdraw(ctx, w)
+	}
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiters[w.owner] == w {
 		delete(q.waiters, w.owner)
 	}
+}
+
+// withdraw takes a replacer out of the key's document. If that fails, the note runs out like a place.
+func (q *queue) withdraw(ctx context.Context, w *waiter) {
+	_ = q.store.Change(ctx, w.key, "", func(d *state.Document, _ state.Moment) error {
+		if !d.WithdrawReplacer(path.Base(w.name)) {
+			return storage.ErrUnchanged
+		}
+		return nil
+	})
 }
 
 // leaveAll removes the places of all waiters, within one timeout.

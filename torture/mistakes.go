@@ -42,7 +42,7 @@ var mutants = []mutant{
 		{"internal/holder/several.go", `i > 0 && slot != r.FirstSlot`, `false`},
 	}},
 	{name: "the fallback is not held too", store: "sqlite", fault: "none", key: withFallback, rules: []string{ruleOverlap}, edits: []edit{
-		{"acquire.go", `c.holdFallbackToo()`, ``},
+		{"internal/storeset/claim.go", `stores = append(stores, holder.Advisory(store, BesideNote+c.Set.Name(), c.fallbackDown))`, ``},
 	}},
 	{name: "a release gives up early", store: "redis", fault: "outage", rules: []string{ruleRelease}, edits: []edit{
 		{"internal/holder/release.go", `!l.insists(end, err)`, `true`},

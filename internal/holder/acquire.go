@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -20,6 +19,12 @@ const (
 
 	// replacerRecheck is how often a replacer looks whether it still waits for a holder to stop, and not for a pause to end.
 	replacerRecheck = 5 * time.Second
+
+	// stopNotice is how long a replacer gives a holder to show that it obeys. It covers the stores that are polled most rarely.
+	stopNotice = 25 * time.Second
+
+	// longestTransient limits how long a run that may not wait asks again. It covers a dead waiter on any store.
+	longestTransient = time.Minute
 
 	// In a rotation, the password file may change later than the server. So a waiter tries a refused login again, but slowly:
 	// some servers block a host that keeps failing.
@@ -70,6 +75,13 @@ type asker struct {
 	waiting bool
 	outage  bool // OnOutage was called
 	logins  int  // refused since the last answer
+
+	vetoed    bool          // the refusal is that of another store alone
+	silentAt  time.Duration // when the store began to give no answer
+	silent    bool          // it has given none since
+	obeying   int64         // the token of a holder that is known to obey a stop
+	doubted   time.Duration // after how long a holder's obedience came into doubt
+	doubtedOf int64         // and its token
 }
 
 func (a *asker) acquire(ctx context.Context) (*Lease, error) {
@@ -80,6 +92,7 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 	for {
 		lease, err := a.ask(ctx)
 		refusal, held := errors.AsType[*backends.HeldError](err)
+		a.noteSilence(unknown(err))
 
 		switch {
 		case ctx.Err() != nil && (err == nil || unknown(err)):
@@ -91,9 +104,15 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 		case unknown(err) && a.outlasts(err):
 			a.reportOutage(err)
 			backends.Sleep(ctx, min(delays.Next(), a.left()))
+		case unknown(err) && a.lastSeen() != nil && a.left() > 0:
+			a.reportOutage(err)
+			backends.Sleep(ctx, min(pauseAfter(err, &delays), a.left()))
 		case unknown(err):
-			_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
-			return nil, err
+			return nil, a.giveUp(err)
+		case held && refusal.Transient && a.req.Last:
+			if !a.outwait(ctx, refusal, delays.Next()) {
+				return nil, a.conclude(err)
+			}
 		case !held || refusal.Final || a.req.Last:
 			return lease, err
 		default:
@@ -124,6 +143,13 @@ func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.timeout())
 	defer cancel()
 
+	switch err := a.consult(ctx); {
+	case errors.As(err, new(*backends.DoneError)), backends.Positive(err) && a.req.Last:
+		return nil, a.conclude(err)
+	case err != nil:
+		return nil, err
+	}
+
 	err = backends.UntilAnswered(ctx, func() error {
 		lease, err = a.askOnce(ctx)
 		return err
@@ -151,8 +177,8 @@ func (a *asker) askOnce(ctx context.Context) (*Lease, error) {
 // limitFor returns how long to wait in all, now that it is known what is in the way.
 func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
 	switch {
-	case a.req.Replace && a.Wait == 0 && !refusal.Paused && !refusal.Unstoppable:
-		return Forever // the holder stops, or its lease expires
+	case a.req.Replace && a.Wait == 0 && !refusal.Paused:
+		return a.patienceWith(refusal)
 	case a.req.Replace:
 		return a.Wait
 	case sameRun(refusal):
@@ -161,10 +187,21 @@ func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
 	return a.limit
 }
 
-// sameRun reports whether the holder has the run id that was asked for.
-func sameRun(refusal *backends.HeldError) bool {
-	return refusal != nil && !refusal.Paused && strings.HasPrefix(refusal.Reason, backends.SameRun)
+// patienceWith returns how long a replacer waits for a holder. One that obeys stops, or its lease expires.
+func (a *asker) patienceWith(holder *backends.HeldError) time.Duration {
+	switch {
+	case !holder.Unstoppable || holder.Token == a.obeying:
+		a.obeying = holder.Token
+		return Forever
+	case !holder.MayObey:
+		return 0
+	case holder.Token != a.doubtedOf:
+		a.doubtedOf, a.doubted = holder.Token, a.now()-a.began
+	}
+	return a.doubted + stopNotice
 }
+
+func sameRun(refusal *backends.HeldError) bool { return refusal != nil && refusal.SameRun }
 
 // left returns how much longer to wait.
 func (a *asker) left() time.Duration {
@@ -172,26 +209,6 @@ func (a *asker) left() time.Duration {
 		return Forever
 	}
 	return max(a.limit-(a.now()-a.began), 0)
-}
-
-// outlasts reports whether to keep waiting although the store has not answered. A store that throttles is known to be there.
-func (a *asker) outlasts(err error) bool {
-	if a.req.Replace && a.Wait == 0 {
-		return false // it waits without a limit only for the holder
-	}
-
-	seen := a.refusal != nil || errors.Is(err, backends.ErrThrottled)
-	patient := a.OnOutage != nil || a.req.Standby && sameRun(a.refusal)
-	mayPass := !backends.IsPermanent(err) || errors.Is(err, backends.ErrLogin) && a.logins < maxLogins
-
-	return seen && patient && mayPass && a.left() > 0
-}
-
-func (a *asker) reportOutage(err error) {
-	if !a.outage && a.OnOutage != nil {
-		a.OnOutage(err)
-	}
-	a.outage = true
 }
 
 // wait returns when the key may be free, the wait is over, or ctx ends. If the store fails, it sleeps for the delay.
@@ -207,8 +224,17 @@ func (a *asker) wait(ctx context.Context, delay time.Duration) {
 	}
 	a.waiting = true
 
+	if len(a.Others) > 0 && a.refusal.Paused { // another store may refuse, though this one would not keep the run waiting
+		backends.Sleep(ctx, min(delay, left))
+	}
+	if a.vetoed {
+		_ = abandon(a.store, a.req, quickAbandon) // its place would hold up those that can run
+		return
+	}
+
+	left = a.left()
 	if a.req.Replace && a.Wait == 0 {
-		left = replacerRecheck
+		left = min(left, replacerRecheck)
 	}
 	if left != Forever {
 		var cancel context.CancelFunc
@@ -218,6 +244,28 @@ func (a *asker) wait(ctx context.Context, delay time.Duration) {
 	if err := a.store.Wait(ctx, a.req); err != nil {
 		backends.Sleep(ctx, delay)
 	}
+}
+
+// outwait sleeps until a transient refusal is worth another request. It reports false if that has lasted too long.
+func (a *asker) outwait(ctx context.Context, refusal *backends.HeldError, delay time.Duration) bool {
+	a.refusal = refusal
+	a.spent = false // what comes next may be worth a longer wait
+	if a.now()-a.began-a.limit > longestTransient {
+		return false
+	}
+
+	backends.Sleep(ctx, delay)
+	return true
+}
+
+// conclude ends the wait with a refusal that the store has not recorded by itself.
+func (a *asker) conclude(refusal error) error {
+	_ = abandon(a.store, a.req, quickAbandon) // if this fails, the place expires
+
+	_, _ = Call(context.Background(), min(a.timeout(), time.Second), func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, a.store.Record(ctx, a.req.Refused(refusal, time.Time{})) // the refusal stands, recorded or not
+	})
+	return refusal
 }
 
 // reportWait calls OnWait every minute until ctx ends.

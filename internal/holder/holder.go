@@ -36,6 +36,13 @@ type Options struct {
 	// A standby waits on even then, because it knows that another host is doing its work.
 	OnOutage func(error)
 
+	// GoesOn says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
+	// or pause that was in the way must be over. If the wait is over first, that is the answer.
+	GoesOn bool
+
+	// Others are the job's stores besides the first. Each has a [Veto] before every request for the lease.
+	Others []backends.Backend
+
 	clock func() time.Duration // tests replace the boot clock
 }
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -17,7 +17,7 @@ import (
 type leases struct {
 	req     backends.Request
 	all     []heldIn
-	confirm sync.Once // a repeated release must not take the leases that it has released for lost
+	checked atomic.Bool // a repeated release must not take the leases that it has released for lost
 }
 
 type heldIn struct {
@@ -56,6 +56,21 @@ func (l *leases) Files() (files []*os.File) {
 	return files
 }
 
+// confirm renews the provisional leases, which are all but the last. If one is gone already, the request has to be repeated.
+func (l *leases) confirm(ctx context.Context) error {
+	for _, h := range l.all[:len(l.all)-1] {
+		err := h.Renew(ctx, l.req.TTL)
+		if errors.Is(err, backends.ErrLost) {
+			return &backends.Error{Op: "take the lease", Backend: h.store, Err: errors.New("it ended before the other stores had granted theirs")}
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // Renew goes on after a store that does not answer, so that it still notices a loss in another.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) (unanswered error) {
 	for i, h := range l.all {
@@ -84,12 +99,10 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 		}
 	}
 
-	if setsDoneMark(l.req, end) {
-		l.confirm.Do(func() {
-			ctx, cancel := share(ctx, 2)
-			defer cancel()
-			noteLoss(l.Renew(ctx, l.Grant().TTL))
-		})
+	if setsDoneMark(l.req, end) && !l.checked.Swap(true) {
+		ctx, cancel := share(ctx, 2)
+		noteLoss(l.Renew(ctx, l.Grant().TTL))
+		cancel()
 	}
 
 	for i, h := range slices.Backward(l.all) {

@@ -39,8 +39,17 @@ func (l *Lease) relayStop(ctx context.Context) {
 		return
 	}
 
-	if reason, err := awaitStop(ctx, l.granted); err == nil {
-		l.listener.Stop(reason)
+	reason, err := awaitStop(ctx, l.granted)
+	if err != nil {
+		return
+	}
+	l.listener.Stop(reason)
+
+	// A host of 388f6f7 may have dropped from the lease that its holder obeys. A renewal says so again.
+	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
+		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
+		defer cancel()
+		_ = l.granted.Renew(ctx, l.Timing.TTL) // the deadlines depend on renewLoop alone
 	}
 }
 

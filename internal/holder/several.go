@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,9 +39,17 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 
 // Acquire asks the stores in order. If one refuses, it abandons the earlier leases, so that no run holds one store while it
 // waits for another. After an unknown answer, the caller asks again or abandons all.
+//
+// Until the last store has granted, nobody knows whether the job will run. So the earlier leases are provisional: other runs
+// do not skip because of them, and they end soon if this host dies. A renewal confirms them.
 func (s *several) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
 	held := &leases{req: r}
 	for i, store := range s.all {
+		r.Provisional = 0
+		if i < len(s.all)-1 {
+			r.Provisional = timeToAsk(ctx)
+		}
+
 		granted, err := store.Acquire(ctx, r)
 		if unknown(err) {
 			return nil, err
@@ -60,7 +67,19 @@ func (s *several) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 		held.all = append(held.all, heldIn{Lease: granted, store: store.Name()})
 	}
 
+	if err := held.confirm(ctx); err != nil {
+		return nil, err
+	}
 	return held, nil
+}
+
+// timeToAsk returns how long the remaining stores can take.
+func timeToAsk(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return backends.DefaultTimeout
+	}
+	return max(time.Until(deadline), 0) + time.Second
 }
 
 // acquireFrom starts again with a higher slot, because the stores that were asked have granted different ones.
@@ -85,9 +104,9 @@ func (s *several) refused(ctx context.Context, r backends.Request, i int, err er
 
 	refusal, held := errors.AsType[*backends.HeldError](err)
 	if held {
-		refusal.Reason = strings.TrimPrefix(refusal.Reason+"; on "+s.all[i].Name(), "; ")
+		on(s.all[i], refusal)
 	}
-	if held && (r.Last || refusal.Final) || errors.As(err, new(*backends.DoneError)) {
+	if held && (r.Last && !refusal.Transient || refusal.Final) || errors.As(err, new(*backends.DoneError)) {
 		_ = s.Record(ctx, r.Refused(err, time.Time{})) // the refusal stands, recorded or not
 	}
 
@@ -110,6 +129,11 @@ func (s *several) Wait(ctx context.Context, r backends.Request) error {
 // Probe asks the store at which the run waits.
 func (s *several) Probe(ctx context.Context, r backends.Request) error {
 	return Probe(ctx, s.all[s.refuser.Load()], r, Options{})
+}
+
+// LastSeen asks the store at which the run waits.
+func (s *several) LastSeen(r backends.Request) *backends.HeldError {
+	return lastSeen(s.all[s.refuser.Load()], r)
 }
 
 // Abandon goes in reverse order.

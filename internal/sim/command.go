@@ -76,7 +76,7 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 }
 
 func (c *command) history(set *storeset.Set) (all []backends.Record, _ error) {
-	report := storeset.Report{Set: set}
+	report := storeset.Report{Set: storeset.New(set.Main())}
 	for rec, err := range report.Records(c.ctx, backends.Query{Key: c.Key}, backends.Selection{Outputs: true}) {
 		if err != nil {
 			return nil, err

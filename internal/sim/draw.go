@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storeset"
 )
 
 const day = 24 * time.Hour
@@ -73,6 +74,15 @@ func (d *drawing) moment() time.Duration { return d.from + d.upTo(d.busy) }
 
 func (d *drawing) stores() {
 	d.plan.Stores = []Store{d.store()}
+
+	for _, further := range []Store{{}, {Local: true}, {Role: storeset.Record}, {Role: storeset.Fallback, Local: true}} {
+		if d.IntN(8) == 0 {
+			s := d.store()
+			s.Role, s.Local = further.Role, further.Local
+			d.plan.Stores = append(d.plan.Stores, s)
+		}
+	}
+
 	if d.IntN(8) == 0 {
 		d.plan.Keep = pick(d.Rand, 1, 4, 12)
 	}
@@ -154,6 +164,7 @@ func (d *drawing) run() Run {
 	r.Fails = d.uses("fails")
 	r.Stubborn = d.uses("stubborn")
 	r.Script = d.uses("script")
+	r.Anyway = !r.Script && d.uses("anyway")
 
 	if d.ids > 0 || !d.uses("no run id") {
 		d.name(&r)

@@ -134,3 +134,8 @@ func (j *job) die() {
 		close(j.ended)
 	}
 }
+
+// conclusive reports whether the job itself or an operator ended it without success.
+func (j *job) conclusive() bool {
+	return j.outcome == backends.Stopped || j.outcome == backends.Failed && j.signal == ""
+}

@@ -86,7 +86,7 @@ func (w *world) mayBePaused(key string, during span) bool {
 // liftPauses resumes whatever was paused.
 func (w *world) liftPauses() {
 	for _, c := range slices.Clone(w.commands) {
-		if c.Verb == Pause && w.maybePaused(c, c.Key+c.Prefix).to > now() {
+		if c.Verb == Pause && w.maybePausedOn(c.host, c, c.Key+c.Prefix).to > now() {
 			resume := w.startCommand(Command{Verb: Resume, Host: c.Host, Key: c.Key, All: c.All, Prefix: c.Prefix})
 			w.run(now()+time.Minute, func() bool { return resume.dead })
 		}

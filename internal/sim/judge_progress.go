@@ -21,16 +21,26 @@ func (w *world) holding(r *run) span {
 	}
 
 	switch {
-	case r.troubled():
+	case r.troubled() && r.bid:
 		s = span{r.life.from, r.life.to + longestDelay + max(r.TTL, r.Hold) + w.tolerance()}
 	case r.granted() && r.Hold > 0:
 		s.to = max(s.to, r.grantedAt+r.Hold+w.tolerance())
 	}
 
-	if w.lostData(r.life, never) != "" || w.jumped(r.life) != "" { // its lease may have come back, or seemed to end
-		s = span{r.life.from, max(s.to, r.life.to+max(r.TTL, r.Hold)+w.tolerance())}
+	if r.bid && (w.lostData(r.life, never) != "" || w.jumped(r.life) != "") { // its lease may have come back, or be remembered
+		s = span{r.life.from, max(s.to, w.lastRestart(r.life.to)+w.deadWaiter()+max(r.TTL, r.Hold)+w.tolerance())}
 	}
 	return s
+}
+
+// lastRestart returns when the last store that lost data was back, or else that time.
+func (w *world) lastRestart(t time.Duration) time.Duration {
+	for _, o := range w.outages {
+		if o.Loses > 0 {
+			t = max(t, o.At+o.For)
+		}
+	}
+	return t
 }
 
 func (r *run) mayWait() bool { return r.Wait > 0 || r.Standby > 0 || r.Replace }
@@ -58,6 +68,7 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		if !w.inTheWay(r, rivals) {
 			w.violate(TrueRefusals, "%s is skipped, but nothing is in its way: %v", r.name, r.refusal)
 		}
+		w.judgeDroppedRun(r, rivals)
 
 	case backends.Unavailable:
 		if !r.troubled() {
@@ -91,7 +102,7 @@ func (w *world) inTheWay(r *run, rivals []*run) bool {
 		}
 	}
 
-	return w.mayBePaused(r.Key, last)
+	return w.mayBePausedFor(r, last)
 }
 
 // judgeWait looks for a time in which a healthy run waited, and nobody had the key.
@@ -105,7 +116,7 @@ func (w *world) judgeWait(r *run, rivals []*run) {
 		busy = append(busy, w.holding(o), w.haunting(o))
 	}
 	for _, c := range w.commands {
-		busy = append(busy, w.maybePaused(c, r.Key))
+		busy = append(busy, w.maybePausedOn(r.host, c, r.Key))
 	}
 	for _, o := range w.outages {
 		busy = append(busy, span{o.At, o.At + o.For + w.deadWaiter()})
@@ -135,9 +146,11 @@ func longestGap(whole span, spans []span) (longest span) {
 
 // recovers checks that all processes end once the faults are over and the pauses lifted.
 func (w *world) recovers() bool {
+	busy := func(c *command) bool { return !c.dead }
+	w.run(now()+10*time.Minute, func() bool { return !slices.ContainsFunc(w.commands, busy) })
 	w.liftPauses()
 
-	limit := 3 * time.Minute
+	limit := 10 * time.Minute
 	for _, r := range w.runs {
 		if w.holding(r).to > now() {
 			limit += r.Job + r.TTL + r.Hold + w.deadWaiter() + w.tolerance()

@@ -21,6 +21,7 @@ func (w *world) judgeRuns() {
 			w.judgePauses(r)
 			w.judgeOrder(r, rivals)
 			w.judgeEnd(r, rivals)
+			w.judgeMemory(r, rivals)
 		}
 
 		w.judgeRefusal(r, rivals)
@@ -49,6 +50,7 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 	for _, o := range running {
 		slots = min(slots, o.Slots)
 		limits = append(limits, w.leaseLimits(o, start)...)
+		limits = append(limits, w.apart(r, o))
 		clash = clash || o.grant.Slot == r.grant.Slot || r.RunID != "" && o.RunID == r.RunID
 	}
 
@@ -63,7 +65,7 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 // judgeRepeat looks for an earlier run of the same id that must not be repeated.
 func (w *world) judgeRepeat(r *run, rivals []*run) {
 	for _, o := range rivals {
-		if r.RunID == "" || o.RunID != r.RunID || r.Rerun || !o.released() || o.grantedAt > r.grantedAt {
+		if r.RunID == "" || o.RunID != r.RunID || r.Rerun || !w.heardOf(o, r) || o.grantedAt > r.grantedAt {
 			continue
 		}
 
@@ -71,7 +73,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		switch {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
-		case r.Standby > 0 && o.conclusive() && !triedBetween(o, r, rivals):
+		case r.Standby > 0 && o.job.conclusive() && o.outcome == o.job.outcome && !triedBetween(o, r, rivals):
 			limits = append(limits, w.pruned(span{o.life.from, r.grantedAt}))
 			w.violateUnless(limits, DoneOnce, "the standby %s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
@@ -85,11 +87,6 @@ func (w *world) markLimits(r *run, at time.Duration) []limit {
 		w.lostData(r.life, at),
 		limitIf(at-r.life.from > backends.DefaultKeep.DoneAge-24*time.Hour, retention),
 	}
-}
-
-// conclusive reports whether the job itself or an operator ended the run without success.
-func (r *run) conclusive() bool {
-	return r.outcome == backends.Stopped || r.outcome == backends.Failed && r.job.signal == ""
 }
 
 // triedBetween reports whether a third run may have had the same id between two.
@@ -110,7 +107,7 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 	for _, o := range rivals {
 		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from &&
 			!slices.ContainsFunc(w.leaseLimits(r, r.job.ran.from), func(l limit) bool { return l != "" })
-		if o.granted() && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
+		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
 			w.violateUnless([]limit{w.lostDataAndTime()}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
@@ -121,7 +118,7 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
 		cameFirst := o.waitingAt+w.reaction() < r.life.from
 		passed := o.started() && o.askedAt > r.grantedAt+w.reaction() && r.Slots == 1
-		if !cameFirst || !passed || o.troubled() || w.disturbed(span{o.life.from, r.grantedAt}) {
+		if !cameFirst || !passed || o.troubled() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
 			continue
 		}
 
@@ -150,12 +147,6 @@ func (w *world) judgeEnd(r *run, rivals []*run) {
 		w.judgeReplacement(r, rivals[i])
 	case !w.commanded(Stop, r.Key, span{r.life.from, r.stoppedAt}):
 		w.violate(UndisturbedRun, "%s is stopped %s, but nobody asked for that", r.name, r.stopReason)
-	}
-}
-
-func (w *world) judgeReplacement(r, by *run) {
-	if !by.Replace {
-		w.violate(UndisturbedRun, "%s is stopped by %s, which does not replace", r.name, by.name)
 	}
 }
 

@@ -53,7 +53,7 @@ func (w *world) tryDoneRuns(key string) {
 	tried := map[string]bool{"": true}
 
 	for _, done := range slices.Backward(slices.Clone(w.runs)) {
-		if done.Key != key || tried[done.RunID] || done.outcome != backends.Succeeded || !done.released() {
+		if done.Key != key || tried[done.RunID] || done.outcome != backends.Succeeded || !done.released() || done.outage {
 			continue
 		}
 		tried[done.RunID] = true
@@ -72,10 +72,10 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 	}
 
 	for _, r := range w.runs {
-		if r.Key == key {
+		if r.Key == key && !r.outage {
 			w.judgeRecords(r, byHolder[r.name])
-			delete(byHolder, r.name)
 		}
+		delete(byHolder, r.name)
 	}
 
 	if len(byHolder) > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -76,11 +77,13 @@ func (x *exchange[T]) send() {
 	x.fate = p.nextFate(x.server)
 	p.w.log(p.name, "%s: %s", x.server.name, x.what)
 	if x.fate != delivered {
-		p.trouble("%s", x.fate)
+		x.trouble(string(x.fate))
 	}
+	p.bid = p.bid || strings.HasSuffix(x.what, "(acquired by "+p.name+")")
 
 	switch x.fate {
 	case requestLost:
+		x.hang()
 	case requestFails:
 		x.travel(false, func() { x.fail(errReset) })
 	default:
@@ -88,6 +91,11 @@ func (x *exchange[T]) send() {
 	}
 
 	p.sent()
+}
+
+func (x *exchange[T]) trouble(what string) {
+	x.p.missed[x.server] = true
+	x.p.trouble("%s: %s", x.server.name, what)
 }
 
 func (x *exchange[T]) travel(late bool, arrive func()) {
@@ -109,7 +117,8 @@ func (x *exchange[T]) arrive() {
 		}
 		x.serve(x.reply)
 	case x.server.silent:
-		x.p.trouble("%s is silent", x.server.name)
+		x.trouble("it is silent")
+		x.hang()
 	default:
 		x.reply(none, errRefused)
 	}
@@ -120,16 +129,22 @@ func (x *exchange[T]) reply(value T, err error) {
 		return
 	}
 	if errors.Is(err, errRefused) || errors.Is(err, errReset) {
-		x.p.trouble("%s is down", x.server.name)
+		x.trouble("it is down")
 	}
 
 	switch x.fate {
 	case answerLost:
+		x.hang()
 	case answerFails:
 		x.travel(false, func() { x.fail(errReset) })
 	default:
 		x.travel(x.fate == answerIsLate, func() { x.finish(value, err) })
 	}
+}
+
+// hang leaves the caller without an answer, until TCP's keep-alive finds the connection dead.
+func (x *exchange[T]) hang() {
+	x.p.w.after(150*time.Second, func() { x.fail(errReset) })
 }
 
 func (x *exchange[T]) giveUp() { x.fail(x.ctx.Err()) }

@@ -55,6 +55,7 @@ type Run struct {
 	Standby  time.Duration
 	Rerun    bool
 	Replace  bool
+	Anyway   bool // --on-unavailable run, unless there is a fallback
 	Script   bool // lockrun acquire --while-pid, and lockrun release
 
 	Job      time.Duration // how long it takes

@@ -35,7 +35,9 @@ type process struct {
 	requests   int
 	frozen     span
 	cutTill    time.Duration
-	troubledAt time.Duration // when a fault first touched it
+	troubledAt time.Duration    // when a fault first touched it
+	missed     map[*server]bool // the servers with which it had trouble
+	bid        bool             // it has sent a write that would give it a lease
 }
 
 // newProcess draws from a generator of its own. So its luck stays the same when other steps are taken out of the plan.
@@ -58,6 +60,7 @@ func (w *world) newProcess(kind, host string, mishap Mishap) *process {
 		life:       span{now(), never},
 		frozen:     span{never, never},
 		troubledAt: never,
+		missed:     map[*server]bool{},
 	}
 	p.ctx, p.interrupt = context.WithCancel(context.Background())
 

@@ -21,6 +21,8 @@ const (
 	PausesHold     Rule = "a paused key starts nothing"
 	TrueRefusals   Rule = "a refusal has a reason"
 	UndisturbedRun Rule = "a job is stopped only for a reason"
+	Remembers      Rule = "a waiter remembers the lease that it saw"
+	NewestWins     Rule = "the newest replacer runs last"
 	StopsWork      Rule = "a stop ends the job"
 	TrueHistory    Rule = "the history is what happened"
 	Bounded        Rule = "stores stay small"
@@ -36,13 +38,14 @@ type limit string
 
 // The first three are under Limits in docs/design.md, and so is unlock. docs/operating.md has the others.
 const (
-	frozenHost limit = "a frozen host"
-	clockJump  limit = "the store's clock jumps forward"
-	dataLoss   limit = "data loss"
-	unlocked   limit = "lockrun unlock"
-	forgotten  limit = "lockrun forget"
-	idleKey    limit = "lockrun prune --idle"
-	retention  limit = "the retention is over"
+	frozenHost    limit = "a frozen host"
+	clockJump     limit = "the store's clock jumps forward"
+	dataLoss      limit = "data loss"
+	unlocked      limit = "lockrun unlock"
+	onUnavailable limit = "--on-unavailable"
+	forgotten     limit = "lockrun forget"
+	idleKey       limit = "lockrun prune --idle"
+	retention     limit = "the retention is over"
 )
 
 // violateUnless reports a violation if none of the limits applies.

@@ -27,6 +27,7 @@ type run struct {
 	refusal   error
 	refusedAt time.Duration
 
+	outage    bool // it went on without a backend
 	grant     backends.Grant
 	askedAt   time.Duration // it sent the request that was granted
 	grantedAt time.Duration
@@ -36,6 +37,7 @@ type run struct {
 
 	outcome    backends.Outcome // that it reported
 	releasedAt time.Duration    // the store confirmed the release
+	copiedAt   time.Duration    // and the record store its copy
 }
 
 func (spec Run) play(w *world) { w.startRun(spec) }
@@ -46,7 +48,7 @@ func (w *world) startRun(spec Run) *run {
 	spec.Slots = max(spec.Slots, 1)
 
 	r := &run{process: w.newProcess("run", spec.Host, spec.Mishap), Run: spec,
-		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never}
+		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never, copiedAt: never}
 	r.job = job{r: r, ran: span{never, never}, ended: make(chan struct{})}
 	r.onTerm = r.job.forward
 	r.onDeath = r.job.die
@@ -86,63 +88,67 @@ func (r *run) request() backends.Request {
 }
 
 func (r *run) main(set *storeset.Set, req backends.Request) {
-	var stores []backends.Backend
-	for _, m := range set.With(storeset.Backend) {
-		store, _ := m.Open()
-		stores = append(stores, store)
-	}
-	store := holder.Combine(stores...)
+	c := r.claim(set, req)
 
-	held, err := r.acquire(store, &req)
-	r.sync(func() { r.answered(req, held, err) })
+	err := c.Take(r.ctx)
+	if err == nil && r.ctx.Err() != nil {
+		err = r.ctx.Err()
+		if c.Lease != nil {
+			_ = c.Lease.Abandon() // or it expires
+		}
+	}
+
+	r.sync(func() { r.answered(c, err) })
 	if err != nil {
 		return
 	}
 
-	defer held.Keep(r.listener())()
+	if c.Lease != nil {
+		defer c.Lease.Keep(r.listener())()
+	}
 
 	r.sync(r.job.begin)
 	<-r.job.ended
 
-	r.release(store, req, held)
+	r.finish(c)
 }
 
-func (r *run) acquire(store backends.Backend, req *backends.Request) (*holder.Lease, error) {
-	o := holder.Options{Wait: r.Wait, Standby: r.Standby, OnOutage: func(error) {}}
-	o.OnWait = func(*backends.HeldError) {
+func (r *run) claim(set *storeset.Set, req backends.Request) *storeset.Claim {
+	if r.Script { // acquire has no fallback
+		set = storeset.New(set.With(storeset.Backend | storeset.Record)...)
+	}
+
+	c := &storeset.Claim{Set: set, Request: req, Anyway: r.Anyway && set.One(storeset.Fallback) == nil}
+	c.Options = holder.Options{Wait: r.Wait, Standby: r.Standby, OnOutage: func(error) {}}
+	c.Options.OnWait = func(*backends.HeldError) {
 		r.post("waits", func() { r.waitingAt = min(r.waitingAt, now()) })
 	}
-
-	if req.Schedule != "" && req.RunID == "" {
-		tick, err := holder.FindTick(r.ctx, store, req.Schedule, 0, o)
-		if err != nil {
-			return nil, err
-		}
-
-		req.RunID = tick.RunID()
-		r.sync(func() { r.RunID = req.RunID })
+	c.Prepare = func(context.Context) {
+		r.sync(func() { r.RunID = c.Request.RunID })
 	}
 
-	answer, err := holder.Acquire(r.ctx, store, *req, o)
-	if err == nil && r.ctx.Err() != nil {
-		_ = answer.Lease.Abandon() // or it expires
-		return nil, r.ctx.Err()
-	}
-
-	return answer.Lease, err
+	return c
 }
 
-func (r *run) answered(req backends.Request, held *holder.Lease, err error) {
-	if err != nil {
+func (r *run) answered(c *storeset.Claim, err error) {
+	r.outage = c.Outage != nil
+
+	switch {
+	case err != nil:
 		r.refusal, r.refusedAt = err, now()
 		r.outcome = outcomeOf(err)
 		r.w.log(r.name, "ends as %s", r.outcome)
-		return
-	}
 
-	r.grant, r.askedAt, r.grantedAt = held.Grant, held.AskedAt, now()
-	r.job.grace = held.Timing.Grace
-	r.w.log(r.name, "has token %d, slot %d, attempt %d of %q", r.grant.Token, r.grant.Slot, r.grant.Attempt, req.RunID)
+	case c.Lease == nil:
+		r.askedAt, r.grantedAt = now(), now()
+		r.job.deadlines.Stop = never
+		r.w.log(r.name, "runs without a lock")
+
+	default:
+		r.grant, r.askedAt, r.grantedAt = c.Lease.Grant, c.Lease.AskedAt, now()
+		r.job.grace = c.Lease.Timing.Grace
+		r.w.log(r.name, "has token %d, slot %d, attempt %d of %q", r.grant.Token, r.grant.Slot, r.grant.Attempt, r.RunID)
+	}
 }
 
 func outcomeOf(refusal error) backends.Outcome {
@@ -184,32 +190,46 @@ func (r *run) obey(reason string) {
 	r.job.stop(backends.Stopped)
 }
 
-func (r *run) release(store backends.Backend, req backends.Request, held *holder.Lease) {
+// finish releases the lease, and tells the record store.
+func (r *run) finish(c *storeset.Claim) {
 	var end backends.End
 	r.sync(func() { end = r.ending() })
-	if held.StopRenewing() == holder.Lost {
+
+	released := c.Lease != nil && r.release(c, &end)
+	r.sync(func() {
+		r.outcome = end.Outcome
+		if released {
+			r.releasedAt = now()
+		}
+		r.w.log(r.name, "ends as %s; released: %t", r.outcome, released)
+	})
+
+	if err := c.Set.Copy(context.Background(), recordOf(c, end.Outcome)); err == nil {
+		r.sync(func() { r.copiedAt = now() })
+	}
+}
+
+func (r *run) release(c *storeset.Claim, end *backends.End) bool {
+	if c.Lease.StopRenewing() == holder.Lost {
 		end.Outcome = backends.Lost
 	}
 
 	var err error
 	if r.Script && end.Outcome != backends.Lost {
-		_, err = holder.ReleaseDetached(context.Background(), store, req.Key, held.Token, end, holder.Options{})
+		_, err = holder.ReleaseDetached(context.Background(), c.Store, r.Key, c.Lease.Token, *end, holder.Options{})
 	} else {
-		_, err = held.Release(context.Background(), end)
+		_, err = c.Lease.Release(context.Background(), *end)
 	}
 
 	if errors.Is(err, backends.ErrLost) {
 		end.Outcome = backends.Lost
-		recordLoss(store, req, held.Grant)
+
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = c.Store.Record(ctx, recordOf(c, end.Outcome)) // without it the run stays crashed or unlocked
 	}
 
-	r.sync(func() {
-		r.outcome = end.Outcome
-		if err == nil {
-			r.releasedAt = now()
-		}
-		r.w.log(r.name, "ends as %s; released: %t", r.outcome, err == nil)
-	})
+	return err == nil
 }
 
 func (r *run) ending() backends.End {
@@ -224,14 +244,15 @@ func (r *run) ending() backends.End {
 	return end
 }
 
-func recordLoss(store backends.Backend, req backends.Request, grant backends.Grant) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
+func recordOf(c *storeset.Claim, outcome backends.Outcome) backends.Record {
+	req := c.Request
+	rec := backends.Record{Key: req.Key, RunID: req.RunID, Schedule: req.Schedule, Zone: req.Zone,
+		Owner: req.Owner, Holder: req.Holder, Host: req.Host, PID: req.PID, Outcome: outcome}
 
-	_ = store.Record(ctx, backends.Record{ // without it the run stays crashed or unlocked
-		Key: req.Key, RunID: req.RunID, Schedule: req.Schedule, Zone: req.Zone, Holder: req.Holder, Host: req.Host, PID: req.PID,
-		Token: grant.Token, Slot: &grant.Slot, Attempt: grant.Attempt, StartedAt: grant.AcquiredAt, Outcome: backends.Lost,
-	})
+	if l := c.Lease; l != nil {
+		rec.Token, rec.Slot, rec.Attempt, rec.StartedAt = l.Token, &l.Slot, l.Attempt, l.AcquiredAt
+	}
+	return rec
 }
 
 func (r *run) granted() bool  { return r.grantedAt != never }

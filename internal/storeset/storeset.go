@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/caught"
+	"github.com/lockrun/lockrun/internal/holder"
 )
 
 // Role is what a store does for a job. Roles can be combined with |.
@@ -74,6 +75,17 @@ func (m *Member) Open() (backends.Backend, error) {
 		m.backend = b
 	}
 	return m.backend, nil
+}
+
+// closeForNow closes a store that can be opened again.
+func (m *Member) closeForNow() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	if m.open != nil && m.backend != nil {
+		go holder.Close(m.backend)
+		m.backend = nil
+	}
 }
 
 func (m *Member) opened() backends.Backend {

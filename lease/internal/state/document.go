@@ -30,6 +30,7 @@ type Document struct {
 	Archived bool            `json:"moved,omitempty"`  // older run ids were archived
 	Log      Log             `json:"log"`
 
+	Born    int64         `json:"born,omitempty"` // the first revision; see Slot.LostIn
 	Queue   QueueNote     `json:"queue,omitzero"`
 	Age     time.Duration `json:"age,omitempty"`      // how long records are kept; 0: the default
 	DoneAge time.Duration `json:"done_age,omitempty"` // the same for done-marks
@@ -92,11 +93,14 @@ func (d *Document) sound() bool {
 // Encode returns the document as text. Its first line is JSON. Each further line is a record, which most operations never
 // need to parse.
 func (d *Document) Encode(at Moment) []byte {
+	if d.Rev == 0 {
+		d.Born = d.NextRev(at)
+	}
 	d.Rev = d.NextRev(at)
 	d.Log.GoodLine.set(d.Log.Good)
 	d.Log.UnansweredLine.set(d.Log.Unanswered)
 	if !d.MayHaveQueue(at) {
-		d.Queue.Until, d.Queue.Served = time.Time{}, ""
+		d.Queue.Until, d.Queue.Served, d.Queue.First = time.Time{}, "", waitingReplacer{}
 	}
 
 	text := MarshalPreserving(d)

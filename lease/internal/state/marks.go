@@ -39,8 +39,8 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 
 	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID && l.Live(at) }); l != nil {
 		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
-		no.Final = r.Replace && r.Schedule != "" && !r.Rerun // or each host of a fleet would start the tick anew
-		no.Unstoppable = r.Replace && !no.Final && !l.Stoppable
+		no.SameRun = true
+		no.Final = r.Replace && r.Schedule != "" && !r.Rerun && !l.Provisional // or each host of a fleet would start the tick anew
 		return no
 	}
 
@@ -60,7 +60,8 @@ func (d *Document) standbyRefusal(id string) error {
 	last := d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && r.Outcome != backends.NotStarted })
 	no := &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At}
 	switch {
-	case last != nil && last.Attempt == mark.Attempts && !d.running(id) && conclusive(*last):
+	case last != nil && last.Attempt == mark.Attempts && !d.running(id) && conclusive(*last) &&
+		(mark.Failed == mark.Attempts || !mayBeShutdown(*last)):
 		no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
 		no.Reason = fmt.Sprintf("run %q has already ended on %s: %s", id, last.Holder, last.Outcome)
 	case mark.Failed == mark.Attempts:
@@ -75,6 +76,11 @@ func (d *Document) standbyRefusal(id string) error {
 func conclusive(r backends.Record) bool {
 	return r.Outcome == backends.TimedOut || r.Outcome == backends.Stopped ||
 		r.Outcome == backends.Failed && r.Signal == ""
+}
+
+// mayBeShutdown reports whether the job died of HUP, INT or TERM. 388f6f7 does not record whether its lockrun got that signal.
+func mayBeShutdown(r backends.Record) bool {
+	return r.Outcome == backends.Failed && r.ExitCode != nil && slices.Contains([]int{129, 130, 143}, *r.ExitCode)
 }
 
 // countAttempts adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A done-mark that is there

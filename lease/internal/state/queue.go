@@ -19,9 +19,10 @@ import (
 
 // QueueNote is what the key's document says about the queue. Waiters write it again if it gets lost.
 type QueueNote struct {
-	Until    time.Time `json:"until,omitzero"`     // no place lasts longer
-	Served   string    `json:"served,omitempty"`   // the last ticket that got a lease
-	Replacer string    `json:"replacer,omitempty"` // the newest ticket of a run that replaces others
+	Until    time.Time       `json:"until,omitzero"`     // no place lasts longer
+	Served   string          `json:"served,omitempty"`   // the last ticket that got a lease
+	Replacer string          `json:"replacer,omitempty"` // the newest ticket of a run that replaces others
+	First    waitingReplacer `json:"first,omitzero"`
 	unknown  unknown
 }
 
@@ -44,6 +45,8 @@ type Place struct {
 	Ticket string        `json:"-"` // the end of the name: a number that follows the clock, and the owner
 	Item   backends.Item `json:"-"` // as it was read or written
 }
+
+func ticket(number int64, owner string) string { return fmt.Sprintf("%016d-%s", number, owner) }
 
 func splitTicket(ticket string) (number int64, owner string) {
 	digits, owner, _ := strings.Cut(ticket, "-")
@@ -88,8 +91,6 @@ func (d *Document) Served(p *Place, at Moment) bool {
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
 
-func (d *Document) overtaken(p *Place) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
-
 // wants reports whether a waiter would take a slot that is free.
 func (d *Document) wants(p *Place, at Moment) bool {
 	r := backends.Request{RunID: p.RunID, Rerun: p.Rerun, Standby: p.Standby}
@@ -104,6 +105,10 @@ type Obstacle struct {
 
 // ObstacleTo counts each waiter ahead of r as a holder. They come with the nearest first, and must have lived at asOf.
 func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time, at Moment) Obstacle {
+	if r.Replace {
+		return Obstacle{}
+	}
+
 	var last *Place
 	waiting, limit, ids := 0, r.Slots, map[string]bool{}
 
@@ -129,17 +134,30 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time,
 	return Obstacle{}
 }
 
-// HeldError is the refusal of a run that has to let this waiter go first.
-func (p *Place) HeldError(key string, at Moment) *backends.HeldError {
-	return &backends.HeldError{Key: key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
-		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting}
+// HeldError is the refusal of a run that has to let this waiter go first. Nobody can tell whether it is still alive, so a run
+// whose tick or id would be dropped asks again until it has started, or its place has run out.
+func (p *Place) HeldError(r backends.Request, at Moment) *backends.HeldError {
+	return &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
+		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != ""}
 }
 
 // RefusalInQueue is why r would get no lease now, apart from the waiters ahead. own is its place, or nil if it has none.
 func (d *Document) RefusalInQueue(r backends.Request, own *Place, at Moment) error {
 	err := d.refusal(r, at)
-	if own != nil && d.overtaken(own) && !IsFinal(err) {
-		return &backends.HeldError{Key: d.Key, Since: at.Now, Until: at.Now, Reason: backends.Replaced, Final: true}
+
+	var no *backends.HeldError
+	switch {
+	case IsFinal(err):
+	case own != nil && d.overtaken(own):
+		no = &backends.HeldError{Key: d.Key, Since: at.Now, Until: at.Now, Reason: backends.Replaced, Final: true}
+	case err == nil:
+		no = d.replacerAhead(r, at)
+	case r.Replace:
+		no = d.unstoppable(r, at)
+	}
+
+	if no != nil {
+		return no
 	}
 	return err
 }
@@ -148,19 +166,21 @@ func (d *Document) RefusalInQueue(r backends.Request, own *Place, at Moment) err
 // that can be seen, since a store's clock may have only whole seconds.
 func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	number, _ := splitTicket(max(d.Queue.Served, d.Queue.Replacer, newest))
-	return fmt.Sprintf("%016d-%s", max(number+1, at.Now.UnixMicro()), owner)
+	return ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
 // Unannounced reports whether newcomers, or earlier replacers, could overlook the waiter in this place.
 func (d *Document) Unannounced(p *Place) bool {
-	return d.Queue.Until.Before(p.Until) || p.Replace && d.Queue.Replacer < p.Ticket
+	newest := p.Replace && !d.overtaken(p)
+	return d.Queue.Until.Before(p.Until) || newest && (d.Queue.Replacer != p.Ticket || d.Queue.First.Until.Before(p.Until))
 }
 
 // Announce notes a waiter. The note outlasts the place by margin, since each write costs the holder a round trip.
 func (d *Document) Announce(p *Place, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = Latest(d.Queue.Until, p.Until.Add(margin))
-	if p.Replace {
-		d.Queue.Replacer = max(d.Queue.Replacer, p.Ticket)
+	if p.Replace && !d.overtaken(p) {
+		d.Queue.Replacer = p.Ticket
+		d.Queue.First = waitingReplacer{Holder: p.Holder, Since: p.Since, Until: p.Until}
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -33,8 +32,7 @@ func (d *Document) free(n int) {
 // somebody else may have had the key, and the request is judged like any other.
 func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slot, error) {
 	if l := d.LeaseOf(r.Owner, at); l != nil { // the answer to an earlier request was lost
-		l.Renewed, l.Expires, l.For, l.TTL = at.Now, at.Late.Add(r.TTL), r.TTL, r.TTL
-		l.Terms = termsOf(r)
+		l.begin(r, at)
 		return l, nil
 	}
 
@@ -45,8 +43,8 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 
 	l := Slot{N: d.lowestFree(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule,
 		Holder: r.Holder, Host: r.Host, PID: r.PID, Waited: r.Waited,
-		TTL: r.TTL, At: at.Now, Renewed: at.Now, Expires: at.Late.Add(r.TTL), For: r.TTL, Attachable: r.Loose, AutoRenewed: r.Minded}
-	l.Terms = termsOf(r)
+		At: at.Now, Attachable: r.Loose, AutoRenewed: r.Minded}
+	l.begin(r, at)
 	if r.HoldAtLeast > 0 {
 		l.Hold = at.Now.Add(r.HoldAtLeast)
 	}
@@ -119,16 +117,28 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 	taken, limit, first := d.occupancy(r.Slots, at)
 	full := taken > 0 && (taken >= limit || d.lowestFree(r.FirstSlot, at) >= r.Slots)
 	switch {
-	case full && !first.Live(at):
-		return first.heldError(d.Key, backends.MinimumHold, first.until(at), at)
 	case full:
-		no := first.heldError(d.Key, "", first.until(at), at)
-		no.Unstoppable = r.Replace && !first.Stoppable
-		return no
+		return d.fullError(r, first, at)
 	case d.Paused(at):
 		return d.pausedError(at)
 	}
 	return nil
+}
+
+// fullError names the slot that will be free first.
+func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
+	no := first.heldError(d.Key, "", first.until(at), at)
+	if !first.Live(at) {
+		no.Reason = backends.MinimumHold
+	}
+
+	for _, l := range d.Slots {
+		if l.occupied(at) {
+			no.Transient = no.Transient || l.Provisional
+			no.SameRun = no.SameRun || r.RunID != "" && l.RunID == r.RunID
+		}
+	}
+	return no
 }
 
 // occupancy returns how many slots are taken, how many may be, and the one that will be free first. The smallest limit
@@ -206,6 +216,7 @@ func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment
 		ttl = max(ttl, l.TTL)
 	}
 	l.Renewed, l.Expires, l.For = at.Now, at.Late.Add(ttl), ttl
+	l.Provisional = false
 	d.Did = "renewed by " + l.Holder
 	return nil
 }
@@ -257,31 +268,6 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 	}
 	d.Did = "unlocked: " + by
 	return broken, nil
-}
-
-// ToReplace returns the tokens of the holders that have to go for r to run: the one with its run id, and the oldest.
-func (d *Document) ToReplace(r backends.Request, at Moment) (tokens []int64) {
-	if d.Paused(at) {
-		return nil
-	}
-
-	rest := *d
-	rest.Slots = slices.DeleteFunc(slices.Clone(d.Slots), func(l Slot) bool { return !l.Live(at) })
-
-	for len(rest.Slots) > 0 {
-		no, isHeld := errors.AsType[*backends.HeldError](rest.refusal(r, at))
-		if !isHeld || no.Final {
-			break
-		}
-
-		token := no.Token
-		if no.Reason != backends.SameRun {
-			token = slices.MinFunc(rest.Slots, func(a, b Slot) int { return cmp.Compare(a.Token, b.Token) }).Token
-		}
-		tokens = append(tokens, token)
-		rest.Slots = slices.DeleteFunc(rest.Slots, func(l Slot) bool { return l.Token == token })
-	}
-	return tokens
 }
 
 // IsFinal reports whether err is a refusal that waiting does not change.

@@ -31,6 +31,8 @@ type Slot struct {
 	Released    bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
 
+	Provisional bool `json:"provisional,omitempty"` // see backends.Request
+
 	Terms
 	unknown unknown
 }
@@ -48,6 +50,17 @@ func termsOf(r backends.Request) Terms {
 	return Terms{Limit: r.Slots, Zone: r.Zone, Stoppable: r.Stoppable}
 }
 
+// begin starts the lease's time anew.
+func (l *Slot) begin(r backends.Request, at Moment) {
+	l.TTL, l.For, l.Provisional = r.TTL, r.TTL, r.Provisional > 0
+	if l.Provisional {
+		l.For = min(r.TTL, r.Provisional)
+	}
+
+	l.Renewed, l.Expires = at.Now, at.Late.Add(l.For)
+	l.Terms = termsOf(r)
+}
+
 // Live reports whether the lease lasts. It ends by the clock, and before that if its holder is known to have died.
 func (l *Slot) Live(at Moment) bool {
 	return !l.Released && at.Early.Before(l.Expires) && !l.Died(at)
@@ -57,7 +70,7 @@ func (l *Slot) Live(at Moment) bool {
 func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
 
 // occupied also counts a minimum hold.
-func (l *Slot) occupied(at Moment) bool { return l.Live(at) || at.Now.Before(l.Hold) }
+func (l *Slot) occupied(at Moment) bool { return l.Live(at) || !l.Provisional && at.Now.Before(l.Hold) }
 
 // until is when the slot will be free without a renewal.
 func (l *Slot) until(at Moment) time.Time {
@@ -82,7 +95,7 @@ func (l *Slot) Grant() backends.Grant {
 
 func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
 	return &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
-		Left: l.left(until, at), Reason: reason}
+		Left: l.left(until, at), Reason: reason, Transient: l.Provisional}
 }
 
 // Record returns the part of a run's record that is known from its start.

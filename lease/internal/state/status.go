@@ -44,3 +44,11 @@ func (l Slot) state(d *Document, at Moment) backends.State {
 	}
 	return s
 }
+
+// PauseRefusal returns nil unless the key is paused.
+func (d *Document) PauseRefusal(at Moment) *backends.HeldError {
+	if !d.Paused(at) {
+		return nil
+	}
+	return d.pausedError(at)
+}

@@ -1,0 +1,112 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease"
+)
+
+func TestOppositeOrdersDropNoRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := newStore(), newStore()
+		slow := func(s *sharedStore) backends.Backend {
+			return &noisy{Backend: s.Open(), before: func(context.Context, int) error {
+				time.Sleep(10 * time.Millisecond)
+				return nil
+			}}
+		}
+
+		var started atomic.Int32
+		var hosts sync.WaitGroup
+		for _, stores := range []backends.Backend{Combine(slow(a), slow(b)), Combine(slow(b), slow(a))} {
+			hosts.Go(func() {
+				if _, err := askFor(stores, time.Minute, 0).Acquire(t.Context()); err == nil {
+					started.Add(1)
+				}
+			})
+		}
+		hosts.Wait()
+
+		if n := started.Load(); n != 1 {
+			t.Errorf("%d of two runs started", n)
+		}
+	})
+}
+
+// rewrite changes the key's document as a host of 388f6f7 would.
+func rewrite(t *testing.T, s *sharedStore, pattern, with string) {
+	t.Helper()
+
+	items, _, _ := s.Load(t.Context(), lease.KeyName("k"))
+	data := regexp.MustCompile(pattern).ReplaceAll(items[0].Data, []byte(with))
+	if _, _, err := s.Swap(t.Context(), items[0].Name, items[0].Version, data); err != nil || string(data) == string(items[0].Data) {
+		t.Fatalf("%v: %s", err, data)
+	}
+}
+
+func TestAStandbyTakesOverFromAnOldHostThatGotTerm(t *testing.T) {
+	for code, takesOver := range map[int]bool{143: true, 1: false} {
+		store := newStore()
+		running := mustAcquire(t, store.Open(), time.Hour, "tonight")
+		if _, err := running.Release(t.Context(), backends.End{Outcome: backends.Failed, ExitCode: &code}); err != nil {
+			t.Fatal(err)
+		}
+		rewrite(t, store, `,"failed":1`, "")
+
+		if _, err := standbyFor(store.Open(), "tonight", 0).Acquire(t.Context()); (err == nil) != takesOver {
+			t.Errorf("after exit code %d: %v", code, err)
+		}
+	}
+}
+
+func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
+	for _, obeys := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			store := newStore()
+			asking := askFor(store.Open(), time.Hour, 0)
+			asking.Request.Stoppable = true
+			running, err := asking.Acquire(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			rewrite(t, store, `,"limit":1,"stoppable":true`, "")
+			time.Sleep(time.Second)
+			if err := store.Open().Record(t.Context(), backends.Record{Key: "k", Outcome: backends.NotStarted}); err != nil {
+				t.Fatal(err)
+			}
+
+			if obeys { // after a grace that is longer than the replacer's doubt
+				defer running.Lease.Keep(Listener{Stop: func(string) {
+					time.AfterFunc(2*time.Minute, func() { _, _ = running.Lease.Release(context.Background(), backends.End{Outcome: backends.Stopped}) })
+				}})()
+			}
+
+			replacer := askFor(store.Open(), time.Minute, 0)
+			replacer.Request.Replace = true
+			_, err = replacer.Acquire(t.Context())
+
+			refusal, held := errors.AsType[*backends.HeldError](err)
+			if obeys && err != nil || !obeys && (!held || !refusal.Unstoppable || replacer.now() > time.Minute) {
+				t.Errorf("obeys: %t; got %v after %v", obeys, err, replacer.now())
+			}
+		})
+	}
+}
+
+func TestTheHistorySaysThatARunYieldedToAWaiter(t *testing.T) {
+	rec := backends.Request{}.Refused(&backends.HeldError{Holder: "ann", Reason: backends.Waiting}, time.Time{})
+
+	if !strings.Contains(rec.Reason, "was free") || strings.Contains(rec.Reason, "held") {
+		t.Errorf("it says %q", rec.Reason)
+	}
+}

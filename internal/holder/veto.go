@@ -1,0 +1,77 @@
+package holder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Veto looks at all stores at once, and returns the refusal of one in which the run id is done or the key is paused. It
+// takes no lease. A store that does not answer within half of the timeout has no say.
+func Veto(ctx context.Context, stores []backends.Backend, req backends.Request, o Options) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout()/2)
+	defer cancel()
+
+	// Only a replacer is told of a pause while the key is held.
+	req.Owner, req.Standby, req.Replace = "", false, true
+
+	answers := make([]error, len(stores))
+	_ = backends.Each(len(stores), func(i int) error {
+		answers[i] = Probe(ctx, stores[i], req, o)
+		return nil
+	})
+
+	var paused, otherVersion error
+	for i, err := range answers {
+		refusal, held := errors.AsType[*backends.HeldError](err)
+
+		switch {
+		case errors.As(err, new(*backends.DoneError)):
+			return err
+		case held && refusal.Paused && paused == nil:
+			paused = on(stores[i], refusal)
+		case errors.Is(err, backends.ErrVersion) && req.RunID != "": // it may have the done-mark
+			otherVersion = err
+		}
+	}
+
+	return cmp.Or(otherVersion, paused)
+}
+
+// on adds to a refusal that it comes from a further store.
+func on(store backends.Backend, refusal *backends.HeldError) *backends.HeldError {
+	refusal.Reason = strings.TrimPrefix(refusal.Reason+"; on "+store.Name(), "; ")
+	return refusal
+}
+
+// consult returns the veto of the other stores. If the run's own store refuses too, that counts instead: it may know that the
+// run id is done, and it has the queue.
+func (a *asker) consult(ctx context.Context) error {
+	a.vetoed = false
+	if len(a.Others) == 0 {
+		return nil
+	}
+
+	veto := Veto(ctx, a.Others, a.req, a.Options)
+	if !errors.As(veto, new(*backends.HeldError)) {
+		return veto
+	}
+
+	ctx, cancel := share(ctx, 2)
+	defer cancel()
+
+	probe := a.req
+	probe.Standby, probe.Replace = false, true
+	own := Probe(ctx, a.store, probe, a.Options)
+
+	refusal, held := errors.AsType[*backends.HeldError](own)
+	if errors.As(own, new(*backends.DoneError)) || held && refusal.Paused && !a.req.Replace {
+		return own
+	}
+
+	a.vetoed = true
+	return veto
+}

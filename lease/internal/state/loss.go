@@ -1,0 +1,39 @@
+package state
+
+import (
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// LostIn reports whether a store has lost this lease, which was alive in an earlier document born at that revision.
+//
+// A lease that is gone without a record proves nothing: it may have been given back unused, or its record may have moved
+// to a page. But the last token never falls, a renewal is never undone, and a document is born only once.
+func (l *Slot) LostIn(d *Document, born int64) bool {
+	if l.KnownTo(d) {
+		return false
+	}
+	return l.copyIn(d) != nil || d.Token < l.Token || d.Born != 0 && d.Born != born
+}
+
+// KnownTo reports whether a later document knows at least as much of the lease.
+func (l *Slot) KnownTo(d *Document) bool {
+	if later := l.copyIn(d); later != nil {
+		return later.Recorded || !later.Renewed.Before(l.Renewed) || !later.Expires.Before(l.Expires)
+	}
+	return d.Log.Find(l.Token) != nil
+}
+
+func (l *Slot) copyIn(d *Document) *Slot {
+	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
+}
+
+// RememberedError is the refusal of r by a lease that the store no longer shows, and that may last for so long.
+func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
+	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
+	no.Left = left
+	no.SameRun = r.RunID != "" && r.RunID == l.RunID
+
+	return no
+}

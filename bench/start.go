@@ -35,11 +35,14 @@ func (b *bench) start() {
 	})
 }
 
+// yardstick stays the same release, so that small losses cannot add up from one release to the next.
+var yardstick = releases.Release{Commit: "388f6f7"}
+
 func (b *bench) baselineName() string {
 	if b.against != "" {
 		return b.against
 	}
-	return "release " + releases.Latest().Commit
+	return "release " + yardstick.Commit
 }
 
 // baseline returns the build to compare with. It is a fresh copy, like the one that make bench measures.
@@ -47,7 +50,7 @@ func (b *bench) baseline(t tb) string {
 	program := b.against
 	if program == "" {
 		var err error
-		program, err = releases.Latest().Binary()
+		program, err = yardstick.Binary()
 		must(t, err)
 	}
 

@@ -1,13 +1,17 @@
 package compat
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/compat/releases"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
@@ -24,6 +28,38 @@ var lostSinceOldest = regexp.MustCompile(strings.Join([]string{
 	`backends/(memory|backendtest)\.`,
 	`backends/(paired|recorded|kafka/ledger|kafka/wire|sqlite/mattn|sqlite/modernc): removed`,
 }, "|"))
+
+// nowAnAlias is a type that has moved. apidiff calls that a change, so TestAMovedType checks it instead.
+const nowAnAlias = "- ./backends/objects.Store: changed from Store to " + module + "/backends/objects/internal/bucket.Store"
+
+func TestAMovedType(t *testing.T) {
+	t.Parallel()
+	_ = objects.Store{HTTP: backends.HTTP{}}
+	var _ interface {
+		Billed() bool
+		Delete(ctx context.Context, names ...string) error
+		Doctor(ctx context.Context) []backends.Check
+		Init(ctx context.Context) error
+		InitPlan() string
+		List(ctx context.Context, prefix string) ([]string, error)
+		ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error)
+		Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error)
+		Name() string
+		Remove(ctx context.Context, name, version string) error
+		Scope(ctx context.Context) (string, error)
+		Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error)
+	} = new(objects.Store)
+
+	u, err := backends.ParseURL("s3://bucket?region=eu-west-1&endpoint=http://127.0.0.1:1")
+	check(t, err)
+	store, err := objects.Open(u, backends.Options{})
+	check(t, err)
+	defer store.Close()
+
+	if _, ok := store.(*objects.Store); !ok {
+		t.Errorf("objects.Open returns a %T", store)
+	}
+}
 
 func output(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
@@ -51,7 +87,7 @@ func TestGoAPI(t *testing.T) {
 	for _, r := range releases.All {
 		changes := output(t, "..", apidiff, "-m", "-incompatible", export(source(t, r)), today)
 		for change := range strings.Lines(changes) {
-			known := inPrograms.MatchString(change) || r == oldest && lostSinceOldest.MatchString(change)
+			known := inPrograms.MatchString(change) || strings.TrimSpace(change) == nowAnAlias || r == oldest && lostSinceOldest.MatchString(change)
 			if !known {
 				t.Errorf("since %s: %s", r.Commit, change)
 			}

@@ -98,10 +98,12 @@ func TestLongHistories(t *testing.T) {
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 
-		latest, _ := hosts(t, releases.Latest(), "", today.env...)
-		runAll(latest, 76, 20, 60)
-		if runs := latest.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {
-			t.Errorf("%s reads %d of 80 runs", latest.name, len(runs))
+		for _, sharing := range releases.Sharing() {
+			reader, _ := hosts(t, sharing, "", today.env...)
+			runAll(reader, 76, 20, 60)
+			if runs := reader.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {
+				t.Errorf("%s reads %d of 80 runs", reader.name, len(runs))
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,11 +38,17 @@ var required = map[string][]string{
 	"run": {"--key k", "-- true"}, "acquire": {"--key loose", "--ttl 1s"}, "renew": {"--key k", "--token 1"},
 	"release": {"--key k", "--token 1"}, "unlock": {"k"}, "pause": {"paused"}, "resume": {"paused"}, "logs": {"k"},
 	"check": {"--succeeded-within 1h", "k"}, "completion": {"bash"}, "serve": {"--listen TAKEN"},
+	"stop": {"k"}, "forget": {"unknown"},
 }
+
+// replaces has the required parts that an option stands in for.
+var replaces = map[string][]string{"command": {"-- true"}, "all": {"paused"}, "prefix": {"paused", "k", "--succeeded-within 1h"}}
 
 // companions are what an option cannot do without.
 var companions = map[string]string{
 	"fallback": "--on-unavailable fallback", "retry-delay": "--retries 1",
+	"run standby": "--run-id one", "acquire standby": "--run-id one",
+	"status holder": "--mine k", "status mine": "k",
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
 	"pushgateway":       "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
@@ -53,7 +60,7 @@ var samples = map[string]string{
 	"FILE": "file.out", "SIZE": "1KB", "LIST": "failed,lost", "NAME=N": "lost=9", "EVENT=COMMAND": "started=true",
 	"URL": "http://TAKEN/", "URL|NAME": "sqlite://DIR/other.db", "ADDR": "TAKEN", "D|TIME": "1d|2026-01-01",
 	"ttl": "1m", "wait": "0|10ms", "timeout": "1m", "backend-timeout": "1m", "hook-timeout": "1m", "splay": "1ms",
-	"config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
+	"P": "team/", "LINE": "true", "config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
 }
 
 func (o option) values() []string {
@@ -145,7 +152,7 @@ func commandLine(verb string, o option, flag string) string {
 		words = append(words, "--force")
 	}
 	for _, part := range required[verb] {
-		if !strings.HasPrefix(part, "--"+o.name+" ") {
+		if !strings.HasPrefix(part, "--"+o.name+" ") && !slices.Contains(replaces[o.name], part) {
 			words = append(words, part)
 		}
 	}
@@ -222,6 +229,10 @@ func TestOtherSpellings(t *testing.T) {
 		{line: "-version"}, {line: "--version"}, {line: "help man"}, {line: "-key=k -ttl=1d12h --wait forever true"},
 		{line: "-k k --heartbeat 5ms -- true"}, {line: "-k k --ttl auto -- true"}, {line: "acquire -k auto --ttl auto"},
 		{line: "-k k check"}, {line: "-k k logs"}, {line: "-k k serve"}, {line: "-k k migrate"},
+		{line: "-k k stop"}, {line: "-k k forget"}, {line: "-k k prune"}, {line: "-k k crontab"}, {line: "check"},
+		{line: "-k k --ttl PT25M --timeout 30min --backend-timeout 2w -- true"},
+		{line: run, variable: "LOCKRUN_SCHEDULE=0 0 3 L * ?"}, {line: run, variable: "LOCKRUN_SCHEDULE=0 3 15W * *"},
+		{line: run, variable: "LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 3 * * MON#2"},
 		{line: run, file: "[hook]"},
 		{line: run, file: "[hook]\nfailed = []\nstarted = ['true', 'true']\nlost = 'true'"},
 		{line: run, file: "exit_code = {}\n[jobs.k]\nexit_code = { skipped = 0 }\nping = ''\nrecord = ''"},

@@ -60,7 +60,7 @@ var stores = []struct {
 	}},
 	{name: "kubernetes", since: 1, start: func(t *testing.T) store {
 		k := testserver.StartKubernetes(t)
-		for _, r := range releases.All[1:] {
+		for _, r := range releases.Sharing() {
 			k.Kubectl("create", "namespace", spaceOf(r))
 		}
 		return store{pattern: "kubernetes://SPACE", env: []string{"KUBECONFIG=" + k.Admin()}}
@@ -93,10 +93,8 @@ func TestStores(t *testing.T) {
 			t.Parallel()
 			s := kind.start(t)
 
-			for _, r := range releases.All {
-				if r.Layout == releases.Latest().Layout {
-					t.Run(r.Commit, func(t *testing.T) { testSharing(t, s, r) })
-				}
+			for _, r := range releases.Sharing() {
+				t.Run(r.Commit, func(t *testing.T) { testSharing(t, s, r) })
 			}
 			if kind.since == 0 {
 				t.Run("migration", func(t *testing.T) { testMigration(t, s) })
@@ -126,7 +124,9 @@ func testSharing(t *testing.T, s store, r releases.Release) {
 		second.exits(75, "-k shared -- true")
 
 		waiter := second.start("-k shared --wait 2m")
-		if second.name == today.name { // on some stores nobody can see a release's waiter
+		if r.Fleet {
+			first.await(`"waiters":1`, "status --json shared")
+		} else if second.name == today.name { // on some stores nobody can see an earlier release's waiter
 			today.await(`"waiters":1`, "status --json shared")
 		}
 		job.end().wants(0).prints("")

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/lockrun/lockrun/compat/releases"
 )
 
 // wrongClock is the overlay that lets $WRONG_CLOCK shift lockrun's wall clock.
@@ -25,6 +27,24 @@ func (b *builder) buildLockrun(overlay string) (string, error) {
 func (b *builder) buildJob() (string, error) {
 	to := filepath.Join(b.dir, "job")
 	return to, b.run("go", "build", "-o", to, "./torture/job")
+}
+
+// release is an earlier lockrun. The zero value stands for today's.
+type release struct {
+	program string
+	basic   bool // it lacks the features for a fleet
+}
+
+// buildReleases builds those that can share a store with today's lockrun.
+func buildReleases() (all []release, err error) {
+	for _, r := range releases.Sharing() {
+		program, err := r.Binary()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, release{program: program, basic: !r.Fleet})
+	}
+	return all, nil
 }
 
 func (b *builder) run(program string, args ...string) error {

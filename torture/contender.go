@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -107,10 +108,11 @@ func (g *game) contend(p plan) {
 }
 
 func (g *game) program(r *run) string {
-	if r.older {
-		return g.older
-	}
-	return g.lockrun
+	return cmp.Or(r.older.program, g.lockrun)
+}
+
+func (g *game) isLockrun(program string) bool {
+	return program == g.lockrun || slices.ContainsFunc(g.older, func(r release) bool { return r.program == program })
 }
 
 func (g *game) args(r *run) []string {
@@ -279,7 +281,7 @@ func (g *game) guards(of int) (all []*os.Process) {
 	for _, list := range lists {
 		pids, _ := os.ReadFile(list)
 		for _, pid := range strings.Fields(string(pids)) {
-			if exe, _ := os.Readlink("/proc/" + pid + "/exe"); exe != "" && (exe == g.lockrun || exe == g.older) {
+			if exe, _ := os.Readlink("/proc/" + pid + "/exe"); g.isLockrun(exe) {
 				var n int
 				_, _ = fmt.Sscan(pid, &n)
 				if p, err := os.FindProcess(n); err == nil {

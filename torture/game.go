@@ -20,8 +20,8 @@ import (
 
 // config is what a game is played with.
 type config struct {
-	lockrun string // programs, as absolute paths
-	older   string // a release that a third of the hosts run; "": none
+	lockrun string    // programs, as absolute paths
+	older   []release // which a third of the hosts run in turn
 	job     string
 	seed    uint64
 	grants  int           // jobs to start before the game ends

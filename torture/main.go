@@ -3,7 +3,7 @@
 //	go run ./torture                                  # every store, 5,000 grants each; some minutes for each of them
 //	go run ./torture -on sqlite,redis -grants 500     # short
 //	go run ./torture -on mariadb -seed 7              # the schedule of an earlier run again
-//	go run ./torture -mixed                           # beside hosts that run the latest release
+//	go run ./torture -mixed                           # beside hosts that run earlier releases
 //	go run ./torture -mutants                         # broken lockruns, each of which has to be found out
 //
 // Contenders are real lockrun processes. The jobs that they guard claim a file lock that the kernel gives to one at a time, write
@@ -23,7 +23,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/compat/releases"
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
@@ -47,7 +46,7 @@ func main() {
 	flag.IntVar(&o.workers, "workers", 8, "contenders at a time")
 	flag.StringVar(&o.only, "fault", "", "only those faults of the store whose name holds this; \"none\": none")
 	flag.StringVar(&o.source, "source", ".", "where lockrun's source is")
-	flag.BoolVar(&o.mixed, "mixed", false, "let a third of the hosts run the latest release")
+	flag.BoolVar(&o.mixed, "mixed", false, "let a third of the hosts run earlier releases")
 	flag.BoolVar(&o.mutants, "mutants", false, "build lockruns that are broken on purpose, and find them out")
 	flag.StringVar(&o.mutant, "mutant", "", "only those mutants whose name holds this")
 	flag.Parse()
@@ -75,7 +74,7 @@ func (o *options) run() (code int, err error) {
 		return 2, err
 	}
 	if o.mixed {
-		if o.older, err = releases.Latest().Binary(); err != nil {
+		if o.older, err = buildReleases(); err != nil {
 			return 2, err
 		}
 	}

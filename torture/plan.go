@@ -11,7 +11,7 @@ import (
 // So the same seed asks for the same again, whatever the machine does meanwhile.
 type plan struct {
 	host    int
-	older   bool // it is run by an earlier release
+	older   release
 	options []string
 	key     string
 	slots   int
@@ -61,18 +61,18 @@ var shared = []sharedKey{
 	{key: "tick", slots: 3, share: 12, runIDs: true},
 	{key: "warm", slots: 1, share: 8},
 	{key: "replaced", slots: 1, share: 8},
-	{key: "alone-or-not", slots: 3, share: 8, current: true},
-	{key: "standby", slots: 1, share: 10, runIDs: true, current: true},
-	{key: severalStores, slots: 2, share: 8, runIDs: true, current: true},
-	{key: withFallback, slots: 1, share: 4, current: true},
+	{key: "alone-or-not", slots: 3, share: 8, fleet: true},
+	{key: "standby", slots: 1, share: 10, runIDs: true, fleet: true},
+	{key: severalStores, slots: 2, share: 8, runIDs: true, fleet: true},
+	{key: withFallback, slots: 1, share: 4, fleet: true},
 }
 
 type sharedKey struct {
-	key     string
-	slots   int
-	share   int // of a hundred runs
-	runIDs  bool
-	current bool // an older release does not keep its promise
+	key    string
+	slots  int
+	share  int // of a hundred runs
+	runIDs bool
+	fleet  bool // a basic release does not keep its promise
 }
 
 // severalStores is the key for which each host names a store of its own first.
@@ -93,7 +93,9 @@ func (c *config) newPlan(worker, n int) plan {
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
 	p.clock = time.Duration(worker%3-1) * c.skew
 	p.host = worker
-	p.older = c.older != "" && worker%3 == 1 // those whose clock is right, which is all that a release can have
+	if len(c.older) > 0 && worker%3 == 1 { // those whose clock is right, which is all that a release can have
+		p.older = c.older[n%len(c.older)]
+	}
 	if key, ok := c.pickKey(r); ok {
 		p.contendFor(key, n, r)
 	}
@@ -122,7 +124,7 @@ func (c *config) newPlan(worker, n int) plan {
 	if r.IntN(100) < c.harmed {
 		p.beHarmed(r)
 	}
-	if p.harm.kind == killJob && !p.older {
+	if p.harm.kind == killJob && !p.older.basic {
 		p.mode = "script"
 	}
 
@@ -148,7 +150,9 @@ func (c *config) pickKey(r *rand.Rand) (sharedKey, bool) {
 func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 	p.key = s.key
 	p.slots = s.slots
-	p.older = p.older && !s.current
+	if s.fleet && p.older.basic {
+		p.older = release{}
+	}
 	if s.runIDs {
 		p.runID = strconv.Itoa(n / perID)
 	}
@@ -158,7 +162,7 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 		p.clock = 0
 	case s.key == "standby":
 		p.options = []string{"--standby", "3s"}
-	case s.key == "replaced" && !p.older:
+	case s.key == "replaced" && !p.older.basic:
 		p.options = []string{"--replace"}
 	case s.key == "alone-or-not" && r.IntN(2) == 0:
 		p.slots = 1

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/compat/releases"
 )
 
 const ms = time.Millisecond
@@ -80,6 +79,22 @@ func meet(a, b *run) {
 	b.job.met = []meeting{{1, 230 * ms}}
 }
 
+func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
+	c := config{seed: 1, ttls: []time.Duration{time.Second}, older: []release{{program: "basic", basic: true}, {program: "fleet"}}}
+	asked := map[[2]string]bool{}
+	for n := range 1000 {
+		p := c.newPlan(1, n)
+		asked[[2]string{p.older.program, p.key}] = true
+	}
+
+	for _, s := range shared {
+		basic, fleet := asked[[2]string{"basic", s.key}], asked[[2]string{"fleet", s.key}]
+		if basic == s.fleet || !fleet {
+			t.Errorf("%s: the basic release asks: %v, the later one: %v", s.key, basic, fleet)
+		}
+	}
+}
+
 // Every mutant can still be made: its text is there, once.
 func TestMutantsAreUpToDate(t *testing.T) {
 	for _, m := range mutants {
@@ -107,7 +122,7 @@ func TestTorture(t *testing.T) {
 	// With a shorter TTL a guard that a busy machine runs 30 ms late has two holders.
 	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
 		ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, leisure: time.Second}
-	c.older, err = releases.Latest().Binary()
+	c.older, err = buildReleases()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +139,7 @@ func TestTorture(t *testing.T) {
 	t.Run("mutant", func(t *testing.T) {
 		t.Parallel()
 		c := c
-		c.older = ""
+		c.older = nil
 		c.grants, c.workers, c.slack = 10_000, 6, time.Second
 		if err := mutants[0].found(mutants[0].play(t, c, b)); err != nil {
 			t.Error(err)

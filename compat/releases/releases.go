@@ -9,23 +9,36 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
 
 // Release is a commit that people use.
 type Release struct {
 	Commit string
-	Layout int // of what it stores; hosts can share a store if theirs is the same
+	Layout int  // of what it stores; hosts can share a store if theirs is the same
+	Fleet  bool // it has the queue, ranges of ticks, stop, --standby and crontab
 }
 
 // All has the releases, oldest first. Add each new one here.
 var All = []Release{
 	{Commit: "73b7790", Layout: 0},
 	{Commit: "388f6f7", Layout: 1},
+	{Commit: "ee1233c", Layout: 1, Fleet: true},
 }
 
 // Latest returns the newest release.
 func Latest() Release { return All[len(All)-1] }
+
+// Sharing returns the releases that can share a store with today's lockrun.
+func Sharing() []Release {
+	return slices.DeleteFunc(slices.Clone(All), func(r Release) bool { return r.Layout != Latest().Layout })
+}
+
+// Fleets returns the releases that have the features for a fleet.
+func Fleets() []Release {
+	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Fleet })
+}
 
 // Source returns a folder with the release's files.
 func (r Release) Source() (string, error) {

@@ -1,0 +1,45 @@
+package compat
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)
+
+// A host that converts its crontab again has to get the keys that the other hosts have.
+func TestKeysOfConvertedCrontabs(t *testing.T) {
+	t.Parallel()
+	jobs := read(t, "testdata/crontab")
+	withUsers := regexp.MustCompile(`(?m)^(@\w+|[\d*]\S*(\s+\S+){4})\s`).ReplaceAllString(jobs, "$0 root ")
+
+	for _, r := range releases.Fleets() {
+		old, today := hosts(t, r, sqliteURL(t))
+		for _, c := range []struct{ line, text string }{
+			{line: "crontab", text: jobs},
+			{line: "crontab --prefix team/ --standby 1h", text: jobs},
+			{line: "crontab --system", text: withUsers + "0 3 * * * www /usr/local/bin/backup.sh\n"},
+		} {
+			convert := func(h host, text string) (converted string, keys []string) {
+				h.write("jobs", text)
+				converted = h.exits(0, c.line+" jobs").stdout + "\n"
+				return converted, convertedKey.FindAllString(converted, -1)
+			}
+
+			converted, want := convert(old, c.text)
+			if len(want) < 25 {
+				t.Fatalf("%s converted too few lines:\n%s", old.name, converted)
+			}
+			if _, got := convert(today, c.text); !slices.Equal(got, want) {
+				t.Errorf("%s gives\n%q\nand %s gave\n%q", c.line, got, old.name, want)
+			}
+			if again, got := convert(today, converted); !slices.Equal(got, want) {
+				t.Errorf("%s changes the keys in the result of %s:\n%s", c.line, old.name, strings.TrimSpace(again))
+			}
+		}
+	}
+}

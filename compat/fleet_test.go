@@ -1,0 +1,116 @@
+package compat
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+// bothWays runs a test with each release for fleets and today's lockrun on one store, and again with their roles swapped.
+func bothWays(t *testing.T, test func(t *testing.T, first, second host)) {
+	t.Parallel()
+	for _, r := range releases.Fleets() {
+		t.Run(r.Commit+" first", func(t *testing.T) {
+			old, today := hosts(t, r, sqliteURL(t))
+			test(t, old, today)
+		})
+		t.Run(r.Commit+" second", func(t *testing.T) {
+			old, today := hosts(t, r, sqliteURL(t))
+			test(t, today, old)
+		})
+	}
+}
+
+func TestAMixedQueue(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second host) {
+		holder := first.start("-k k").running()
+
+		var waiters []job
+		for i, h := range []host{second, first, second, first} {
+			waiters = append(waiters, h.start(fmt.Sprint("-k k --wait 2m --holder waiter-", i)))
+			for _, watcher := range []host{first, second} {
+				watcher.await(fmt.Sprintf(`"waiters":%d`, i+1), "status --json k")
+			}
+		}
+
+		for _, w := range waiters {
+			w.stdin.Close() // so that a job that is out of turn does not block the others
+		}
+		holder.end().wants(0)
+		for _, w := range waiters {
+			w.end().wants(0).prints("started")
+		}
+
+		runs := first.exits(0, "history --json -n 4 k").objects()
+		if len(runs) != len(waiters) {
+			t.Fatalf("the history has %v", runs)
+		}
+		for i, run := range runs {
+			if want := fmt.Sprint("waiter-", len(runs)-1-i); run["holder"] != want {
+				t.Errorf("%v ran in the turn of %s", run["holder"], want)
+			}
+		}
+	})
+}
+
+func TestStopAndReplaceInAMixedFleet(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second host) {
+		const service = "-k k --heartbeat 100ms"
+		replaced := first.start(service).running()
+		replacer := second.start(service + " --replace").running()
+		replaced.stopped().wants(80)
+
+		first.exits(0, "stop k")
+		replacer.stopped().wants(80)
+		second.readsWhole(first.history())
+	})
+}
+
+func TestAStandbyInAMixedFleet(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second host) {
+		dying := first.start("-k k --run-id 1").running()
+		standby := second.start("-k k --run-id 1 --standby 2m")
+		first.await(`"waiters":1`, "status --json k")
+
+		dying.kill()
+		standby.end().wants(0).says("started")
+		first.exits(76, "-k k --run-id 1 --standby 2m -- true")
+	})
+}
+
+func TestRangesOfTicks(t *testing.T) {
+	bothWays(t, func(t *testing.T, first, second host) {
+		const ticks, failed = 30, 3
+		start := time.Now().UTC().Add(-2 * time.Hour).Truncate(time.Minute)
+		tick := func(n int) string {
+			return "--run-id " + start.Add(time.Duration(n)*time.Minute).Format(time.RFC3339)
+		}
+
+		// Run ids count as ticks once the key has a schedule.
+		first.exits(0, "-k k --schedule", "CRON_TZ=UTC * * * * *", "--", "true")
+		first.exits(1, "-k k "+tick(failed)+" -- false")
+		for i, h := range []host{first, second} { // the second adds to the ranges of the first
+			for n := i * ticks; n < (i+1)*ticks; n++ {
+				if n != failed {
+					h.exits(0, "-k k "+tick(n)+" -- true")
+				}
+			}
+		}
+
+		for n := range 2 * ticks {
+			if n != failed {
+				first.exits(76, "-k k "+tick(n)+" -- true")
+			}
+		}
+		second.exits(0, "-k k "+tick(failed)+" -- printenv LOCKRUN_ATTEMPT").prints("2")
+		first.exits(0, "forget k "+tick(1))
+		second.exits(0, "-k k "+tick(1)+" -- true")
+
+		// Only a release that cannot read ranges shows that the ticks were in them.
+		unaware, _ := hosts(t, blind, "", first.env...)
+		unaware.exits(0, "-k k "+tick(0)+" -- true")
+		unaware.exits(0, "-k k "+tick(ticks+1)+" -- true")
+	})
+}

@@ -83,9 +83,14 @@ func readHint(err error) string {
 // parseConfig reads the text of a file and finds everything that is wrong with it.
 func parseConfig(path, text string) *configFile {
 	text = strings.TrimPrefix(text, "\ufeff")
-	f := &configFile{path: path, lines: linesOf(text), jobs: map[string]layer{}, backends: map[string]namedBackend{}}
+	f := &configFile{path: path, jobs: map[string]layer{}, backends: map[string]namedBackend{}}
 	if isUTF16(text) {
 		f.reject("", "the file is in UTF-16; save it as UTF-8")
+		return f
+	}
+
+	if line, why := tooCostly(text); why != "" {
+		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
 	}
 
@@ -101,6 +106,8 @@ func parseConfig(path, text string) *configFile {
 		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
 	}
+
+	f.lines = linesOf(text)
 	f.tables(top, "jobs", func(name string, job map[string]any) { f.jobs[name] = f.read("jobs."+name+".", job) })
 	f.tables(top, "backends", f.readBackend)
 	f.top = f.read("", top)
@@ -281,7 +288,7 @@ func (f *configFile) reject(name, format string, a ...any) {
 
 // at returns "file:line" for a name, or for the closest enclosing table.
 func (f *configFile) at(name string) string {
-	name = normalize(name)
+	name = clip(normalize(name))
 	for f.lines[name] == 0 && name != "" {
 		name = parent(name)
 	}
@@ -295,9 +302,10 @@ func linesOf(text string) map[string]int {
 		n++
 		line = normalize(line)
 		name, _, isSetting := strings.Cut(line, "=")
-		name = table + name
+		name = clip(table + name)
 		if strings.HasPrefix(line, "[") {
 			name, _, isSetting = strings.Cut(strings.TrimLeft(line, "["), "]")
+			name = clip(name)
 			table = name + "."
 		}
 		for ; isSetting && name != "" && lines[name] == 0; name = parent(name) {
@@ -306,6 +314,9 @@ func linesOf(text string) map[string]int {
 	}
 	return lines
 }
+
+// clip bounds the cost of a name. It leaves room for the longest key and an option.
+func clip(name string) string { return name[:min(len(name), 400)] }
 
 // parent returns the name of the enclosing table.
 func parent(name string) string { return name[:max(0, strings.LastIndexByte(name, '.'))] }

@@ -110,7 +110,7 @@ func (c *claim) refused(err error) ending {
 // runTaken reports whether a request was refused because of another run with its tick or run id, running or ended.
 func runTaken(err error) bool {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && !held.Paused {
-		return held.SameRun || held.Final && held.Reason != backends.Replaced
+		return held.SameRun
 	}
 	return codeOf(err) == codeDone
 }

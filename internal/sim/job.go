@@ -85,6 +85,10 @@ func (j *job) stop(cause backends.Outcome) {
 
 // forward passes on a TERM that lockrun got.
 func (j *job) forward() {
+	if j.outcome != "" {
+		return
+	}
+
 	j.signal = "TERM"
 	if j.running() {
 		j.terminate()

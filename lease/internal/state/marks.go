@@ -58,7 +58,7 @@ func (d *Document) standbyRefusal(id string) error {
 	}
 
 	last := d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && r.Outcome != backends.NotStarted })
-	no := &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At}
+	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Since: mark.At, Until: mark.At}
 	switch {
 	case last != nil && last.Attempt == mark.Attempts && !d.running(id) && conclusive(*last) &&
 		(mark.Failed == mark.Attempts || !mayBeShutdown(*last)):

@@ -164,7 +164,7 @@ func (e *HeldError) why() string {
 	}
 
 	if e.Reason == Waiting && !e.Paused {
-		return "the key was free, but " + e.Holder + " was waiting for it, or had just died waiting"
+		return "held by the queue: the key was free, but " + e.Holder + " was waiting for it, or had just died waiting"
 	}
 
 	s := "held by " + e.Holder

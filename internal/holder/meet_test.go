@@ -106,7 +106,7 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 func TestTheHistorySaysThatARunYieldedToAWaiter(t *testing.T) {
 	rec := backends.Request{}.Refused(&backends.HeldError{Holder: "ann", Reason: backends.Waiting}, time.Time{})
 
-	if !strings.Contains(rec.Reason, "was free") || strings.Contains(rec.Reason, "held") {
+	if !strings.Contains(rec.Reason, "was free") || strings.Contains(rec.Reason, "held by ann") {
 		t.Errorf("it says %q", rec.Reason)
 	}
 }

@@ -24,9 +24,9 @@ endif
 export GOFLAGS := -trimpath -tags=$(TAGS)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 
-# musl is made for static linking, and starts faster than glibc.
+# musl is made for static linking, and starts faster than glibc. It is looked for at each use, because make needs may install it.
 ifeq ($(origin CC),default)
-BUILD_CC := $(firstword $(shell command -v musl-gcc || command -v cc || command -v gcc))
+BUILD_CC = $(firstword $(shell command -v musl-gcc || command -v cc || command -v gcc))
 else
 BUILD_CC := $(CC)
 endif
@@ -95,6 +95,9 @@ fmt:
 # With -trimpath, vet would look for C code in the clone that it was first compiled in.
 vet staticcheck: export GOFLAGS := -tags=$(TAGS)
 
+# So the linters compile SQLite once more. They never run it, and optimizing takes most of the time.
+vet staticcheck: export CGO_CFLAGS := -O0
+
 vet:
 	$(GO) vet ./...
 
@@ -121,7 +124,7 @@ programs:
 	$(GO) tool -modfile=tools/go.mod -n apidiff >/dev/null
 
 # The tests' own calls of go use the compiler of make build, so they need not compile SQLite again.
-SAME_CC := $(if $(BUILD_CC),-exec "env 'CC=$(BUILD_CC)'")
+SAME_CC = $(if $(BUILD_CC),-exec "env 'CC=$(BUILD_CC)'")
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes

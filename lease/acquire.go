@@ -188,12 +188,16 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 		return nil
 	}
 
-	err := b.store.ChangeCached(ctx, r.Key, func(d *state.Document, at state.Moment) error {
+	var d *state.Document
+	var at state.Moment
+	err := b.store.ChangeCached(ctx, r.Key, func(current *state.Document, now state.Moment) error {
+		d, at = current, now
 		d.Abandon(r.Owner, at)
 		return nil
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
+		b.cleaner.AfterRecord(ctx, d, at) // a key that another store always refuses sees no release
 	}
 	return b.store.Explain("release the lease", err)
 }

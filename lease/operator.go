@@ -9,10 +9,16 @@ import (
 )
 
 func (b *backend) Break(ctx context.Context, key string, token int64, by string) (broken []backends.State, err error) {
-	err = b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) (err error) {
+	var d *state.Document
+	var at state.Moment
+	err = b.legacy.Operate(ctx, key, func(current *state.Document, now state.Moment) (err error) {
+		d, at = current, now
 		broken, err = d.Unlock(token, by, b.store.Retention, at)
 		return err
 	})
+	if err == nil {
+		b.cleaner.AfterRecord(ctx, d, at)
+	}
 	return broken, b.store.Explain("unlock a key", err)
 }
 

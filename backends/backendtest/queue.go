@@ -132,6 +132,11 @@ func testForget(t *testing.T, open Opener) {
 		}
 		left = append(left, names...)
 	}
+
+	// Without a conditional delete, ranges of ticks are only emptied.
+	if items, _, err := s.Load(t.Context(), "t/k/00001"); err == nil && string(items[0].Data) == "\n" {
+		left = slices.DeleteFunc(left, func(name string) bool { return name == items[0].Name })
+	}
 	if !slices.Equal(left, []string{"s/k2/0-1"}) {
 		t.Errorf("left: %v", left)
 	}

@@ -144,12 +144,15 @@ func (w *world) judgeSize() {
 	}
 
 	for _, s := range w.servers {
-		size := 0
+		size, documents := 0, 0
 		for _, it := range s.items {
 			size += len(it.Data)
+			if s.Removes || len(it.Data) > 1 { // the manual says why empty ones may stay
+				documents++
+			}
 		}
 
-		if keys := len(w.keys()); len(s.items) > keys || size > 400*keys {
+		if keys := len(w.keys()); documents > keys || size > 400*keys {
 			w.violate(Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -13,8 +14,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Marks copies the ticks of a schedule into ranges, and other run ids into documents of their own.
-func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) error {
+// Marks copies the ticks of a schedule into ranges, and other run ids into documents of their own. It returns the ids that
+// are certainly archived, also with an error.
+func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
 	ticks, schedules := map[string]state.Mark{}, d.Schedules()
 	var others []string
 	for _, id := range ids {
@@ -29,13 +31,30 @@ func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []
 	if errors.Is(err, ErrTicksFull) {
 		others = ids
 	} else if err != nil {
-		return err
+		return nil, err
 	}
 
-	return backends.Each(len(others), func(i int) error {
-		return writeMark(ctx, store, storage.MarkNames(d.Key, others[i], at.Now, at.Now)[0], d.Runs[others[i]])
+	var failed sync.Map
+	err = backends.Each(len(others), func(i int) error {
+		id := others[i]
+		err := writeMark(ctx, store, storage.MarkNames(d.Key, id, at.Now, at.Now)[0], d.Runs[id])
+		if err != nil {
+			failed.Store(id, true)
+		}
+		if errors.Is(err, errTombstone) {
+			return nil
+		}
+		return err
 	})
+
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		_, missing := failed.Load(id)
+		return missing
+	}), err
 }
+
+// errTombstone means that a mark has to stay in the key's document for now, see storage.IsTombstone.
+var errTombstone = errors.New("its name is about to be deleted")
 
 // writeMark writes what is known about a run id, unless something newer is there.
 func writeMark(ctx context.Context, store *storage.Client, name string, r state.Mark) error {
@@ -45,6 +64,10 @@ func writeMark(ctx context.Context, store *storage.Client, name string, r state.
 	data := state.MarshalPreserving(&r)
 	v, err := store.Write(ctx, name, "", data)
 	for errors.Is(err, backends.ErrConflict) {
+		if storage.IsTombstone(v.Items[0]) {
+			return errTombstone
+		}
+
 		var is state.Mark
 		if err := json.Unmarshal(v.Items[0].Data, &is); err != nil || is.Rev >= r.Rev {
 			return err
@@ -60,8 +83,8 @@ var ErrTicksFull = errors.New("the ranges of ticks do not fit into their documen
 // Ticks adds marks to the ranges. Their ids must be ticks.
 //
 // It returns ErrTicksFull if the ranges cannot take them, and the caller has to keep them elsewhere. That includes a
-// tombstone. A cleaner has emptied that document and is about to delete it, whatever its version. Ticks that were added
-// now would go with it, after they had left the key's document.
+// tombstone. An older release has emptied that document and is about to delete it, whatever its version. Ticks that were
+// added now would go with it, after they had left the key's document.
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks map[string]state.Mark) error {
 	byName := map[string][]time.Time{}
 	for id := range marks {

@@ -24,7 +24,7 @@ func New(store *storage.Client, gate *legacy.Gate, inUse InUse) *Cleaner {
 	return &Cleaner{store: store, legacy: gate, inUse: inUse}
 }
 
-// AfterRecord cleans up after a record was added to d. Most calls send no request. What fails is left to a later one.
+// AfterRecord cleans up after a record or a mark was added to d. Most calls send no request. What fails is left to a later one.
 func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.Moment) {
 	s := c.sweeper(d, at)
 	overdue := d.Swept > 0 && at.Now.Sub(time.Unix(d.Swept, 0)).Abs() > min(s.retention.Age, s.retention.DoneAge)/8

@@ -16,8 +16,8 @@ import (
 // looks at the key's document first and at the copies afterwards, and so misses nothing. If compact fails or runs twice,
 // something is in both places for a while, which does no harm.
 //
-// The second step is only for what the first has certainly done. If archiving fails, any of the marks may be missing in
-// the archive, so all of them stay. The page and the expired records need not wait for that. A mark that has changed
+// The second step is only for what the first has certainly done. If archiving fails, the marks that may be missing in
+// the archive stay. The page and the expired records need not wait for that. A mark that has changed
 // between the steps stays too, see state.Document.DropArchived.
 func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	old := s.d
@@ -45,14 +45,12 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 		return err
 	}
 
-	unarchived := archive.Marks(ctx, s.store, old, ids, s.at)
+	archived, failure := archive.Marks(ctx, s.store, old, ids, s.at)
 	err = s.change(ctx, func(d *state.Document) {
 		if page != nil {
 			d.Log.DropPaged(old.Log.Next, page)
 		}
-		if unarchived == nil {
-			d.DropArchived(old, ids)
-		}
+		d.DropArchived(old, archived)
 		if swept {
 			d.Swept = s.at.Now.Unix()
 		}
@@ -65,7 +63,7 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	}
 
 	dropped := storage.PageRange(old.Key, old.Log.First, min(s.d.Log.First, old.Log.Next+1))
-	return cmp.Or(s.delete(ctx, dropped), unarchived)
+	return cmp.Or(s.delete(ctx, dropped), failure)
 }
 
 // expirePages returns the first page that is still needed, and removes the records from it that are too old.

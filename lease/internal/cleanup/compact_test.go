@@ -107,3 +107,24 @@ func TestCopiedRecordsAreArchived(t *testing.T) {
 	WantSmallDocument(t, s)
 	WantHistory(t, b, backends.Query{}, 100)
 }
+
+// A run that a second store refuses gives its lease back, and one that is unlocked never releases it.
+func TestAKeyWithoutReleasesStaysSmall(t *testing.T) {
+	for name, end := range map[string]func(*testing.T, Backend, backends.Request){
+		"abandoned": func(t *testing.T, b Backend, r backends.Request) { Must(t, b.Abandon(t.Context(), r)) },
+		"unlocked": func(t *testing.T, b Backend, _ backends.Request) {
+			_, err := b.Break(t.Context(), "k", 0, "operator")
+			Must(t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := memory.New(nil)
+			for i := range 40 {
+				b, r := host(s), Request(fmt.Sprint(i))
+				Acquired(t, b, r)
+				end(t, b, r)
+			}
+			WantSmallDocument(t, s)
+		})
+	}
+}

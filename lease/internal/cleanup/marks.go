@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/lease/internal/archive"
@@ -56,7 +57,7 @@ func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
 	for _, it := range v.Items {
 		mark, found := storage.ArchivedMark(it, "")
 		switch {
-		case storage.IsTombstone(it):
+		case storage.IsTombstone(it) && s.closed(it.Name):
 			expired = append(expired, it)
 		case !found:
 		case !s.retains(mark):
@@ -77,6 +78,11 @@ func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
 		return err
 	}
 	return s.remove(ctx, append(expired, folded...))
+}
+
+// closed reports whether no mark is archived under this name any more, even by a host that is a day behind.
+func (s *sweeper) closed(name string) bool {
+	return s.at.Early.Sub(storage.PeriodOf(name)) > storage.Period+24*time.Hour
 }
 
 // fold copies ticks from their own documents into ranges. The caller removes those documents afterwards.
@@ -107,9 +113,12 @@ func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	}
 
 	for _, it := range v.Items {
+		if len(it.Data) <= 1 { // nothing more can be removed, see remove
+			continue
+		}
+
 		lines := state.ParseTicks(it.Data)
 		lines.Retain(s.retains)
-
 		if err := s.shorten(ctx, it, lines.Encode()); err != nil {
 			return err
 		}

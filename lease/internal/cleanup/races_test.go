@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -21,7 +23,7 @@ import (
 // intercepted is a store without optional abilities, on which something happens just before a request arrives.
 type intercepted struct {
 	backends.Store
-	request string // load, swap or delete
+	request string // load or swap
 	kind    storage.Kind
 	before  func() error
 }
@@ -54,13 +56,6 @@ func (s intercepted) Swap(ctx context.Context, name, version string, data []byte
 		return backends.Item{}, time.Time{}, err
 	}
 	return s.Store.Swap(ctx, name, version, data)
-}
-
-func (s intercepted) Delete(ctx context.Context, names ...string) error {
-	if err := s.arrive("delete", names[0]); err != nil {
-		return err
-	}
-	return s.Store.Delete(ctx, names...)
 }
 
 // meanwhile lets f happen before the first such request. The test fails if there is none.
@@ -166,20 +161,96 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 	})
 }
 
+// delayed is a store that cannot delete on a condition, and whose deletes arrive only when the test says so.
+type delayed struct {
+	backends.Store
+	kind storage.Kind
+
+	mu    sync.Mutex
+	names []string
+}
+
+func (s *delayed) Delete(ctx context.Context, names ...string) error {
+	if !s.kind.Has(names[0]) {
+		return s.Store.Delete(ctx, names...)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.names = append(s.names, names...)
+	return context.DeadlineExceeded
+}
+
+func TestALateDeleteLosesNoDoneMark(t *testing.T) {
+	named := func(n int) backends.Request { return Request(fmt.Sprint(n)) }
+
+	for kind, run := range map[storage.Kind]func(int) backends.Request{storage.Ticks: minute, storage.Marks: named} {
+		synctest.Test(t, func(t *testing.T) {
+			s := Basic(memory.New(nil))
+			runAll := func() {
+				for n := range 30 {
+					time.Sleep(time.Second)
+					Ran(t, host(s), run(n), Success)
+				}
+			}
+			runAll()
+
+			// An operator forgets the key, and tries again, since the deletes hang.
+			slow := &delayed{Store: s, kind: kind}
+			_ = host(slow).Forget(t.Context(), "k", nil)
+			Pruned(t, host(s), backends.PruneOptions{})
+
+			// The same runs succeed once more, and are archived. Then the deletes arrive.
+			runAll()
+			WantSmallDocument(t, s)
+			Must(t, s.Delete(t.Context(), slow.names...))
+
+			for n := range 30 {
+				wantDone(t, host(s), run(n))
+			}
+		})
+	}
+}
+
 func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// A key has ranges of ticks, on a store that cannot delete on a condition.
+		// An older release has emptied the ranges, and its delete is slow.
 		s := Basic(memory.New(nil))
-		runTicks(t, host(s), 0, untilCompaction)
+		tick, _ := state.TickOf(minute(0).RunID)
+		_, _, err := s.Swap(t.Context(), storage.TicksName("k", tick), "", []byte{})
+		Must(t, err)
 
-		// An operator forgets the key. The ranges have been emptied, but their deletion is slow. Meanwhile the job goes
-		// on, until it archives ticks that belong into the same document.
-		const first, end = 100, 100 + untilCompaction
-		slow := meanwhile(t, s, "delete", storage.Ticks, func() { runTicks(t, host(s), first, end) })
-		Must(t, host(slow).Forget(t.Context(), "k", nil))
+		runTicks(t, host(s), 0, 30)
+		Pruned(t, host(s), backends.PruneOptions{})
+		Must(t, s.Delete(t.Context(), storage.TicksName("k", tick)))
 
-		for n := first; n < end; n++ {
+		for n := range 30 {
 			wantDone(t, host(s), minute(n))
 		}
 	})
+}
+
+func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
+	now := Clock(0).Now
+	s := Basic(memory.New(func() time.Time { return now }))
+	name := storage.MarkNames("k", "0", now, now)[0]
+	_, _, err := s.Swap(t.Context(), name, "", []byte{})
+	Must(t, err)
+
+	// It keeps only its own run id in the key's document.
+	for i := range 60 {
+		now = now.Add(time.Second)
+		Ran(t, host(s), Request(fmt.Sprint(i)), Success)
+	}
+	WantSmallDocument(t, s)
+
+	end := storage.PeriodOf(name).Add(storage.Period)
+	for _, now = range []time.Time{end.Add(time.Hour), end.Add(2 * Day)} {
+		Pruned(t, host(s), backends.PruneOptions{})
+		wantDone(t, host(s), Request("0"))
+
+		if left := slices.Contains(Listed(t, s, "r/"), name); left != (now.Sub(end) < Day) {
+			t.Errorf("%v after its period, it is there: %v", now.Sub(end), left)
+		}
+	}
 }

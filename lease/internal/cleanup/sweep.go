@@ -100,9 +100,14 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 
 // remove deletes documents that may be written again, unless they were.
 //
-// Without a conditional delete, a document is first replaced with an empty one, on the condition that it is unchanged.
-// Nobody archives into such a tombstone, so the unconditional delete that follows loses nothing. Marks that belong there
-// go elsewhere, or stay in the key's document until it is gone.
+// Without a conditional delete, that is hard: a plain one may arrive at any later time, and takes whatever has the name
+// by then. So ranges of ticks are never deleted there. They are replaced with a blank line, which later ticks can be added
+// to. That leaves one byte for each 100 days.
+//
+// Run ids are too many to leave anything of each. Such a document is replaced with an empty one, if it is unchanged, and
+// then deleted by the one cleaner that has emptied it. Nobody archives into this tombstone, and no other cleaner touches
+// it, so it guards the name until that delete has arrived. If the delete never comes, the tombstone stays until nobody
+// writes its name any more, see cleanMarks.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {
@@ -113,6 +118,10 @@ func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 		err := s.store.Remove(ctx, items[i])
 		if !errors.Is(err, errors.ErrUnsupported) {
 			return storage.IgnoreConflict(err)
+		}
+
+		if storage.Ticks.Has(items[i].Name) {
+			return storage.IgnoreConflict(s.store.Replace(ctx, items[i], []byte("\n")))
 		}
 
 		if err := s.store.Replace(ctx, items[i], []byte{}); err != nil {

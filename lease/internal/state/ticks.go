@@ -44,8 +44,9 @@ type TickLines map[string]string
 func ParseTicks(data []byte) TickLines {
 	lines := TickLines{}
 	for l := range strings.Lines(string(data)) {
-		date, rest, _ := strings.Cut(strings.TrimSpace(l), " ")
-		lines[date] = rest
+		if date, rest, ok := strings.Cut(strings.TrimSpace(l), " "); ok {
+			lines[date] = rest
+		}
 	}
 	return lines
 }

@@ -1,0 +1,405 @@
+package cleanup_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/lease"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+var failure = backends.End{Outcome: backends.Failed}
+
+func put(t *testing.T, s backends.Store, name, text string) {
+	t.Helper()
+	_, _, err := s.Swap(t.Context(), name, "", []byte(text))
+	Must(t, err)
+}
+
+// contents returns all documents that belong to keys.
+func contents(t *testing.T, s backends.Store) map[string]string {
+	all := map[string]string{}
+	for _, name := range Listed(t, s, "") {
+		if !storage.Migrations.Has(name) {
+			all[name] = Stored(t, s, name)
+		}
+	}
+	return all
+}
+
+func copyOf(t *testing.T, documents map[string]string) *memory.Store {
+	s := memory.New(nil)
+	for name, text := range documents {
+		put(t, s, name, text)
+	}
+	return s
+}
+
+// prunedAsPlanned checks that a dry run changes nothing, and counts as the real one does.
+func prunedAsPlanned(t *testing.T, s backends.Store, o backends.PruneOptions) backends.Pruned {
+	t.Helper()
+	before, dry := contents(t, s), o
+	dry.DryRun = true
+	planned := Pruned(t, host(s), dry)
+	if !maps.Equal(before, contents(t, s)) {
+		t.Error("a dry run has changed the store")
+	}
+
+	done := Pruned(t, host(s), o)
+	if done != planned {
+		t.Errorf("%+v was planned, and %+v done", planned, done)
+	}
+	return done
+}
+
+func TestOnlyADoneMarkThatCountsKeepsAnIdleKey(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		first    backends.End
+		tick     bool
+		later    int // failures, which push the first run into the archive
+		age      time.Duration
+		survives bool
+	}{
+		{name: "a failure", first: failure, age: Day},
+		{name: "a success", first: Success, age: Day, survives: true},
+		{name: "an archived failure", first: failure, later: 16, age: Day},
+		{name: "an archived success", first: Success, later: 16, age: Day, survives: true},
+		{name: "an expired success", first: Success, later: 16, age: 401 * Day},
+		{name: "an archived tick", first: Success, tick: true, later: 16, age: Day, survives: true},
+		{name: "an expired tick", first: Success, tick: true, later: 16, age: 401 * Day},
+	} {
+		for left, wrap := range []func(backends.Store) backends.Store{Full, Basic} {
+			synctest.Test(t, func(t *testing.T) {
+				s := wrap(memory.New(nil))
+				for n := range 1 + c.later {
+					r, end := Request(fmt.Sprint(n)), failure
+					if c.tick {
+						r = minute(n)
+					}
+					if n == 0 {
+						end = c.first
+					}
+					Ran(t, host(s), r, end)
+				}
+				time.Sleep(c.age)
+
+				var named string
+				sum := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour, OnIdle: func(key string) { named = key }})
+				if sum.Keys != 1 || (sum.Idle == 0) != c.survives || (named == "") != c.survives {
+					t.Errorf("%s: %+v, and %q was named", c.name, sum, named)
+				}
+				if c.survives {
+					return
+				}
+
+				rest := contents(t, s)
+				maps.DeleteFunc(rest, func(_, text string) bool { return text == "\n" })
+				if len(rest) != left {
+					t.Errorf("%s: left: %v", c.name, rest)
+				}
+				if again := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour}); again != (backends.Pruned{}) {
+					t.Errorf("%s: a second prune: %+v", c.name, again)
+				}
+			})
+		}
+	}
+}
+
+func TestPruneLeavesAloneWhatIsNotItsOwn(t *testing.T) {
+	foreign := map[string]string{"k/other": "text", "h/other/0": "text", "h/a.b/0": "text", "h/k/": "folder"}
+	s := copyOf(t, foreign)
+
+	told := false
+	sum := Pruned(t, host(s), backends.PruneOptions{Progress: func(backends.Pruned) { told = true }})
+	if sum != (backends.Pruned{Skipped: 1}) || !told || !maps.Equal(contents(t, s), foreign) {
+		t.Errorf("%+v, progress: %v, left: %v", sum, told, contents(t, s))
+	}
+
+	for _, err := range []error{host(s).Forget(t.Context(), "", nil), host(s).ForgetRun(t.Context(), "", "a")} {
+		if err == nil || errors.Is(err, backends.ErrNotHeld) {
+			t.Errorf("an empty key: %v", err)
+		}
+	}
+}
+
+func TestPruneGoesByTheSettingsOfEachKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		for range 36 {
+			time.Sleep(time.Hour)
+			Ran(t, host(s), Request(""), Success)
+		}
+
+		// The first of three pages has expired, and half of the second.
+		keep := func(string) backends.Keep { return backends.Keep{Age: 20*time.Hour + time.Minute} }
+		if sum := Pruned(t, host(s), backends.PruneOptions{Keep: keep, DryRun: true}); sum.Documents != 3 {
+			t.Errorf("want two pages and the key's document, got %+v", sum)
+		}
+		prunedAsPlanned(t, s, backends.PruneOptions{Keep: keep})
+		WantHistory(t, host(s), backends.Query{}, 21)
+
+		Pruned(t, host(s), backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 3} }})
+		if pages := Listed(t, s, "h/"); len(pages) > 0 {
+			t.Errorf("left: %v", pages)
+		}
+	})
+}
+
+func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		r := Request("")
+		r.TTL, r.Loose = 1000*Day, true
+		Ran(t, host(s), r, backends.End{Output: "old", Outcome: backends.Failed})
+		started := Acquired(t, host(s), r).Grant()
+		time.Sleep(backends.DefaultKeep.Age + Day)
+		long, err := host(s).Attach(t.Context(), "k", started.Token)
+		Must(t, err)
+		Must(t, long.Release(t.Context(), backends.End{Output: "of a long run", Outcome: backends.Failed}))
+
+		token := Acquired(t, host(s), Request("")).Grant().Token
+		put(t, s, storage.OutputName(backends.Record{Key: "k", StartedAt: time.Now()}), "of a run that is not recorded yet")
+		for _, token := range []int64{token - 1, token, token + 1} {
+			put(t, s, storage.StopName("k", token), "stop")
+		}
+
+		for _, stops := range []int{2, 1} { // while the lease lasts, and after it
+			prunedAsPlanned(t, s, backends.PruneOptions{})
+			if len(Listed(t, s, "c/")) != stops || len(Listed(t, s, "o/")) != 2 {
+				t.Errorf("left: %v", Listed(t, s, ""))
+			}
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
+func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true}`)
+
+		// The marks that have expired come after more than one step of those that have not.
+		folder := storage.MarkNames("k", "", time.Now(), time.Now())[0][:len("r/k/0000/")]
+		for i := range 100 {
+			at := time.Now().Add(-time.Duration(i/80) * 2 * Day)
+			put(t, s, fmt.Sprintf("%s%03d", folder, i), string(state.Marshal(state.Mark{Rev: 1, At: at, Done: at})))
+		}
+
+		b := lease.New(s, backends.Options{Keep: backends.Keep{DoneAge: Day}})
+		for step, want := range []int{100, 80} {
+			for range []int{untilCompaction, state.PageSize}[step] {
+				Ran(t, b, Request(""), Success)
+			}
+			if left := len(Listed(t, s, "r/")); left != want {
+				t.Errorf("step %d left %d, want %d", step, left, want)
+			}
+		}
+	})
+}
+
+// failing is a store whose nth request fails.
+type failing struct {
+	*memory.Store
+	n atomic.Int64
+}
+
+var errDown = errors.New("it is down")
+
+func (s *failing) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	if s.n.Add(-1) == 0 {
+		return nil, time.Time{}, errDown
+	}
+	return s.Store.Load(ctx, names...)
+}
+
+func (s *failing) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	if s.n.Add(-1) == 0 {
+		return backends.Item{}, time.Time{}, errDown
+	}
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func (s *failing) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	if s.n.Add(-1) == 0 {
+		return nil, errDown
+	}
+	return s.Store.ListFrom(ctx, prefix, after, limit)
+}
+
+func (s *failing) Delete(ctx context.Context, names ...string) error {
+	if s.n.Add(-1) == 0 {
+		return errDown
+	}
+	return s.Store.Delete(ctx, names...)
+}
+
+func (s *failing) Remove(ctx context.Context, name, version string) error {
+	if s.n.Add(-1) == 0 {
+		return errDown
+	}
+	return s.Store.Remove(ctx, name, version)
+}
+
+// failEach lets each request of clean fail in turn. That must be reported, and a second try must finish the work.
+func failEach(t *testing.T, documents map[string]string, clean func(Backend) error, check func(backends.Store)) {
+	for n := int64(1); ; n++ {
+		s := &failing{Store: copyOf(t, documents)}
+		s.n.Store(n)
+
+		err := clean(host(s))
+		failed := s.n.Load() <= 0
+		if failed != errors.Is(err, errDown) {
+			t.Fatalf("request %d failed: %v; the result is %v", n, failed, err)
+		}
+
+		if err := clean(host(s.Store)); !errors.Is(err, backends.ErrNotHeld) {
+			Must(t, err)
+		}
+		check(s.Store)
+		if !failed {
+			return
+		}
+	}
+}
+
+func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// The key has ticks to fold, marks to archive, a page to write, refusals to pack, and a dead waiter.
+		time.Sleep(time.Until(Clock(0).Now))
+		s := memory.New(nil)
+		filledByAnOlderRelease(t, s, 2)
+		runs := []backends.Request{tickRequest(Clock(-time.Minute).Now), tickRequest(Clock(-2 * time.Minute).Now)}
+
+		client := storage.New(s, backends.Options{})
+		for i := range untilCompaction + 2 {
+			r := tickRequest(Clock(time.Duration(i) * time.Minute).Now)
+			if i == 0 {
+				r = Request("named")
+			}
+			runs = append(runs, r)
+
+			Must(t, client.Change(t.Context(), "k", "", func(d *state.Document, at state.Moment) error {
+				rec := backends.Record{Key: "k", Token: int64(i + 1), RunID: r.RunID, Schedule: r.Schedule, Outcome: backends.Succeeded}
+				d.AddRecord(rec, nil, backends.Keep{}, at)
+				return nil
+			}))
+		}
+		for i := range 32 {
+			r := Request("")
+			r.PID = 1 + i
+			at := time.Now().Add(time.Duration(i) * time.Second)
+			put(t, s, storage.RefusalName("k", at, r.Owner), state.EncodeRecord(r.Refused(&backends.HeldError{}, at)))
+		}
+		put(t, s, storage.Places.Folder("k")+"1-dead", "{}")
+		time.Sleep(Day)
+
+		documents := contents(t, s)
+		prune := func(b Backend) error {
+			_, err := b.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour})
+			return err
+		}
+		failEach(t, documents, prune, func(s backends.Store) {
+			WantHistory(t, host(s), backends.Query{Key: "k"}, untilCompaction+2+34)
+			if names := Listed(t, s, ""); len(names) > 7 {
+				t.Fatalf("left: %v", names)
+			}
+			if i := slices.IndexFunc(runs[:4], func(r backends.Request) bool { return !isDone(t, host(s), r) }); i >= 0 {
+				t.Fatalf("%s is no longer done", runs[i].RunID)
+			}
+		})
+
+		prunedAsPlanned(t, s, backends.PruneOptions{})
+		failEach(t, contents(t, s), prune, func(backends.Store) {})
+		failEach(t, contents(t, s), func(b Backend) error { return b.Forget(t.Context(), "k", nil) }, func(s backends.Store) {
+			if left := contents(t, s); len(left) > 0 {
+				t.Fatalf("left: %v", left)
+			}
+		})
+	})
+}
+
+func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		token := time.Now().Add(time.Hour).UnixMicro()
+		put(t, s, storage.KeyName("k"), fmt.Sprintf(`{"lockrun":1,"key":"k","rev":1,"token":%d}`, token))
+		put(t, s, storage.KeyName("used"), fmt.Sprintf(`{"lockrun":1,"key":"used","rev":%d}`, time.Now().UnixMicro()))
+
+		Pruned(t, host(s), backends.PruneOptions{Idle: time.Minute})
+		if text := Stored(t, s, storage.KeyName("k")); !strings.Contains(text, "forgotten") {
+			t.Errorf("its document is %q", text)
+		}
+
+		time.Sleep(2 * time.Hour)
+		prunedAsPlanned(t, s, backends.PruneOptions{})
+		if left := Listed(t, s, "k/"); !slices.Equal(left, []string{"k/used"}) {
+			t.Errorf("left: %v", left)
+		}
+	})
+}
+
+func TestAKeyThatIsForgottenDuringACleanupStaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		slow := meanwhile(t, s, "swap", storage.Pages, func() { Must(t, host(s).Forget(t.Context(), "k", nil)) })
+		for range untilCompaction {
+			Ran(t, host(slow), Request(""), Success)
+		}
+
+		if left := Listed(t, s, "k/"); len(left) > 0 {
+			t.Errorf("it is back: %s", Stored(t, s, left[0]))
+		}
+	})
+}
+
+func TestTicksKeepTheirDocumentsIfTheRangesCannotTakeThem(t *testing.T) {
+	now := Clock(0).Now
+	s := Basic(memory.New(func() time.Time { return now }))
+	filledByAnOlderRelease(t, s, 2)
+	put(t, s, storage.TicksName("k", now.Add(-time.Minute)), "")
+	Ran(t, host(s), tickRequest(now), Success)
+
+	Pruned(t, host(s), backends.PruneOptions{})
+	wantDone(t, host(s), tickRequest(now.Add(-time.Minute)))
+}
+
+func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		b := lease.New(s, backends.Options{Keep: backends.Keep{Runs: 64}}).(Backend)
+		refuse := func() {
+			time.Sleep(time.Minute)
+			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
+		}
+
+		for n := 0; !slices.ContainsFunc(Listed(t, s, "s/"), storage.IsPack); n++ {
+			if refuse(); n == 1000 { // one in 32 cleans up
+				t.Fatal("none was packed")
+			}
+		}
+		for range 4 {
+			for range 32 {
+				refuse()
+			}
+			Pruned(t, b, backends.PruneOptions{})
+		}
+
+		if packs := slices.DeleteFunc(Listed(t, s, "s/"), func(name string) bool { return !storage.IsPack(name) }); len(packs) > 3 {
+			t.Errorf("%d packs are kept for 64 refusals", len(packs))
+		}
+		WantHistory(t, b, backends.Query{Key: "k"}, 64)
+	})
+}

@@ -2,6 +2,8 @@ package quorum
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,7 +39,28 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 		return nil
 	})
 
-	return append(slices.Concat(found...), <-clocks)
+	return slices.Concat(slices.Concat(found...), q.findAliases(ctx), []backends.Check{<-clocks})
+}
+
+// findAliases has a finding if two hosts are one server. Each is asked to create the same document, and only the second
+// name of a server finds it there. A server that fails is for its own checks to report.
+func (q *Store) findAliases(ctx context.Context) []backends.Check {
+	name := "doctor/" + rand.Text()
+	found := make([]backends.Check, len(q.of))
+
+	_ = backends.Each(len(q.of), func(i int) error {
+		own := fmt.Sprint(i, " ", q.of[i].Name())
+		is, _, err := q.of[i].Swap(ctx, name, "", []byte(own))
+		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
+			_, other, _ := strings.Cut(string(is.Data), " ")
+			found[i] = backends.Checked(q, "servers", "", backends.Permanent(
+				fmt.Sprintf("%s and %s are the same server", other, q.of[i].Name()), "name three different servers or more"))
+		}
+		return nil
+	})
+	_ = backends.Each(len(q.of), func(i int) error { return q.of[i].Delete(ctx, name) }) // nobody reads it if it stays
+
+	return slices.DeleteFunc(found, func(c backends.Check) bool { return c.Cause == "" })
 }
 
 // checkClocks finds a wrong clock while the others still outvote it.

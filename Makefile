@@ -57,7 +57,7 @@ TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null 
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race seeds simulate purego cross bench dist package-test torture mutants clean help
+.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race seeds simulate purego cross bench dist package-test torture mutants mutate clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -170,6 +170,9 @@ torture: needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS
 
 mutants: ## prove that the attack finds lockruns that are broken on purpose
 	scripts/loopback-only $(GO) run ./torture -mutants $(TORTUREFLAGS)
+
+mutate: ## list the clauses of the rules and the cleanup that no test needs (MUTATEFLAGS='-only earlier.txt')
+	scripts/loopback-only $(GO) run ./internal/mutate $(MUTATEFLAGS) $(filter-out %_test.go,$(wildcard lease/internal/state/*.go lease/internal/cleanup/*.go))
 
 clean:
 	rm -rf lockrun dist dist-docs dist-tools bench/out

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// mutant is one fault. Its name has no line number, so that it outlasts edits elsewhere in the file.
+type mutant struct {
+	place string // FILE:LINE
+	name  string // FUNCTION: CODE -> what becomes of it
+}
+
+// switches is added to each mutated package. $MUTANT selects a mutant by its number. The file $REACHED gets the numbers
+// of those that would have made a difference.
+const switches = `package %s
+
+import ("fmt"; "os"; "strconv"; "sync/atomic")
+
+var mutantChosen, _ = strconv.Atoi(os.Getenv("MUTANT"))
+var mutantLog, _ = os.OpenFile(os.Getenv("REACHED"), os.O_WRONLY|os.O_APPEND, 0)
+var mutantReached [1 << 16]atomic.Bool
+
+func mutantIs(n int) bool {
+	if mutantLog != nil && !mutantReached[n].Swap(true) {
+		fmt.Fprintln(mutantLog, n)
+	}
+	return n == mutantChosen
+}
+
+func mutantForce(n int, to, is bool) bool { return is != (is != to && mutantIs(n)) }
+`
+
+// rewriter puts all mutants of a file into it at once, each behind a switch.
+type rewriter struct {
+	files    *token.FileSet
+	source   string
+	function string
+	mutants  []mutant // the first has the number 1
+	inserts  []insert
+}
+
+type insert struct {
+	offset int
+	text   string
+}
+
+// rewrite returns the package's name and the new source, and adds to r.mutants.
+func (r *rewriter) rewrite(path, source string) (pkg, mutated string, err error) {
+	r.files, r.source, r.inserts = token.NewFileSet(), source, nil
+	file, err := parser.ParseFile(r.files, path, source, 0)
+	if err != nil {
+		return "", "", err
+	}
+
+	for _, decl := range file.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok {
+			r.function = f.Name.Name
+			ast.Inspect(f, r.visit)
+		}
+	}
+
+	slices.SortStableFunc(r.inserts, func(a, b insert) int { return cmp.Compare(a.offset, b.offset) })
+	for _, in := range slices.Backward(r.inserts) {
+		source = source[:in.offset] + in.text + source[in.offset:]
+	}
+	return file.Name.Name, source, nil
+}
+
+func (r *rewriter) visit(node ast.Node) bool {
+	switch n := node.(type) {
+	case *ast.IfStmt:
+		r.condition(n.Cond)
+	case *ast.SwitchStmt:
+		for _, clause := range n.Body.List {
+			if n.Tag == nil {
+				r.condition(clause.(*ast.CaseClause).List...)
+			}
+		}
+	case *ast.BinaryExpr:
+		if isLogical(n) {
+			r.clause(n.X, n.Op == token.LAND)
+			r.clause(n.Y, n.Op == token.LAND)
+		}
+	case *ast.BlockStmt:
+		r.statements(n.List)
+	case *ast.CaseClause:
+		r.statements(n.Body)
+	}
+	return true
+}
+
+func isLogical(e ast.Expr) bool {
+	b, ok := e.(*ast.BinaryExpr)
+	return ok && (b.Op == token.LAND || b.Op == token.LOR)
+}
+
+// condition lets a branch be taken never, or always.
+func (r *rewriter) condition(all ...ast.Expr) {
+	for _, e := range all {
+		r.clause(e, false)
+		r.clause(e, true)
+	}
+}
+
+// clause forces a value on e. One that has several parts is left to the mutants of those.
+func (r *rewriter) clause(e ast.Expr, to bool) {
+	if !isLogical(e) {
+		r.wrap(e, fmt.Sprint(to), fmt.Sprintf("mutantForce(%d, %t, ", len(r.mutants)+1, to), ")")
+	}
+}
+
+// statements removes each call and each assignment that declares nothing.
+func (r *rewriter) statements(list []ast.Stmt) {
+	for _, s := range list {
+		assign, isAssign := s.(*ast.AssignStmt)
+		_, isCall := s.(*ast.ExprStmt)
+		_, isStep := s.(*ast.IncDecStmt)
+		if isCall || isStep || isAssign && assign.Tok != token.DEFINE {
+			r.wrap(s, "removed", fmt.Sprintf("if !mutantIs(%d) { ", len(r.mutants)+1), " }")
+		}
+	}
+}
+
+func (r *rewriter) wrap(n ast.Node, effect, before, after string) {
+	from, to := r.files.Position(n.Pos()), r.files.Position(n.End())
+	code, _, _ := strings.Cut(r.source[from.Offset:to.Offset], "\n")
+
+	r.mutants = append(r.mutants, mutant{
+		place: fmt.Sprintf("%s:%d", from.Filename, from.Line),
+		name:  fmt.Sprintf("%s: %s -> %s", r.function, code, effect),
+	})
+	r.inserts = append(r.inserts, insert{offset: from.Offset, text: before})
+	r.inserts = slices.Insert(r.inserts, 0, insert{offset: to.Offset, text: after}) // an inner one closes first
+}

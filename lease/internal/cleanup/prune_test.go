@@ -101,6 +101,9 @@ func TestOnlyADoneMarkThatCountsKeepsAnIdleKey(t *testing.T) {
 				if sum.Keys != 1 || (sum.Idle == 0) != c.survives || (named == "") != c.survives {
 					t.Errorf("%s: %+v, and %q was named", c.name, sum, named)
 				}
+				if c.later > 0 && !c.survives && sum.Documents < 2 {
+					t.Errorf("%s: a page and an archive have gone, and %+v was counted", c.name, sum)
+				}
 				if c.survives {
 					return
 				}
@@ -149,6 +152,9 @@ func TestPruneGoesByTheSettingsOfEachKey(t *testing.T) {
 			t.Errorf("want two pages and the key's document, got %+v", sum)
 		}
 		prunedAsPlanned(t, s, backends.PruneOptions{Keep: keep})
+		if again := Pruned(t, host(s), backends.PruneOptions{Keep: keep}); again.Documents != 0 {
+			t.Errorf("a second prune: %+v", again)
+		}
 		WantHistory(t, host(s), backends.Query{}, 21)
 
 		Pruned(t, host(s), backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 3} }})
@@ -402,4 +408,75 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 		}
 		WantHistory(t, b, backends.Query{Key: "k"}, 64)
 	})
+}
+
+func TestAnIdleKeyStaysIfItsArchiveCannotBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		Ran(t, host(s), Request("done"), Success)
+		for n := range untilCompaction {
+			Ran(t, host(s), Request(fmt.Sprint(n)), failure)
+		}
+		time.Sleep(Day)
+
+		for _, dry := range []bool{false, true} {
+			failEach(t, contents(t, s), func(b Backend) error {
+				_, err := b.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour, DryRun: dry})
+				return err
+			}, func(s backends.Store) { wantDone(t, host(s), Request("done")) })
+		}
+	})
+}
+
+func TestASuccessThatAnOlderReleaseCopiedKeepsAnIdleKey(t *testing.T) {
+	s := memory.New(func() time.Time { return Clock(Day).Now })
+	rec := state.EncodeRecord(backends.Record{Key: "k", Token: 1, RunID: "a", Backend: "other", Outcome: backends.Succeeded, EndedAt: Clock(0).Now})
+	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"log":{"good":`+rec+"}}\n"+rec)
+
+	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
+		t.Errorf("%+v", sum)
+	}
+}
+
+func TestPruneFinishesAPackAndSparesWhatCameLate(t *testing.T) {
+	s := memory.New(nil)
+	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1}`)
+
+	var names, lines []string
+	for i := range 3 {
+		at := time.Now().Add(time.Duration(i-3) * time.Hour)
+		names = append(names, storage.RefusalName("k", at, "a"))
+		lines = append(lines, state.EncodeRecord(backends.Record{Key: "k", Outcome: backends.Skipped, EndedAt: at}))
+		put(t, s, names[i], lines[i])
+	}
+	put(t, s, storage.PackName(names[2]), lines[0]+"\n"+lines[2])
+
+	failEach(t, contents(t, s), func(b Backend) error {
+		_, err := b.Prune(t.Context(), backends.PruneOptions{})
+		return err
+	}, func(s backends.Store) {
+		if left := slices.Sorted(slices.Values(Listed(t, s, "s/"))); !slices.Equal(left, []string{names[1], storage.PackName(names[2])}) {
+			t.Fatalf("left: %v", left)
+		}
+	})
+}
+
+func TestARunNotesWhenItHasSweptEverything(t *testing.T) {
+	now := Clock(0).Now
+	s := memory.New(func() time.Time { return now })
+	for _, c := range []struct {
+		after, swept time.Duration
+		runs         int
+	}{{runs: 1}, {after: Day, runs: untilCompaction}, {after: 30 * Day, swept: 30 * Day, runs: 1}} {
+		now = Clock(c.after).Now
+		for range c.runs {
+			Ran(t, host(s), Request(""), Success)
+		}
+
+		d, err := state.Decode("k", []byte(Stored(t, s, storage.KeyName("k"))))
+		Must(t, err)
+		if want := Clock(c.swept).Now.Unix(); d.Swept != want {
+			t.Errorf("after %v, the last sweep was at %d, want %d", c.after, d.Swept, want)
+		}
+	}
 }

@@ -200,6 +200,10 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 			_ = host(slow).Forget(t.Context(), "k", nil)
 			Pruned(t, host(s), backends.PruneOptions{})
 
+			if kind == storage.Ticks && len(slow.names) > 0 {
+				t.Errorf("a delete of %v was sent, which the network may also repeat", slow.names)
+			}
+
 			// The same runs succeed once more, and are archived. Then the deletes arrive.
 			runAll()
 			WantSmallDocument(t, s)
@@ -253,4 +257,37 @@ func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
 			t.Errorf("%v after its period, it is there: %v", now.Sub(end), left)
 		}
 	}
+}
+
+func TestAMarkThatIsArchivedAnewDuringItsRemovalStays(t *testing.T) {
+	now := Clock(0).Now
+	s := Basic(memory.New(func() time.Time { return now }))
+	runAll := func() {
+		for n := range untilCompaction {
+			now = now.Add(time.Second)
+			Ran(t, host(s), Request(fmt.Sprint(n)), Success)
+		}
+	}
+	runAll()
+
+	// Only the mark of one run is in the archive, so that the removal has only that to do.
+	first := storage.MarkNames("k", "0", now, now)[0]
+	Must(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
+
+	Must(t, host(meanwhile(t, s, "swap", storage.Marks, runAll)).Forget(t.Context(), "k", nil))
+	wantDone(t, host(s), Request("0"))
+}
+
+func TestARunThatBeginsDuringAPruneKeepsItsKey(t *testing.T) {
+	now := Clock(0).Now
+	s := Basic(memory.New(func() time.Time { return now }))
+	Ran(t, host(s), Request(""), Success)
+	now = now.Add(Day)
+
+	var l backends.Lease
+	slow := meanwhile(t, s, "swap", storage.Keys, func() { l = Acquired(t, host(s), Request("")) })
+	if sum := Pruned(t, host(slow), backends.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
+		t.Errorf("%+v", sum)
+	}
+	Must(t, l.Renew(t.Context(), time.Minute))
 }

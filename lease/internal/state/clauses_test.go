@@ -421,3 +421,53 @@ func TestWhoCountsAsAhead(t *testing.T) {
 	holder := take(t, d, request(""), at)
 	want(t, "a holder is served", d.Served(new(place("6-"+holder.Owner, "", 1)), at), true)
 }
+
+func TestAHeldOrPausedKeyIsRefused(t *testing.T) {
+	d, at := blank(), clock(0)
+	take(t, d, request("a"), at)
+	release(t, d, &d.Slots[0], backends.Succeeded, at)
+	take(t, d, request(""), at)
+	d.SetPause(backends.Pause{By: "ann"}, at)
+
+	_, err := d.Acquire(request(""), backends.Keep{}, at)
+	want(t, "a plain run hears of the holder", heldError(t, err).Holder, "host")
+	want(t, "it has the same run", heldError(t, err).SameRun, false)
+	want(t, "a pause is found", d.PauseRefusal(at) != nil, true)
+
+	r := request("a")
+	r.Replace = true
+	want(t, "a replacer hears that it is done", IsFinal(d.refusal(r, at)), true)
+
+	must(t, d.Resume(at))
+	want(t, "past pauses of a held key", len(d.States(at)[0].Pauses), 1)
+}
+
+func TestAProvisionalLeaseMakesNobodyGiveUp(t *testing.T) {
+	d, r, at := blank(), request("a"), clock(0)
+	r.Provisional = time.Second
+	l := take(t, d, r, at)
+	want(t, "it lasts", l.For, time.Second)
+	want(t, "transient", heldError(t, d.refusal(request("b"), at)).Transient, true)
+
+	replacer := request("a")
+	replacer.Replace, replacer.Schedule = true, "@daily"
+	want(t, "final for a replacer", IsFinal(d.refusal(replacer, at)), false)
+
+	must(t, d.Renew(l.Owner, l.Token, time.Minute, at))
+	want(t, "transient after a renewal", heldError(t, d.refusal(request("b"), at)).Transient, false)
+}
+
+func TestADocumentIsBornOnce(t *testing.T) {
+	d := blank()
+	d.Encode(clock(0))
+	d.Encode(clock(time.Hour))
+	want(t, "born", d.Born, clock(0).Now.UnixMicro())
+}
+
+func TestRangesRememberTheAttemptThatFailedForGood(t *testing.T) {
+	lines, tick := TickLines{}, clock(0).Now
+	lines.Add(tick, Mark{Rev: 1, At: tick, Attempts: 3, Failed: 2}, Forgetting{})
+
+	mark, _ := lines.Mark(tick)
+	want(t, "attempts and the failed one", [2]int{mark.Attempts, mark.Failed}, [2]int{3, 2})
+}

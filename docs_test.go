@@ -15,7 +15,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/help"
 	"github.com/lockrun/lockrun/internal/metrics"
 	"github.com/lockrun/lockrun/internal/show"
 )
@@ -79,10 +78,10 @@ func optionTable(want func(*config.Option) bool, verbs bool) string {
 	return b.String()
 }
 
-func ofRun(o *config.Option) bool { return slices.Contains(config.FindVerb("run").Flags(), o) }
+func ofRun(o *config.Option) bool { return slices.Contains(config.Run.Flags(), o) }
 
 func verbsOf(o *config.Option) (names []string) {
-	for _, v := range config.Verbs {
+	for _, v := range manual().Verbs {
 		if slices.Contains(v.Flags(), o) && o.HelpIn(v) == o.Help {
 			names = append(names, v.Name)
 		}
@@ -225,24 +224,24 @@ func fieldsOf(t *testing.T, v any) (names []string) {
 var update = flag.Bool("update", false, "rewrite testdata and the tables of docs/options.md")
 
 func TestHelpIsAsWritten(t *testing.T) {
-	text := help.General
-	for _, c := range config.Verbs {
+	text := manual().General()
+	for _, c := range manual().Verbs {
 		text += "\n=== " + c.Name + "\n" + manual().Verb(c)
 	}
 	wantFile(t, "testdata/help.golden", text)
 }
 
 func TestHelpIsComplete(t *testing.T) {
-	for line := range strings.Lines(help.General) {
+	for line := range strings.Lines(manual().General()) {
 		if len(line) > 81 {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	if n := strings.Count(help.General, "\n"); n > 24 {
+	if n := strings.Count(manual().General(), "\n"); n > 24 {
 		t.Errorf("help has %d lines, and a small screen 24", n)
 	}
-	for _, c := range config.Verbs {
-		if !regexp.MustCompile(`\b` + c.Name + `\b`).MatchString(help.General) {
+	for _, c := range manual().Verbs {
+		if !regexp.MustCompile(`\b` + c.Name + `\b`).MatchString(manual().General()) {
 			t.Errorf("help does not mention %s", c.Name)
 		}
 		for _, argv := range [][]string{{"help", c.Name}, {c.Name, "--help"}, {c.Name, "-h"}} {

@@ -89,7 +89,7 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	c := &call{cfg: &config.Config{}, io: std, ui: ui.New(std.Err, ui.Manner{}), open: open}
 	defer func() { c.ui.Flush() }()
 	defer caught.Panic(func(bug error) { code = c.failed(bug) })
-	cfg, problems := config.Read(argv, std.Env, exitCodes)
+	cfg, problems := config.Read(verbs.Rows(), argv, std.Env, exitCodes)
 	c.cfg, c.ui = cfg, newUI(cfg, std.Err)
 	switch {
 	case cfg.Help:
@@ -101,7 +101,7 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 		c.ui.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
-		if cfg.Verb != "doctor" { // which shows them as findings
+		if verbs.Rows().Find(cfg.Verb).RunOptions != config.ExaminesRun { // doctor shows them as findings
 			c.ui.Alarm("%s", text)
 		}
 	}
@@ -109,7 +109,7 @@ func dispatch(argv []string, std IO, open opener) (code int) {
 	if do, ok := leaseVerbs[cfg.Verb]; ok {
 		return do(c)
 	}
-	return c.delegate(verbs.ByName[cfg.Verb])
+	return c.delegate(verbs.Do)
 }
 
 // delegate carries out a command of package verbs, and returns the exit code.
@@ -168,4 +168,6 @@ func moduleVersion(info *debug.BuildInfo) string {
 	return info.Main.Version
 }
 
-func manual() help.Manual { return help.Manual{Version: buildVersion(), ExitCodes: exitCodes} }
+func manual() help.Manual {
+	return help.Manual{Version: buildVersion(), Verbs: verbs.Rows(), ExitCodes: exitCodes}
+}

@@ -154,7 +154,7 @@ func TestMessagesOfVerbs(t *testing.T) {
 func vocabulary() []string {
 	words := []string{"--", "-", "", "---", "-=", "--=", "=", "k", "0", "1", "-1", "1s", "-1s", "1d", "999999999h", "forever", "a=b", "skipped=0",
 		"skipped=999", "\x00", "\xff", "* * * * *", "CRON_TZ=Mars/X * * * * *", "sqlite:///x", "a://b@c:d@e/", "nobody", "true", "false", "maybe"}
-	for _, c := range config.Verbs {
+	for _, c := range manual().Verbs {
 		words = append(words, c.Name)
 	}
 	for _, o := range config.Options {
@@ -174,13 +174,13 @@ func TestRandomCommandLines(t *testing.T) {
 	settled := 0
 	for range 400 {
 		var argv []string
-		if verbs := config.Verbs; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
+		if verbs := manual().Verbs; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
 			argv = append(argv, verbs[rnd.IntN(len(verbs))].Name)
 		}
 		for range rnd.IntN(4) {
 			argv = append(argv, words[rnd.IntN(len(words))])
 		}
-		cfg, problems := config.Read(argv, nil, exitCodes)
+		cfg, problems := config.Read(manual().Verbs, argv, nil, exitCodes)
 		if cfg.Help {
 			continue // help wins over any problem
 		}

@@ -169,7 +169,7 @@ func TestPanicInAVerb(t *testing.T) {
 func holding(t *testing.T, open opener, options string) *claim {
 	t.Helper()
 
-	cfg, problems := config.Read(strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
+	cfg, problems := config.Read(manual().Verbs, strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
 	c := newClaim(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
 	if err := c.acquire(); err != nil || len(problems) > 0 {
 		t.Fatal(err, problems)
@@ -239,7 +239,7 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 // TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
 func TestSplayDoesNotChangeTheTick(t *testing.T) {
 	_, open := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
-	cfg, _ := config.Read([]string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 * * * *", "--", "true"}, nil, exitCodes)
+	cfg, _ := config.Read(manual().Verbs, []string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 * * * *", "--", "true"}, nil, exitCodes)
 	c := newClaim(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
 	c.splayed = 4 * time.Minute
 

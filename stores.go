@@ -127,14 +127,14 @@ func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err err
 		u.Password = st.Password
 		u.PasswordFile = st.PasswordFile
 	}
-	o := backends.Options{Keep: cfg.Keep, ReadOnly: readOnlyVerb(cfg), Timeout: cfg.BackendTimeout}
+	o := backends.Options{Keep: cfg.Keep, ReadOnly: cfg.ReadOnly, Timeout: cfg.BackendTimeout}
 	store, err := open(u, o)
 	if err != nil {
 		return nil, err
 	}
 
 	b := lease.New(store, o)
-	if cfg.Verb != "migrate" && !cfg.Print { // a large old file takes longer than the timeout of the first request
+	if !cfg.KeepLayout { // a large old file takes longer than the timeout of the first request
 		lease.Upgrade(context.Background(), b)
 	}
 	return b, nil
@@ -147,15 +147,4 @@ func urlOf(st config.Store) (*backends.URL, error) {
 	}
 	path, err := sqlite.DefaultPath(os.Getenv, os.Geteuid())
 	return &backends.URL{Scheme: "sqlite", Path: path}, err
-}
-
-// readOnlyVerb reports whether the verb needs no right to write.
-func readOnlyVerb(cfg *config.Config) bool {
-	switch cfg.Verb {
-	case "status", "history", "logs", "check", "doctor", "serve", "metrics":
-		return true
-	case "init", "migrate", "prune":
-		return cfg.Print
-	}
-	return false
 }

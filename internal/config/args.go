@@ -20,8 +20,8 @@ type commandLine struct {
 }
 
 // parseArgs parses a command line without the program name. The default verb is run. Nothing after "--" or the job's first word is parsed.
-func parseArgs(argv []string) (commandLine, error) {
-	w := commandLine{verb: Verbs[0], options: map[string][]string{}}
+func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
+	w := commandLine{verb: Run, options: map[string][]string{}}
 	head, tail := argv, []string(nil)
 	if i := slices.Index(argv, "--"); i >= 0 {
 		head, tail = argv[:i], argv[i+1:]
@@ -32,7 +32,7 @@ func parseArgs(argv []string) (commandLine, error) {
 			"--version": "version", "-version": "version", "-V": "version",
 			"--help": "help", "-help": "help", "-h": "help",
 		}[head[0]]
-		if v := FindVerb(cmp.Or(alias, head[0])); v != nil {
+		if v := verbs.Find(cmp.Or(alias, head[0])); v != nil {
 			w.verb, named, head = v, true, head[1:]
 		}
 	}
@@ -42,13 +42,13 @@ func parseArgs(argv []string) (commandLine, error) {
 		return w, err
 	case len(rest) == 0:
 		w.args = tail
-	case !w.verb.is(vRun):
+	case w.verb != Run:
 		w.args = append(rest, tail...)
-	case !named && w.options["key"] != nil && reserved(rest[0]):
+	case !named && w.options["key"] != nil && reserved(verbs.Find(rest[0])):
 		return w, fmt.Errorf("%q is also a lockrun command; to run it as a job, write -- before it, otherwise start with lockrun %[1]s", rest[0])
-	case !named && w.options["key"] == nil && FindVerb(rest[0]) != nil:
+	case !named && w.options["key"] == nil && verbs.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
-		return parseArgs(slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
+		return parseArgs(verbs, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
 	default:
 		if end == len(argv) {
 			w.unknown = rest[0]
@@ -58,16 +58,13 @@ func parseArgs(argv []string) (commandLine, error) {
 	return w, nil
 }
 
-// reserved reports whether word has always been a verb. Any other word after --key is the job's command.
-func reserved(word string) bool {
-	v := FindVerb(word)
-	return v != nil && v.is(vFirst|vVersion|vCompletion|vHelp)
-}
+// reserved reports whether v has always been a verb. Any other word after --key is the job's command.
+func reserved(v *Verb) bool { return v != nil && v.Since == FirstRelease }
 
 // read collects the options and returns the other words. For run it stops at the first other word, which starts the job's command.
 func (w *commandLine) read(words []string) (rest []string, err error) {
 	for len(words) > 0 {
-		if words, err = w.parse(words); err != nil || w.verb.is(vRun) {
+		if words, err = w.parse(words); err != nil || w.verb == Run {
 			return words, err
 		}
 		if len(words) > 0 {

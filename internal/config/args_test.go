@@ -43,7 +43,7 @@ func TestParseArgs(t *testing.T) {
 		for i := range argv {
 			argv[i] = strings.ReplaceAll(argv[i], "_", "")
 		}
-		w, err := parseArgs(argv)
+		w, err := parseArgs(AllVerbs, argv)
 		if err != nil {
 			t.Errorf("%s: %v", c.line, err)
 			continue
@@ -78,7 +78,7 @@ func TestParseArgsRefuses(t *testing.T) {
 		{"--key k status", `"status" is also a lockrun command; to run it as a job, write -- before it`},
 		{"unlock k --token", "--token needs a value: --token N"},
 	} {
-		_, err := parseArgs(strings.Fields(c.line))
+		_, err := parseArgs(AllVerbs, strings.Fields(c.line))
 		if err == nil || !strings.Contains(err.Error(), c.why) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", c.line, err)
 		}

@@ -21,6 +21,9 @@ type Config struct {
 	BackendTimeout   time.Duration
 	Keep             backends.Keep // only what the user has set
 
+	ReadOnly   bool // the stores are opened without the right to write
+	KeepLayout bool // opening a store must not migrate it
+
 	JobKeep map[string]backends.Keep // prune: Keep for the keys that have a table of their own
 
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
@@ -122,20 +125,20 @@ const (
 
 // Read builds the configuration from argv (without the program name), env and the config files. If there are problems, it still
 // returns what it could read, so that the caller can report them in the requested format.
-func Read(argv, env []string, codes []ExitCode) (*Config, []Problem) {
-	w, err := parseArgs(argv)
+func Read(verbs Verbs, argv, env []string, codes []ExitCode) (*Config, []Problem) {
+	w, err := parseArgs(verbs, argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: &Config{
 		TTL: holder.DefaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
 		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
 		Interval: time.Second, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}}
 
-	if s.verb.is(vStore) {
+	if s.verb.Access != NoStore {
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}
 
-	isJob := s.keepOlderJob(argv)
+	isJob := s.keepOlderJob(verbs, argv)
 	s.resolve()
 
 	switch {

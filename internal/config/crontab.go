@@ -9,22 +9,22 @@ type Call struct {
 }
 
 // Inspect parses a command line that stands in a crontab, without the program name.
-func Inspect(argv []string) (Call, error) {
-	w, err := parseArgs(argv)
+func Inspect(verbs Verbs, argv []string) (Call, error) {
+	w, err := parseArgs(verbs, argv)
 	s := &resolver{commandLine: w}
 
 	return Call{Verb: w.verb.Name, Key: s.written("key"), Schedule: s.written("schedule"), Command: w.args}, err
 }
 
-// jobFlags returns the flags of the command line that crontab passes on to each job.
-func (s *resolver) jobFlags() (words []string) {
-	for _, o := range FindVerb("run").Flags() {
+// RunFlags returns the flags of the command line that are options of a run.
+func (in *Input) RunFlags() (words []string) {
+	for _, o := range Run.Flags() {
 		flag := o.Flag()
 		if o.Short != "" {
 			flag = "-" + o.Short
 		}
 
-		for _, value := range s.options[o.Name] {
+		for _, value := range in.s.options[o.Name] {
 			if whole, err := filepath.Abs(value); err == nil && o.Arg == "FILE" {
 				value = whole // cron starts in another folder
 			}

@@ -20,7 +20,7 @@ func FuzzCommandLine(f *testing.F) {
 		}
 
 		argv := strings.Split(line, " ")
-		c, problems := Read(argv, nil, testCodes)
+		c, problems := Read(AllVerbs, argv, nil, testCodes)
 		if len(problems) > 0 || c.Help || c.Verb != "run" {
 			return
 		}

@@ -6,8 +6,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// resolveJobKeep finds the retention that a run of each job would have.
-func (s *resolver) resolveJobKeep() {
+// ResolveJobKeep finds the retention that a run of each job would have.
+func (in *Input) ResolveJobKeep() {
+	s := in.s
 	s.cfg.JobKeep = map[string]backends.Keep{}
 
 	for _, f := range s.files {

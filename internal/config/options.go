@@ -7,44 +7,18 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// verbSet is a set of lockrun's verbs.
-type verbSet uint32
+// scope is a set of kinds of verbs that take an option. Any verb can also name an option in its row.
+type scope uint8
 
 const (
-	vRun verbSet = 1 << iota
-	vStatus
-	vHistory
-	vUnlock
-	vAcquire
-	vRenew
-	vRelease
-	vInit
-	vDoctor
-	vPause
-	vResume
-	vServe
-	vMetrics
-	vVersion
-	vCompletion
-	vHelp
-	vCheck
-	vLogs
-	vStop
-	vCrontab
-	vMigrate
-	vForget
-	vPrune
+	ofAll      scope = 1 << iota
+	ofStore          // all that use a store
+	ofOperator       // those of them that have no lease
+	ofRun
+	ofAcquire
+	ofHolder // renew and release
 
-	vLease  = vRun | vAcquire
-	vReport = vCheck | vStatus | vHistory | vMetrics | vServe
-
-	// vFirst is the verbs of the first release that use a store, and vNew those that came after 388f6f7. Later names may be
-	// commands of older jobs.
-	vFirst = vLease | vRenew | vRelease | vStatus | vHistory | vUnlock | vInit | vDoctor | vPause | vResume | vMetrics
-	vNew   = vStop | vCrontab | vMigrate | vForget | vPrune
-
-	vStore = vFirst | vServe | vCheck | vLogs | vNew
-	vAny   = vStore | vVersion | vCompletion | vHelp
+	ofLease = ofRun | ofAcquire
 )
 
 // Option defines one setting. Its flag, variable, file key, help and completion are all derived from it.
@@ -53,7 +27,7 @@ type Option struct {
 	Name    string            // the flag without dashes
 	Short   string            // one letter; "" for none
 	at      func(*Config) any // where the value goes; its type says how it is read
-	verbs   verbSet
+	scope   scope
 	Arg     string // placeholder for the value; "" for a switch
 	Def     string // the default in words
 	Help    string
@@ -67,164 +41,167 @@ type Option struct {
 	outer     bool // ignore the variable inside a job, where it belongs to the enclosing run
 	flagOnly  bool
 	notInFile bool
-	flagIn    verbSet // these verbs ignore the variable and the file, which are meant for the others
-	perJob    bool    // crontab does not take it, since no two jobs can share a value
+	perJob    bool // crontab does not take it, since no two jobs can share a value
+
+	operatorHelp string // replaces Help for the verbs of ofOperator
 }
 
 // Options lists all options, in the order of the help.
 var Options = []Option{
-	{Group: "The lock", Name: "key", Short: "k", at: func(c *Config) any { return &c.Key }, verbs: vLease | vRenew | vRelease, Arg: "KEY", Def: "required", outer: true, perJob: true,
+	{Group: "The lock", Name: "key", Short: "k", at: func(c *Config) any { return &c.Key }, scope: ofLease | ofHolder, Arg: "KEY", Def: "required", outer: true, perJob: true,
 		Help: "name of the lock, up to 255 bytes. Case-sensitive"},
-	{Name: "backend", Short: "b", at: func(c *Config) any { return &c.backendNames }, verbs: vStore, Many: true, Arg: "URL|NAME", Def: "embedded SQLite",
+	{Name: "backend", Short: "b", at: func(c *Config) any { return &c.backendNames }, scope: ofStore, Many: true, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store that keeps the lock. If you repeat it, all of the stores must grant it"},
-	{Name: "record", at: func(c *Config) any { return &c.recordName }, verbs: vFirst | vCheck | vServe | vLogs | vStop | vMigrate | vForget | vPrune, Arg: "URL|NAME", Def: "none",
-		Help: "also copy the record of each run to this store"},
-	{Name: "ttl", at: func(c *Config) any { return &c.TTL }, verbs: vLease | vRenew, Arg: "D|auto", Def: "60s",
+	{Name: "record", at: func(c *Config) any { return &c.recordName }, scope: ofStore, Arg: "URL|NAME", Def: "none",
+		Help: "also copy the record of each run to this store", operatorHelp: recordsHelp},
+	{Name: "ttl", at: func(c *Config) any { return &c.TTL }, scope: ofLease, Arg: "D|auto", Def: "60s",
 		Help: "how long a crashed host blocks the job. A job survives a store outage of nearly half this time. With `auto`, it is derived from past runs"},
-	{Name: "heartbeat", at: func(c *Config) any { return &c.Heartbeat }, verbs: vLease, Arg: "D", Def: "TTL/3",
+	{Name: "heartbeat", at: func(c *Config) any { return &c.Heartbeat }, scope: ofLease, Arg: "D", Def: "TTL/3",
 		Help: "how often the lease is renewed, at most TTL/2"},
-	{Name: "wait", at: func(c *Config) any { return &c.Wait }, verbs: vLease | vStop | vPause, flagIn: vStop | vPause, zero: true, Arg: "D|forever", Def: "0",
+	{Name: "wait", at: func(c *Config) any { return &c.Wait }, scope: ofLease, zero: true, Arg: "D|forever", Def: "0",
 		Help: "how long to wait if another run has the lock. With 0, skip at once"},
-	{Name: "hold-at-least", at: func(c *Config) any { return &c.HoldAtLeast }, verbs: vLease, zero: true, Arg: "D", Def: "0",
+	{Name: "hold-at-least", at: func(c *Config) any { return &c.HoldAtLeast }, scope: ofLease, zero: true, Arg: "D", Def: "0",
 		Help: "keep the lock this long after the start, even if the job ends sooner"},
 	{Name: "replace", at: func(c *Config) any { return &c.Replace },
-		verbs: vLease, outer: true,
+		scope: ofLease, outer: true,
 		Help: "stop the run that has the lock, and start when it has ended"},
 	{Group: "The command", Name: "command", Short: "c", at: func(c *Config) any { return &c.shellLine },
-		verbs: vRun, Arg: "LINE", flagOnly: true, perJob: true,
+		scope: ofRun, Arg: "LINE", flagOnly: true, perJob: true,
 		Help: "run this line with $SHELL or /bin/sh, so that its pipes and redirections are under the lock too"},
-	{Name: "timeout", at: func(c *Config) any { return &c.Timeout }, verbs: vRun, Arg: "D", Def: "none",
+	{Name: "timeout", at: func(c *Config) any { return &c.Timeout }, scope: ofRun, Arg: "D", Def: "none",
 		Help: "stop the command after this time, retries included"},
-	{Name: "grace", at: func(c *Config) any { return &c.Grace }, verbs: vRun, Arg: "D", Def: "10s, at most TTL/6",
+	{Name: "grace", at: func(c *Config) any { return &c.Grace }, scope: ofRun, Arg: "D", Def: "10s, at most TTL/6",
 		Help: "time from TERM to KILL when lockrun stops the command. A TERM that you send is only forwarded"},
-	{Name: "retries", at: func(c *Config) any { return &c.Retries }, verbs: vRun, Arg: "N", Def: "0",
+	{Name: "retries", at: func(c *Config) any { return &c.Retries }, scope: ofRun, Arg: "N", Def: "0",
 		Help: "run the command again if it fails, up to N times, under the same lock"},
-	{Name: "retry-delay", at: func(c *Config) any { return &c.RetryDelay }, verbs: vRun, zero: true, Arg: "D", Def: "1s",
+	{Name: "retry-delay", at: func(c *Config) any { return &c.RetryDelay }, scope: ofRun, zero: true, Arg: "D", Def: "1s",
 		Help: "how long to wait before the first retry. It doubles each time"},
-	{Name: "splay", at: func(c *Config) any { return &c.Splay }, verbs: vRun, zero: true, Arg: "D", Def: "0",
+	{Name: "splay", at: func(c *Config) any { return &c.Splay }, scope: ofRun, zero: true, Arg: "D", Def: "0",
 		Help: "wait up to D before the start, so that not all hosts ask at once. A host always waits the same time for a job"},
-	{Group: "Who and when", Name: "holder", at: func(c *Config) any { return &c.Holder }, verbs: vLease | vUnlock | vPause | vStop | vStatus, check: backends.CheckHolder, Arg: "NAME", Def: "$HOSTNAME, or the host name",
+	{Group: "Who and when", Name: "holder", at: func(c *Config) any { return &c.Holder }, scope: ofLease, check: backends.CheckHolder, Arg: "NAME", Def: "$HOSTNAME, or the host name",
 		Help: "the name that `status` and `history` show for this host"},
-	{Name: "schedule", at: func(c *Config) any { return &c.Schedule }, verbs: vLease, perJob: true, check: checkSchedule, Arg: "CRON", Def: "none",
+	{Name: "schedule", at: func(c *Config) any { return &c.Schedule }, scope: ofLease, perJob: true, check: checkSchedule, Arg: "CRON", Def: "none",
 		Help: "allow one successful run per tick of this cron expression, across all hosts"},
-	{Name: "run-id", at: func(c *Config) any { return &c.RunID }, verbs: vLease | vForget, flagIn: vForget, perJob: true, check: backends.CheckRunID, Arg: "ID", Def: "none", outer: true,
+	{Name: "run-id", at: func(c *Config) any { return &c.RunID }, scope: ofLease, perJob: true, check: backends.CheckRunID, Arg: "ID", Def: "none", outer: true,
 		Help: "allow one successful run with this id, across all hosts"},
 	{Name: "standby", at: func(c *Config) any { return &c.Standby },
-		verbs: vLease, zero: true, Arg: "D", Def: "0", outer: true,
+		scope: ofLease, zero: true, Arg: "D", Def: "0", outer: true,
 		Help: "wait up to D while another host runs this tick or run id, and take over if that host dies"},
 	{Name: "rerun", at: func(c *Config) any { return &c.Rerun },
-		verbs: vLease, outer: true, notInFile: true, perJob: true,
+		scope: ofLease, outer: true, notInFile: true, perJob: true,
 		Help: "run even if this tick or run id has already succeeded"},
-	{Name: "slots", at: func(c *Config) any { return &c.Slots }, verbs: vLease, Arg: "N", Def: "1", min: 1,
+	{Name: "slots", at: func(c *Config) any { return &c.Slots }, scope: ofLease, Arg: "N", Def: "1", min: 1,
 		Help: "how many runs may hold the lock at once"},
-	{Group: "If something goes wrong", Name: "descendants", at: func(c *Config) any { return &c.Descendants }, verbs: vRun, Choices: "leave wait kill", Arg: "leave|wait|kill", Def: "leave",
+	{Group: "If something goes wrong", Name: "descendants", at: func(c *Config) any { return &c.Descendants }, scope: ofRun, Choices: "leave wait kill", Arg: "leave|wait|kill", Def: "leave",
 		Help: "what to do with processes that the command leaves behind"},
-	{Name: "on-lost", at: func(c *Config) any { return &c.OnLost }, verbs: vRun, Choices: "kill continue", Arg: "kill|continue", Def: "kill",
+	{Name: "on-lost", at: func(c *Config) any { return &c.OnLost }, scope: ofRun, Choices: "kill continue", Arg: "kill|continue", Def: "kill",
 		Help: "what to do with the command if the lock is lost"},
-	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavail }, verbs: vRun | vReport | vLogs | vUnlock | vStop | vPause | vResume | vForget | vPrune, Choices: "fail skip run fallback", Arg: "fail|skip|run|fallback", Def: "fail",
-		Help: "what to do if the store does not answer: exit 69 (`fail`), exit 75 (`skip`), `run` without a lock, or use the lock of `--fallback`"},
-	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, verbs: vRun | vReport | vLogs | vUnlock | vStop | vPause | vResume | vForget | vPrune, Arg: "URL|NAME", Def: "embedded SQLite",
+	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavail }, scope: ofRun | ofOperator, Choices: "fail skip run fallback", Arg: "fail|skip|run|fallback", Def: "fail",
+		Help:         "what to do if the store does not answer: exit 69 (`fail`), exit 75 (`skip`), `run` without a lock, or use the lock of `--fallback`",
+		operatorHelp: "with `fallback`, include the store of `--fallback`"},
+	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, scope: ofRun | ofOperator, Arg: "URL|NAME", Def: "embedded SQLite",
 		Help: "store for `--on-unavailable fallback`"},
-	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, verbs: vStore, Arg: "D", Def: backends.DefaultTimeout.String(),
+	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, scope: ofStore, Arg: "D", Def: backends.DefaultTimeout.String(),
 		Help: "how long one request to the store may take"},
-	{Group: "Reporting", Name: "exit-code", at: func(c *Config) any { return &c.ExitCodes }, verbs: vStore, Many: true, Arg: "NAME=N",
+	{Group: "Reporting", Name: "exit-code", at: func(c *Config) any { return &c.ExitCodes }, scope: ofStore, Many: true, Arg: "NAME=N",
 		Help: "exit with N instead of the code that has this name. Repeatable"},
-	{Name: "keep-output", at: func(c *Config) any { return &c.KeepOutput }, verbs: vRun, Arg: "SIZE", Def: "0",
+	{Name: "keep-output", at: func(c *Config) any { return &c.KeepOutput }, scope: ofRun, Arg: "SIZE", Def: "0",
 		Help: "keep the last SIZE bytes, at most 64KB, that a failed run printed. `lockrun logs` shows them"},
-	{Name: "result-file", at: func(c *Config) any { return &c.ResultFile }, verbs: vRun, Arg: "FILE", Def: "none", outer: true,
+	{Name: "result-file", at: func(c *Config) any { return &c.ResultFile }, scope: ofRun, Arg: "FILE", Def: "none", outer: true,
 		Help: "write what happened to this file, as JSON"},
 	{Name: "metrics-file", at: func(c *Config) any { return &c.MetricsFile },
-		verbs: vRun, Arg: "FILE", Def: "none", outer: true,
+		scope: ofRun, Arg: "FILE", Def: "none", outer: true,
 		Help: "add this run to the metrics in FILE, for node_exporter's textfile collector"},
 	{Name: "pushgateway", at: func(c *Config) any { return &c.Pushgateway },
-		verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
+		scope: ofRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "send this host's metrics of the job to a Prometheus Pushgateway"},
-	{Name: "hook", at: func(c *Config) any { return &c.Hooks }, verbs: vRun, Many: true, Arg: "EVENT=COMMAND", Def: "none", outer: true,
+	{Name: "hook", at: func(c *Config) any { return &c.Hooks }, scope: ofRun, Many: true, Arg: "EVENT=COMMAND", Def: "none", outer: true,
 		Help: "run a shell command on an event: started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout, stopped. Repeatable"},
-	{Name: "ping", at: func(c *Config) any { return &c.Ping }, verbs: vRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
+	{Name: "ping", at: func(c *Config) any { return &c.Ping }, scope: ofRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "report start and end to Healthchecks or a similar service"},
-	{Name: "hook-timeout", at: func(c *Config) any { return &c.HookTimeout }, verbs: vRun, Arg: "D", Def: "10s",
+	{Name: "hook-timeout", at: func(c *Config) any { return &c.HookTimeout }, scope: ofRun, Arg: "D", Def: "10s",
 		Help: "how long hooks and pings may take"},
-	{Name: "token", at: func(c *Config) any { return &c.Token }, verbs: vUnlock | vRenew | vRelease | vLogs | vStop, flagIn: vStop, Arg: "N", min: 1, outer: true, notInFile: true,
+	{Name: "token", at: func(c *Config) any { return &c.Token }, scope: ofHolder, Arg: "N", min: 1, outer: true, notInFile: true,
 		Help: "token of the lease or run"},
 	{Name: "status", at: func(c *Config) any { return &c.Status },
-		verbs: vRelease, Arg: "N", Def: "0", flagOnly: true,
+		Arg: "N", Def: "0", flagOnly: true,
 		Help: "exit code of the script. Any but 0 records a failure, so the run id can run again"},
-	{Name: "force", at: func(c *Config) any { return &c.Force }, verbs: vUnlock, flagOnly: true,
+	{Name: "force", at: func(c *Config) any { return &c.Force }, flagOnly: true,
 		Help: "break the lock, whoever has it"},
-	{Name: "while-pid", at: func(c *Config) any { return &c.WhilePID }, verbs: vAcquire, Arg: "PID", min: 1, Def: "none", flagOnly: true,
+	{Name: "while-pid", at: func(c *Config) any { return &c.WhilePID }, scope: ofAcquire, Arg: "PID", min: 1, Def: "none", flagOnly: true,
 		Help: "renew the lease in the background while this process lives"},
 	{Name: "all", at: func(c *Config) any { return &c.All },
-		verbs: vPause | vResume, flagOnly: true,
-		Help: "every key that the store knows"},
+		flagOnly: true,
+		Help:     "every key that the store knows"},
 	{Name: "prefix", at: func(c *Config) any { return &c.Prefix },
-		verbs: vReport | vPrune | vPause | vResume | vCrontab, flagIn: vPause | vResume | vCrontab,
 		check: backends.CheckKey, Arg: "P",
 		Help: "only the keys that start with P"},
 	{Name: "group", at: func(c *Config) any { return &c.Groups },
-		verbs: vMetrics | vServe, Many: true, check: backends.CheckKey, Arg: "P",
+		Many: true, check: backends.CheckKey, Arg: "P",
 		Help: "show all keys that start with P as one job. Repeatable"},
-	{Name: "for", at: func(c *Config) any { return &c.For }, verbs: vPause, Arg: "D", Def: "until resumed", notInFile: true,
+	{Name: "for", at: func(c *Config) any { return &c.For }, Arg: "D", Def: "until resumed", notInFile: true,
 		Help: "how long to pause"},
-	{Name: "reason", at: func(c *Config) any { return &c.Reason }, verbs: vPause, check: backends.CheckReason, Arg: "TEXT", outer: true, notInFile: true,
+	{Name: "reason", at: func(c *Config) any { return &c.Reason }, check: backends.CheckReason, Arg: "TEXT", outer: true, notInFile: true,
 		Help: "why the key is paused"},
-	{Name: "json", at: func(c *Config) any { return &c.JSON }, verbs: vStatus | vHistory | vDoctor,
+	{Name: "json", at: func(c *Config) any { return &c.JSON },
 		Help: "print one JSON object per line"},
-	{Name: "limit", Short: "n", at: func(c *Config) any { return &c.Limit }, verbs: vHistory, Arg: "N", Def: "20, or all with --json", min: 1,
+	{Name: "limit", Short: "n", at: func(c *Config) any { return &c.Limit }, Arg: "N", Def: "20, or all with --json", min: 1,
 		Help: "show at most N runs"},
-	{Name: "since", at: func(c *Config) any { return &c.Since }, verbs: vHistory, check: checkSince, Arg: "D|TIME", Def: "all", notInFile: true,
+	{Name: "since", at: func(c *Config) any { return &c.Since }, check: checkSince, Arg: "D|TIME", Def: "all", notInFile: true,
 		Help: "show runs that ended in the last D, or after TIME, like 2026-11-30 or \"2026-11-30 06:15\""},
-	{Name: "outcome", at: func(c *Config) any { return &c.Outcomes }, verbs: vHistory, Many: true, check: checkOutcomes, Arg: "LIST", Def: "all", outer: true, notInFile: true,
+	{Name: "outcome", at: func(c *Config) any { return &c.Outcomes }, Many: true, check: checkOutcomes, Arg: "LIST", Def: "all", outer: true, notInFile: true,
 		Help: "show only runs with these outcomes: " + outcomes + ". Separate several with commas"},
 	{Name: "follow", at: func(c *Config) any { return &c.Follow },
-		Short: "f", verbs: vHistory, notInFile: true,
+		Short: "f", notInFile: true,
 		Help: "show the oldest run first, and go on showing runs as they end"},
-	{Name: "mine", at: func(c *Config) any { return &c.Mine }, verbs: vStatus, flagOnly: true,
+	{Name: "mine", at: func(c *Config) any { return &c.Mine }, flagOnly: true,
 		Help: "exit 0 only if this host, or `--holder`, holds each KEY"},
 	{Name: "watch", at: func(c *Config) any { return &c.Watch },
-		Short: "w", verbs: vStatus, notInFile: true,
+		Short: "w", notInFile: true,
 		Help: "show the status again and again"},
 	{Name: "interval", at: func(c *Config) any { return &c.Interval },
-		verbs: vStatus | vHistory, Arg: "D", Def: "1s", notInFile: true,
+		Arg: "D", Def: "1s", notInFile: true,
 		Help: "how often `--watch` and `--follow` ask the store"},
-	{Name: "succeeded-within", at: func(c *Config) any { return &c.Within }, verbs: vCheck, Arg: "D", Def: "none",
+	{Name: "succeeded-within", at: func(c *Config) any { return &c.Within }, Arg: "D", Def: "none",
 		Help: "maximum age of the last success. Required with KEY"},
 	{Name: "idle", at: func(c *Config) any { return &c.Idle },
-		verbs: vPrune, Arg: "D", Def: "keep all keys", flagOnly: true,
+		Arg: "D", Def: "keep all keys", flagOnly: true,
 		Help: "also remove keys that were not used for this long"},
 	{Name: "from", at: func(c *Config) any { return &c.fromName },
-		verbs: vMigrate, Arg: "URL|NAME", Def: "the store itself", flagOnly: true,
+		Arg: "URL|NAME", Def: "the store itself", flagOnly: true,
 		Help: "read the old data from this store"},
 	{Name: "system", at: func(c *Config) any { return &c.System },
-		verbs: vCrontab, flagOnly: true,
-		Help: "the lines have a user column, as in /etc/crontab and /etc/cron.d"},
+		flagOnly: true,
+		Help:     "the lines have a user column, as in /etc/crontab and /etc/cron.d"},
 	{Name: "check", at: func(c *Config) any { return &c.Check },
-		verbs: vCrontab, flagOnly: true,
-		Help: "print only what is wrong with the crontab, and exit 1 if anything is"},
-	{Name: "print", at: func(c *Config) any { return &c.Print }, verbs: vInit | vPrune | vMigrate, flagOnly: true,
+		flagOnly: true,
+		Help:     "print only what is wrong with the crontab, and exit 1 if anything is"},
+	{Name: "print", at: func(c *Config) any { return &c.Print }, flagOnly: true,
 		Help: "show what would be done, and change nothing"},
-	{Name: "listen", at: func(c *Config) any { return &c.Listen }, verbs: vServe | vMetrics, check: checkListen, Arg: "ADDR", Def: defaultListen,
+	{Name: "listen", at: func(c *Config) any { return &c.Listen }, check: checkListen, Arg: "ADDR", Def: DefaultListen,
 		Help: "address of the page. `:9170` is port 9170 on all addresses of this host"},
 	{Name: "allow-host", at: func(c *Config) any { return &c.AllowHosts },
-		verbs: vServe, Many: true, check: checkHostName, Arg: "NAME",
+		Many: true, check: checkHostName, Arg: "NAME",
 		Help: "on a loopback address, also answer requests for this host name. Repeatable"},
-	{Group: "General", Name: "config", at: func(c *Config) any { return &c.ConfigFile }, verbs: vAny, Arg: "FILE", notInFile: true,
+	{Group: "General", Name: "config", at: func(c *Config) any { return &c.ConfigFile }, scope: ofAll, Arg: "FILE", notInFile: true,
 		Help: "read options from this TOML file"},
-	{Name: "quiet", Short: "q", at: func(c *Config) any { return &c.Quiet }, verbs: vAny,
+	{Name: "quiet", Short: "q", at: func(c *Config) any { return &c.Quiet }, scope: ofAll,
 		Help: "print only errors, and warnings that a run was dropped, may be doubled or has no lock"},
-	{Name: "verbose", Short: "v", at: func(c *Config) any { return &c.Verbose }, verbs: vAny,
+	{Name: "verbose", Short: "v", at: func(c *Config) any { return &c.Verbose }, scope: ofAll,
 		Help: "also print what went well"},
-	{Name: "log-format", at: func(c *Config) any { return &c.LogFormat }, verbs: vAny, Choices: "text json", Arg: "text|json", Def: "text",
+	{Name: "log-format", at: func(c *Config) any { return &c.LogFormat }, scope: ofAll, Choices: "text json", Arg: "text|json", Def: "text",
 		Help: "format of the messages on stderr"},
-	{Name: "history-keep", at: func(c *Config) any { return &c.Keep.Runs }, Setting: true, verbs: vStore, Arg: "N", Def: "1000", min: 1,
+	{Name: "history-keep", at: func(c *Config) any { return &c.Keep.Runs }, Setting: true, scope: ofStore, Arg: "N", Def: "1000", min: 1,
 		Help: "how many finished runs to keep for each key. Skipped runs are counted separately"},
-	{Name: "history-days", at: func(c *Config) any { return (*days)(&c.Keep.Age) }, Setting: true, verbs: vStore, Arg: "N", Def: "90", min: 1,
+	{Name: "history-days", at: func(c *Config) any { return (*days)(&c.Keep.Age) }, Setting: true, scope: ofStore, Arg: "N", Def: "90", min: 1,
 		Help: "how many days to keep the history"},
-	{Name: "done-days", at: func(c *Config) any { return (*days)(&c.Keep.DoneAge) }, Setting: true, verbs: vStore, Arg: "N", Def: "400", min: 1,
+	{Name: "done-days", at: func(c *Config) any { return (*days)(&c.Keep.DoneAge) }, Setting: true, scope: ofStore, Arg: "N", Def: "400", min: 1,
 		Help: "how many days to remember that a tick or run id has succeeded"},
-	{Name: "help", Short: "h", at: func(c *Config) any { return &c.Help }, verbs: vAny, flagOnly: true,
+	{Name: "help", Short: "h", at: func(c *Config) any { return &c.Help }, scope: ofAll, flagOnly: true,
 		Help: "show this help"},
 }
+
+const recordsHelp = "the store to which the jobs copy their records"
 
 // key is the option's name in a file.
 func (o *Option) key() string { return strings.ReplaceAll(o.Name, "-", "_") }
@@ -262,8 +239,8 @@ func optionByKey(key string) *Option {
 
 // Defaults and bounds.
 const (
-	defaultStopWait = 2 * time.Minute
-	defaultListen   = "127.0.0.1:9170"
+	// DefaultListen is where serve listens.
+	DefaultListen = "127.0.0.1:9170"
 
 	// maxDuration keeps sums of durations far from overflow.
 	maxDuration = 3650 * 24 * time.Hour

@@ -47,12 +47,12 @@ type resolver struct {
 
 func (s *resolver) resolve() {
 	s.cfg.Verb = s.verb.Name
-	if s.verb.is(vRun) {
+	if s.verb == Run {
 		s.cfg.Command = s.args
 	} else {
 		s.cfg.Keys = s.args
 	}
-	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.verb.is(vCrontab) {
+	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.verb.PlainArgs {
 		s.job = s.cfg.Keys[0]
 	}
 	for i := range Options {
@@ -62,9 +62,8 @@ func (s *resolver) resolve() {
 	}
 	s.resolveStores()
 
-	if s.verb.is(vPrune) {
-		s.resolveJobKeep()
-	}
+	s.cfg.ReadOnly = s.verb.Access != Writes || s.cfg.Print
+	s.cfg.KeepLayout = s.cfg.Print
 }
 
 func (s *resolver) reject(exit, format string, a ...any) {
@@ -104,7 +103,7 @@ func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
 		all = append(all, setting{v, o.Flag(), fromFlag})
 	}
-	if s.verb.is(o.flagIn) {
+	if lists(s.verb.FlagsOnly, o.Name) {
 		return all
 	}
 
@@ -142,7 +141,7 @@ func (s *resolver) resolveOption(o *Option) {
 	}
 	for _, set := range slices.Backward(found) {
 		s.apply(o, set)
-		if o.Name == "exit-code" && set.level != fromFlag && s.verb.Name != "run" && s.verb.Name != "doctor" {
+		if o.Name == "exit-code" && set.level != fromFlag && s.verb != Run && s.verb.RunOptions != ExaminesRun {
 			// Otherwise skipped=0 would let a script go on without its lease.
 			maps.DeleteFunc(s.cfg.ExitCodes, func(_ string, code int) bool { return code == 0 })
 		}

@@ -14,11 +14,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestMain(m *testing.M) {
-	SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
-	os.Exit(m.Run())
-}
-
 // file writes a configuration file and gives its path.
 func file(t testing.TB, name, text string) string {
 	t.Helper()
@@ -32,7 +27,7 @@ func file(t testing.TB, name, text string) string {
 // resolved reads a command line that is split at spaces.
 func resolved(t testing.TB, line string, env ...string) (*Config, []Problem) {
 	t.Helper()
-	return Read(strings.Fields(line), env, testCodes)
+	return Read(AllVerbs, strings.Fields(line), env, testCodes)
 }
 
 var testCodes = []ExitCode{
@@ -86,14 +81,14 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 		verb := "run --key k "
 		tail := " -- true"
 		switch {
-		case o.verbs&vRun != 0:
-		case o.verbs&vHistory != 0:
+		case AllVerbs.Find("run").Has(o):
+		case AllVerbs.Find("history").Has(o):
 			verb, tail = "history ", ""
-		case o.verbs&vServe != 0:
+		case AllVerbs.Find("serve").Has(o):
 			verb, tail = "serve ", ""
-		case o.verbs&vCheck != 0:
+		case AllVerbs.Find("check").Has(o):
 			verb, tail = "check --help ", "" // which does not ask for what has no default
-		case o.verbs&vRelease != 0:
+		case AllVerbs.Find("release").Has(o):
 			verb, tail = "release --key k ", ""
 		}
 		if o.Name == "standby" {

@@ -80,14 +80,13 @@ func (s *resolver) secondStore(option, raw string) *Store {
 	}
 
 	switch {
-	case s.verb.is(vForget) && slices.ContainsFunc(s.cfg.Backends, st.Same):
+	case s.verb.describesRun():
+	case slices.ContainsFunc(s.cfg.Backends, st.Same) && len(s.problems) == before:
 		return nil
-	case s.verb.is(vRun|vDoctor|vCrontab|vMigrate|vForget) || s.flagged(option):
+	case s.flagged(option), lists(s.verb.Insists, option):
 	case len(s.problems) > before:
 		s.caution("leaving out the %s store: %s", option, s.problems[before].Text)
 		s.problems = s.problems[:before]
-		return nil
-	case slices.ContainsFunc(s.cfg.Backends, st.Same):
 		return nil
 	}
 	return &st
@@ -121,7 +120,7 @@ func (s *resolver) store(option, raw string) Store {
 		return Store{URL: raw}
 	}
 
-	if s.verb.is(vCrontab) && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
+	if s.verb.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
 		s.caution("no config file here defines [backends.%s]; define it on each host that gets this crontab", raw)
 		return Store{URL: raw}
 	}
@@ -149,7 +148,7 @@ func (s *resolver) rejectAddress(exit, from, raw string) bool {
 
 // readPassword reads a password file, without the line breaks that editors add.
 func (s *resolver) readPassword(b namedBackend) string {
-	if b.passwordFile == "" || s.verb.is(vCrontab) {
+	if b.passwordFile == "" || s.verb.RunOptions == WrapsRuns {
 		return ""
 	}
 

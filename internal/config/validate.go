@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -16,8 +15,14 @@ func (s *resolver) validate() {
 	c := s.cfg
 	s.validateArguments()
 	s.validateSelection()
-	s.validateNeeds()
-	s.validateTimes()
+	if s.verb.Check != nil && len(s.problems) == 0 { // otherwise the usage line has said it
+		s.verb.Check(&Input{Config: c, s: s})
+	}
+	s.validateKeys()
+
+	if findOption(s.verb, "heartbeat") != nil {
+		s.validateTimes()
+	}
 	s.validateStores()
 
 	s.exclusive("schedule", "run-id", c.Schedule != "" && c.RunID != "", func() { c.Schedule = "" }, func() { c.RunID = "" })
@@ -33,60 +38,39 @@ func (s *resolver) given(option string) bool { return s.chosen[option].level > f
 
 func (s *resolver) flagged(option string) bool { return s.chosen[option].level == fromFlag }
 
-// fillDefaults sets what depends on the verb, the host or other options.
+// fillDefaults sets what depends on the host.
 func (s *resolver) fillDefaults() {
-	c, v := s.cfg, s.verb
+	c := s.cfg
 	c.ExplicitBackendTimeout = s.given("backend-timeout")
 
 	c.Named = c.Holder != ""
 	if !c.Named {
 		c.Holder = s.hostname()
 	}
-
-	switch {
-	case c.shellLine != "":
-		c.Command = []string{cmp.Or(Variable(s.env, "SHELL"), "/bin/sh"), "-c", c.shellLine}
-	case v.is(vHistory) && c.Limit == 0 && !c.JSON:
-		c.Limit = 20
-	case v.is(vServe) && c.Listen == "":
-		c.Listen = defaultListen
-	case v.is(vMetrics) && c.Listen != "" && s.chosen["listen"].level != fromFlag: // it may be meant for serve
-		s.caution("%s makes lockrun metrics keep serving instead of printing once; "+
-			"give the address as --listen, and only to the command that should serve", s.chosen["listen"].from)
-	case v.is(vStop) && !s.given("wait"):
-		c.Wait = defaultStopWait
-	case v.is(vCheck) && len(c.Keys) == 0 && !s.flagged("succeeded-within"):
-		c.Within = 0
-	case v.is(vCrontab):
-		c.JobFlags = s.jobFlags()
-	case c.Force:
-		c.Token = 0
-	}
 }
 
 func (s *resolver) validateArguments() {
 	c, v := s.cfg, s.verb
 	switch {
-	case c.shellLine != "" && len(c.Command) > 0:
-		s.reject(exitUsage, "-c takes the whole line as one argument, and no other command; write -c 'COMMAND ARG...'")
-	case s.unknown != "" && c.Key == "":
+	case s.unknown != "" && c.Key == "" && c.shellLine == "":
 		s.reject(exitUsage, "unknown command %s; to run it as a job: lockrun --key KEY -- %s", ui.Quoted(s.unknown), ui.OneLine(s.unknown))
-	case v.is(vRun) && c.shellLine == "" && (len(c.Command) == 0 || c.Command[0] == ""):
-		s.reject(exitUsage, "no command given; write it last: lockrun --key KEY -- COMMAND")
-	case len(c.Keys) < v.minArgs:
+	case len(c.Keys) < v.MinArgs:
 		s.reject(exitUsage, "an argument is missing; write %s", v.Usage(""))
-	case v.maxArgs >= 0 && len(c.Keys) > v.maxArgs:
-		s.reject(exitUsage, "lockrun %s does not take the argument %s; write %s", v.Name, ui.Quoted(c.Keys[v.maxArgs]), v.Usage(""))
-	case v.is(vLease|vRenew|vRelease) && c.Key == "":
-		s.reject(exitUsage, "no key given; name the lock with --key KEY")
+	case v.MaxArgs != Unlimited && len(c.Keys) > v.MaxArgs:
+		s.reject(exitUsage, "lockrun %s does not take the argument %s; write %s", v.Name, ui.Quoted(c.Keys[v.MaxArgs]), v.Usage(""))
+	}
+}
+
+func (s *resolver) validateKeys() {
+	var keys []string
+	if s.cfg.Key != "" {
+		keys = []string{s.cfg.Key}
+	} else if !s.verb.PlainArgs {
+		keys = s.cfg.Keys
 	}
 
-	keys := c.Keys
-	if c.Key != "" {
-		keys = []string{c.Key}
-	}
 	for _, key := range keys {
-		if err := backends.CheckKey(key); err != nil && v.is(vStore&^vCrontab) {
+		if err := backends.CheckKey(key); err != nil {
 			s.reject(exitUsage, "%v", err)
 		}
 	}
@@ -96,50 +80,20 @@ func (s *resolver) validateArguments() {
 func (s *resolver) validateSelection() {
 	c, named := s.cfg, len(s.cfg.Keys) > 0
 	switch {
-	case s.verb.is(vCrontab): // its argument is a file
+	case s.verb.PlainArgs:
 	case c.All && (named || c.Prefix != ""):
 		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; leave one of them out")
 	case named && s.flagged("prefix"):
 		s.reject(exitUsage, "--prefix cannot be combined with a key; leave one of them out")
 	case named:
 		c.Prefix = ""
-	case s.verb.is(vPause|vResume) && !c.All && c.Prefix == "":
-		s.reject(exitUsage, "an argument is missing; write %s", s.verb.Usage(""))
-	case s.flagged("succeeded-within") && !s.flagged("prefix"): // a script's $KEY may be empty
-		s.reject(exitUsage, "an argument is missing; write lockrun check KEY... --succeeded-within D")
-	}
-}
-
-// validateNeeds checks for options that the verb, or another option, needs.
-func (s *resolver) validateNeeds() {
-	c, v := s.cfg, s.verb
-	switch {
-	case len(s.problems) > 0: // the usage line has said it
-	case v.is(vUnlock) && c.Force && s.flagged("token"):
-		s.reject(exitUsage, "--force breaks any lease and --token only one; leave one of them out")
-	case v.is(vUnlock) && !c.Force && !s.given("token"):
-		s.reject(exitUsage, "no lease given; add --token N (see lockrun status), or --force to break any lease")
-	case v.is(vCheck) && len(c.Keys) > 0 && !s.given("succeeded-within"):
-		s.reject(exitUsage, "no time limit given; add one like --succeeded-within 26h")
-	case v.is(vRenew|vRelease) && !s.given("token"):
-		s.reject(exitUsage, "no token given; write --token and the number that lockrun acquire printed")
-	case v.is(vAcquire) && !s.given("while-pid") && s.flagged("heartbeat"):
-		s.reject(exitUsage, "--heartbeat needs --while-pid, or nothing renews the lease")
-	case v.is(vStatus) && !c.Mine && s.flagged("holder"):
-		s.reject(exitUsage, "--holder needs --mine")
-	case c.Mine && len(c.Keys) == 0:
-		s.reject(exitUsage, "--mine needs a key: lockrun status --mine KEY")
-	case v.is(vStatus) && !c.Watch && s.flagged("interval"):
-		s.reject(exitUsage, "--interval needs --watch")
-	case v.is(vHistory) && !c.Follow && s.flagged("interval"):
-		s.reject(exitUsage, "--interval needs --follow")
 	}
 }
 
 // validateStandby needs a run with a name. A variable or a file may set standby for all jobs, also those without one.
 func (s *resolver) validateStandby() {
 	c := s.cfg
-	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && !s.verb.is(vCrontab) {
+	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.verb.RunOptions != WrapsRuns {
 		c.Standby = 0
 		if s.flagged("standby") {
 			s.conflict("--standby needs to know which run to finish; add --schedule or --run-id", []string{"standby"})
@@ -153,14 +107,6 @@ func (s *resolver) validateStandby() {
 // shortest lease, so that a job is not rejected one day for having become faster.
 func (s *resolver) validateTimes() {
 	c := s.cfg
-	if s.verb.is(vRenew) {
-		if _, given := s.chosen["ttl"]; !given {
-			c.TTL = 0
-		} else if c.TTL == 0 && s.chosen["ttl"].level == fromFlag { // in a file or variable, auto is meant for acquire
-			s.reject(exitUsage, "--ttl auto is for new leases; leave it out to renew for as long as before")
-		}
-		return
-	}
 	ttl, lease := c.TTL, s.describe("ttl", c.TTL)
 	if c.AutoTTL = ttl == 0; c.AutoTTL {
 		ttl, lease = minAutoTTL, "the "+ui.Duration(minAutoTTL)+" that --ttl auto may give"
@@ -212,7 +158,7 @@ func (s *resolver) validateStores() {
 		}
 	}
 	switch {
-	case c.Fallback == nil && s.chosen["fallback"].level == fromFlag:
+	case c.OnUnavail != "fallback" && s.flagged("fallback"):
 		s.reject(exitUsage, "--fallback needs --on-unavailable fallback")
 	case c.Fallback != nil && slices.ContainsFunc(c.Backends, c.Fallback.Same):
 		s.conflict("the fallback is the same store as the backend (%s); name another with --fallback", []string{"fallback", "on-unavailable", "backend"}, c.Fallback.Shown())
@@ -240,7 +186,7 @@ func (s *resolver) conflict(format string, options []string, a ...any) {
 		exit = exitUsage
 	}
 	p := Problem{exit, fmt.Sprintf(format, a...)}
-	if s.verb.is(vDoctor) {
+	if s.verb.RunOptions == ExaminesRun {
 		s.cfg.Conflicts = append(s.cfg.Conflicts, p)
 	} else {
 		s.problems = append(s.problems, p)

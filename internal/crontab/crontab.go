@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -20,11 +21,12 @@ const maxExpanded = 256 << 10
 
 // Options says how a crontab is read and wrapped.
 type Options struct {
-	System  bool     // the lines have a user column
-	Zone    string   // cron's time zone
-	Program string   // the path of lockrun
-	Flags   []string // for each job, without line breaks
-	Prefix  string   // of each key
+	System  bool         // the lines have a user column
+	Zone    string       // cron's time zone
+	Program string       // the path of lockrun
+	Verbs   config.Verbs // its commands
+	Flags   []string     // for each job, without line breaks
+	Prefix  string       // of each key
 }
 
 // Finding is something that is wrong with a line.

@@ -155,7 +155,7 @@ func FuzzQuoting(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, s string) {
-		o := Options{Zone: "UTC", Program: "printf", Flags: []string{`%s\n`, s}}
+		o := Options{Zone: "UTC", Program: "printf", Verbs: options.Verbs, Flags: []string{`%s\n`, s}}
 		out, _ := Wrap("@daily x "+s, o)
 		if strings.ContainsAny(s, "\r\n") || !strings.HasPrefix(out, "@daily printf") {
 			return

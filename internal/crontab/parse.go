@@ -113,7 +113,7 @@ func (f *filter) parseJob(number int, line string, vars map[string]string) *job 
 		return nil
 	}
 
-	j.shell = readShell(unescape(j.command), vars, f.Program)
+	j.shell = readShell(unescape(j.command), vars, f.Program, f.Verbs)
 	return j
 }
 

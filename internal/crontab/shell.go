@@ -45,13 +45,14 @@ const maxValues = 4 << 10
 
 type shellReader struct {
 	shellLine
+	verbs   config.Verbs
 	vars    map[string]string
 	spent   int    // of maxValues
 	lockrun string // its path, which may end in another name
 }
 
-func readShell(line string, vars map[string]string, lockrun string) shellLine {
-	r := &shellReader{vars: vars, lockrun: lockrun}
+func readShell(line string, vars map[string]string, lockrun string, verbs config.Verbs) shellLine {
+	r := &shellReader{vars: vars, lockrun: lockrun, verbs: verbs}
 	r.read(line)
 	return r.shellLine
 }
@@ -106,7 +107,7 @@ func (r *shellReader) command(words []string) {
 		}
 
 		// Behind an unknown program the word may be a file's name, so it needs a key.
-		call, err := config.Inspect(words[i+1:])
+		call, err := config.Inspect(r.verbs, words[i+1:])
 		if (call.Verb == "run" || call.Verb == "acquire") && (i == at || call.Key != "") {
 			r.calls = append(r.calls, call)
 			r.acquires = r.acquires || call.Verb == "acquire"
@@ -120,7 +121,7 @@ func (r *shellReader) command(words []string) {
 
 	switch name := path.Base(words[at]); {
 	case at > 1 && strings.HasPrefix(words[at-1], "-") && strings.HasSuffix(words[at-1], "c"): // sh -c LINE
-		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun} // no variables: one may name itself
+		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, verbs: r.verbs} // no variables: one may name itself
 		inner.read(words[at])
 		r.shellLine = inner.shellLine
 	case !slices.Contains(harmless, name):

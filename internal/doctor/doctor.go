@@ -2,7 +2,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -18,7 +18,7 @@ import (
 type Exam struct {
 	Cfg      *config.Config
 	Env      []string
-	Open     func(*config.Config) (backends.Backend, error)
+	Stores   *storeset.Set
 	ExitCode func(name string) int
 	Timing   func(*config.Config) Timing
 
@@ -35,22 +35,16 @@ type Timing struct {
 	Term  time.Duration // until the command gets TERM
 }
 
-// Checks returns all findings. It fails only for an invalid URL; an unreachable store is a finding.
-func (e *Exam) Checks() ([]backends.Check, error) {
-	var err error
-	for _, store := range e.Cfg.Backends { // one at a time, so that they do not distort each other's timing
-		err = cmp.Or(err, e.checkStore("", store))
-	}
-	if e.Cfg.Record != nil {
-		err = cmp.Or(err, e.checkStore("record ", *e.Cfg.Record))
-	}
-	if e.Cfg.Fallback != nil {
-		err = cmp.Or(err, e.checkStore("fallback ", *e.Cfg.Fallback))
-	}
+// Checks returns all findings. An unreachable store is one of them.
+func (e *Exam) Checks() []backends.Check {
+	e.checkStores("", storeset.Backend)
+	e.checkStores("record ", storeset.Record)
+	e.checkStores("fallback ", storeset.Fallback)
+
 	e.checkCautions()
 	e.checkHost()
 	e.checkJob()
-	return e.checks, err
+	return e.checks
 }
 
 // pass adds a check that passed. With a remedy, it is advice.
@@ -70,29 +64,28 @@ func when(needed bool, remedy string) string {
 	return ""
 }
 
-// checkStore checks one store. The names of its checks start with role.
-func (e *Exam) checkStore(role string, store config.Store) error {
-	cfg := *e.Cfg
-	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{store}, nil, nil
-	b, err := e.Open(&cfg)
-	if _, invalid := errors.AsType[*backends.UsageError](err); invalid {
-		return err
-	} else if err != nil {
-		name := "sqlite"
-		if store.URL != "" {
-			name = backends.Redact(store.URL)
-		}
-		e.checkOpen(name, role, err)
-		return nil
+// checkStores checks one store at a time, so that they do not distort each other's timing.
+func (e *Exam) checkStores(label string, role storeset.Role) {
+	for _, store := range e.Stores.With(role) {
+		e.checkStore(label, store)
 	}
-	defer func() { _ = b.Close() }()
+}
+
+// checkStore checks one store. The names of its checks start with role.
+func (e *Exam) checkStore(role string, store *storeset.Member) {
+	b, err := store.Open()
+	if err != nil {
+		e.checkOpen(store.Name(), role, err)
+		return
+	}
+
 	offset, margin, err := e.measure(b)
 	e.checkOpen(b.Name(), role, err)
 	if err == nil {
 		e.checkScope(b, role, store)
 	}
 	if d, ok := b.(backends.Doctor); ok {
-		ctx, cancel := context.WithTimeout(context.Background(), cfg.BackendTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), e.Cfg.BackendTimeout)
 		defer cancel()
 		for _, c := range d.Doctor(ctx) {
 			c.Check = role + c.Check
@@ -103,12 +96,11 @@ func (e *Exam) checkStore(role string, store config.Store) error {
 		e.pass(b.Name(), role+"round trip", "the fastest of five took "+ui.Duration(2*margin), "")
 		e.checkClock(b.Name(), role, offset, margin)
 	}
-	if err == nil && cfg.Key != "" && store == e.Cfg.Backends[0] { // the first store keeps the history
+	if err == nil && e.Cfg.Key != "" && store == e.Stores.Main() { // the first store keeps the history
 		e.history, e.historyErr = ask(e, func(ctx context.Context) ([]backends.Record, error) {
-			return b.History(ctx, backends.Query{Key: cfg.Key, Limit: 500})
+			return b.History(ctx, backends.Query{Key: e.Cfg.Key, Limit: 500})
 		})
 	}
-	return nil
 }
 
 // ask calls f with the backend timeout.

@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storeset"
 )
 
 // checkScope says who shares the store's locks. Two hosts exclude each other only if they have the same scope.
-func (e *Exam) checkScope(b backends.Backend, role string, store config.Store) {
+func (e *Exam) checkScope(b backends.Backend, role string, store *storeset.Member) {
 	check := role + "scope"
-	if store.URL == "" {
+	if store.Embedded {
 		e.pass(b.Name(), check, "this host and user only", "")
 		return
 	}

@@ -1,4 +1,4 @@
-// Package help generates the help texts, the manual page and the completion scripts from the tables in package config.
+// Package help generates the help texts, the manual page and the completion scripts from the tables of verbs and options.
 package help
 
 import (
@@ -11,11 +11,17 @@ import (
 // Manual holds the facts that package config does not know.
 type Manual struct {
 	Version   string
+	Verbs     config.Verbs
 	ExitCodes []config.ExitCode
 }
 
-// General is the output of lockrun help. It fits on a screen of 80 by 24.
-const General = `lockrun runs a command, unless another host is running it already.
+// General returns the output of lockrun help. It fits on a screen of 80 by 24.
+func (m Manual) General() string {
+	others := strings.ReplaceAll(verbNames(m.Verbs[1:]), " ", ", ")
+	return introduction + wrap("", 0, "Other commands: "+others) + whereNext
+}
+
+const introduction = `lockrun runs a command, unless another host is running it already.
 
     lockrun --key nightly -- ./backup.sh
     lockrun --key nightly -c 'dump | gzip >backup.gz'
@@ -31,10 +37,9 @@ Options that most people need:
         --exit-code skipped=0   exit 0 instead of 75 if the run is skipped
     -v, --verbose               also print what went well
 
-Other commands: crontab, status, history, logs, check, serve, metrics, stop,
-pause, resume, unlock, forget, prune, init, migrate, doctor, acquire, renew,
-release, version, completion
+`
 
+const whereNext = `
 lockrun help run lists all options and exit codes, lockrun help COMMAND
 explains another command, and lockrun help man prints the manual page.
 `

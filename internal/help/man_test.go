@@ -18,7 +18,7 @@ func TestManPageListsEveryOptionVerbAndCode(t *testing.T) {
 			t.Errorf("the page lacks --%s", o.Name)
 		}
 	}
-	for _, c := range config.Verbs[1:] {
+	for _, c := range manual.Verbs[1:] {
 		if !strings.Contains(page, ".SS lockrun "+c.Name) {
 			t.Errorf("the page lacks lockrun %s", c.Name)
 		}
@@ -54,7 +54,7 @@ func TestRoffEscapesRequests(t *testing.T) {
 }
 
 func TestHelpFitsEightyColumns(t *testing.T) {
-	for _, v := range config.Verbs {
+	for _, v := range manual.Verbs {
 		for line := range strings.SplitSeq(manual.Verb(v), "\n") {
 			if len(line) > 80 {
 				t.Errorf("help %s: %s", v.Name, line)

@@ -27,8 +27,8 @@ func (m Manual) Completion(shell string) string {
 
 func (m Manual) render(name string) string {
 	t := template.New(name + ".tmpl").Funcs(template.FuncMap{
-		"verbs":     func() []*config.Verb { return config.Verbs },
-		"verbNames": verbNames,
+		"verbs":     func() config.Verbs { return m.Verbs },
+		"verbNames": func() string { return verbNames(m.Verbs) },
 		"flags":     everyFlag,
 		"flagsOnly": func() string { return strings.Join(config.FlagsOnly(), ", ") },
 		"optionsOf": optionsOf,
@@ -52,9 +52,9 @@ func roff(text string) string {
 	return `\&` + strings.NewReplacer(`\`, `\e`, "\n", "\n.sp\n\\&").Replace(text)
 }
 
-func verbNames() string {
+func verbNames(verbs config.Verbs) string {
 	var names []string
-	for _, v := range config.Verbs {
+	for _, v := range verbs {
 		names = append(names, v.Name)
 	}
 	return strings.Join(names, " ")

@@ -1,6 +1,33 @@
 package verbs
 
-import "github.com/lockrun/lockrun/internal/show"
+import (
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/show"
+)
+
+var checkRow = &config.Verb{
+	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
+	Help: "exit 0 if the jobs are healthy, or say why not and exit 1",
+	Long: "Without KEY it names each job that needs a look, as the page does. With KEY it asks for a recent success.\n" +
+		"Use it in monitoring, or before a job that needs the result of another:\n" +
+		"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load",
+
+	Access: config.Reads, Since: config.SecondRelease,
+	Options: "prefix succeeded-within",
+	Check:   checkTimeLimit,
+}
+
+func checkTimeLimit(in *config.Input) {
+	switch named := len(in.Keys) > 0; {
+	case named && !in.Given("succeeded-within"):
+		in.Reject("no time limit given; add one like --succeeded-within 26h")
+	case named:
+	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
+		in.Within = 0
+	case !in.Flagged("prefix"): // a script's $KEY may be empty
+		in.Reject("an argument is missing; write lockrun check KEY... --succeeded-within D")
+	}
+}
 
 // doCheck names the jobs that need a look.
-func doCheck(c *Call) error { return c.show(show.Check) }
+func doCheck(c *Call) error { return c.show(noStandIn, show.Check) }

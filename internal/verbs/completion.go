@@ -1,6 +1,16 @@
 package verbs
 
-import "github.com/lockrun/lockrun/internal/ui"
+import (
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+var completionRow = &config.Verb{
+	Name: "completion", Args: "bash|zsh|fish", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
+	Help: "print a completion script for your shell",
+
+	Since: config.FirstRelease,
+}
 
 // doCompletion prints the completion script for a shell.
 func doCompletion(c *Call) error {

@@ -12,10 +12,26 @@ import (
 
 	"github.com/mattn/go-isatty"
 
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/crontab"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
+
+var crontabRow = &config.Verb{
+	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
+	Help: "print a crontab with each job under a lock",
+	Long: "It reads FILE or stdin, and changes nothing. Each job gets a key, its schedule, and the options that you give:\n" +
+		"crontab -l | lockrun crontab -b prod --standby 1h >new && crontab new\n" +
+		"It leaves alone @reboot, lines that are wrapped already, and a line below \"# lockrun: skip\".",
+
+	Access: config.Reads, RunOptions: config.WrapsRuns,
+	Options: "prefix system check", FlagsOnly: "prefix",
+	Variants: map[string]config.Variant{
+		"prefix": {Help: "start each key with P"},
+	},
+	Check: func(in *config.Input) { in.JobFlags = in.RunFlags() },
+}
 
 // doCrontab prints a crontab with each job under a lock, or with --check what is wrong with it.
 func doCrontab(c *Call) error {
@@ -101,7 +117,7 @@ func readCrontab(c *Call) (string, error) {
 }
 
 func crontabOptions(c *Call) (crontab.Options, error) {
-	o := crontab.Options{System: c.Cfg.System, Program: installedPath(), Flags: c.Cfg.JobFlags, Prefix: c.Cfg.Prefix}
+	o := crontab.Options{System: c.Cfg.System, Program: installedPath(), Verbs: c.Manual.Verbs, Flags: c.Cfg.JobFlags, Prefix: c.Cfg.Prefix}
 
 	if strings.ContainsAny(o.Prefix+strings.Join(o.Flags, ""), "\r\n") {
 		return o, errors.New("an option has a line break, which a crontab cannot hold; put it into the config file")

@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"context"
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
@@ -8,18 +9,29 @@ import (
 	"github.com/lockrun/lockrun/internal/doctor"
 	"github.com/lockrun/lockrun/internal/holder"
 	"github.com/lockrun/lockrun/internal/show"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/lease"
 )
 
+var doctorRow = &config.Verb{
+	Name: "doctor",
+	Help: "check the store and this host, and say how to fix problems",
+	Long: "Give it a job's key and options to check those too. It exits 1 if a check fails.",
+
+	Access: config.Reads, Since: config.FirstRelease, RunOptions: config.ExaminesRun,
+	Options: "json",
+	Variants: map[string]config.Variant{
+		"key": {Default: "check no job"},
+	},
+}
+
 // doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
-func doDoctor(c *Call) error {
-	open := func(cfg *config.Config) (backends.Backend, error) { return c.Open(cfg.Backends[0]) }
+func doDoctor(c *Call) error { return c.withStores(examine) }
+
+func examine(_ context.Context, c *Call, set *storeset.Set) error {
 	codeNamed := func(name string) int { return config.CodeNamed(c.Manual.ExitCodes, name) }
 
-	checks, err := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Open: open, ExitCode: codeNamed, Timing: timingOf}).Checks()
-	if err != nil {
-		return err
-	}
+	checks := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
 
 	var verdict error
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {

@@ -5,8 +5,21 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
 )
+
+var forgetRow = &config.Verb{
+	Name: "forget", Args: "KEY", MinArgs: 1, MaxArgs: 1,
+	Help: "remove a key with its history",
+	Long: "It exits 1 if the key is held or unknown.",
+
+	Access: config.Writes, Insists: "record fallback",
+	Options: "run-id", FlagsOnly: "run-id",
+	Variants: map[string]config.Variant{
+		"run-id": {Help: "forget only that this run id has succeeded"},
+	},
+}
 
 // doForget removes a key, or one of its done-marks.
 func doForget(c *Call) error { return c.withStores(forget) }

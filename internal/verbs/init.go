@@ -2,46 +2,58 @@ package verbs
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storeset"
 )
 
-// doInit creates what each backend and the --record store need, or shows it.
-func doInit(c *Call) error {
-	stores := slices.Clone(c.Cfg.Backends)
-	if r := c.Cfg.Record; r != nil && !slices.ContainsFunc(stores, func(st config.Store) bool { return st.URL == r.URL }) {
-		stores = append(stores, *r)
-	}
+var initRow = &config.Verb{
+	Name: "init",
+	Help: "create the table, topic or bucket that a store needs",
 
-	for _, st := range stores {
-		if err := initStore(c, st); err != nil {
-			return err
-		}
-	}
-
-	return nil
+	Access: config.Writes, Since: config.FirstRelease,
+	Options: "print",
 }
 
-func initStore(c *Call, st config.Store) error {
-	b, err := c.Open(st)
-	if err != nil {
+// doInit creates what each store needs, or shows it.
+func doInit(c *Call) error { return c.withStores(initStores) }
+
+func initStores(_ context.Context, c *Call, set *storeset.Set) error {
+	var plans strings.Builder
+
+	visit := set.Visit(storeset.Any)
+	visit.Each(storeset.Any, func(m *storeset.Member, b backends.Backend) error {
+		switch {
+		case m.Embedded && m.Roles == storeset.Fallback: // each host and user has its own, which a run creates
+			return nil
+		case c.Cfg.Print:
+			plans.WriteString(initPlan(b))
+			return nil
+		}
+		return initStore(c, b)
+	})
+
+	if err := visit.Err(); err != nil || !c.Cfg.Print {
 		return err
 	}
-	defer b.Close()
+	return c.print(plans.String())
+}
 
+func initPlan(b backends.Backend) string {
+	if in, ok := b.(backends.Initer); ok {
+		return strings.TrimSuffix(in.InitPlan(), "\n") + "\n"
+	}
+	return b.Name() + " needs nothing to be created\n"
+}
+
+func initStore(c *Call, b backends.Backend) error {
 	in, ok := b.(backends.Initer)
-	switch {
-	case !ok && c.Cfg.Print:
-		return c.print(b.Name() + " needs nothing to be created\n")
-	case !ok:
+	if !ok {
 		c.UI.Notice("%s needs nothing to be created", b.Name())
 		return nil
-	case c.Cfg.Print:
-		return c.print(strings.TrimSuffix(in.InitPlan(), "\n") + "\n")
 	}
 
 	if err := create(c, b, in); err != nil {

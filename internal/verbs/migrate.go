@@ -6,41 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/lease"
 )
 
-// migrationStep merges old data into one store.
-type migrationStep struct {
-	into      config.Store
-	from      *config.Store // nil: its own
-	marksOnly bool
-}
+var migrateRow = &config.Verb{
+	Name: "migrate",
+	Help: "take over the data of an older lockrun",
+	Long: "It locks the old binaries out for good, and exits 75 while one of them runs a job. " +
+		"It deletes nothing, and you can repeat it.",
 
-// migrationSteps covers each store that cfg names.
-func migrationSteps(cfg *config.Config) (steps []migrationStep) {
-	stores := slices.Clone(cfg.Backends)
-	if cfg.Record != nil {
-		stores = append(stores, *cfg.Record)
-	}
-	for _, st := range stores {
-		steps = append(steps, migrationStep{into: st})
-	}
-
-	for _, st := range cfg.Backends {
-		if cfg.From != nil && cfg.From.URL != st.URL {
-			steps = append(steps, migrationStep{into: st, from: cfg.From})
-		}
-		if cfg.Record != nil { // the old release kept its done-marks only there
-			steps = append(steps, migrationStep{into: st, from: cfg.Record, marksOnly: true})
-		}
-	}
-	return steps
+	Access: config.Writes, Insists: "record",
+	Options: "from print",
+	Check:   func(in *config.Input) { in.KeepLayout = true },
 }
 
 // doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
@@ -48,37 +31,81 @@ func doMigrate(c *Call) error {
 	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
 	defer debug.SetGCPercent(debug.SetGCPercent(40))
 
-	steps := migrationSteps(c.Cfg)
-	opened := map[config.Store]backends.Backend{}
-	for _, step := range steps {
-		st := *cmp.Or(step.from, &step.into)
-		b, err := c.Open(st)
+	return c.withStores(migrateStores)
+}
+
+// migrationStep merges old data into one store.
+type migrationStep struct {
+	into      *storeset.Member
+	from      *storeset.Member // into, for its own data
+	marksOnly bool
+}
+
+// migrationSteps covers each store of the set. from is the store of --from, or nil.
+func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member) (steps []migrationStep) {
+	for _, m := range set.Members {
+		steps = append(steps, migrationStep{into: m, from: m})
+	}
+
+	for i, m := range set.With(storeset.Backend) {
+		if from != nil && cfg.From.URL != cfg.Backends[i].URL {
+			steps = append(steps, migrationStep{into: m, from: from})
+		}
+		if record := set.One(storeset.Record); record != nil { // the old release kept its done-marks only there
+			steps = append(steps, migrationStep{into: m, from: record, marksOnly: true})
+		}
+	}
+	return steps
+}
+
+func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
+	var from *storeset.Member
+	if c.Cfg.From != nil {
+		b, err := c.Open(*c.Cfg.From)
 		if err != nil {
 			return err
 		}
 		defer b.Close()
-		opened[st] = b
+		from = storeset.Opened(storeset.Backend, b)
 	}
 
-	var left error
-	for _, step := range steps {
-		o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
-		if step.from != nil {
-			o.From = opened[*step.from]
+	var left error // --exit-code skipped=0 is meant for jobs, and must not hide that work is left
+	visit := set.Visit(storeset.Any)
+	for _, step := range migrationSteps(c.Cfg, set, from) {
+		verdict := step.take(ctx, c, visit)
+		if errors.Is(verdict, No) {
+			return cmp.Or(visit.Err(), verdict)
 		}
-
-		err := migrate(c, opened[step.into], o)
-		if errors.Is(err, Unfinished) {
-			left = err
-		} else if err != nil {
-			return err
-		}
+		left = cmp.Or(left, verdict)
 	}
-	return left // --exit-code skipped=0 is meant for jobs, and would hide that work is left
+
+	return cmp.Or(visit.Err(), left)
+}
+
+// take returns the step's Verdict, if it has one. The visit hears of any other error.
+func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (verdict error) {
+	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
+	useAsSource := func(b backends.Backend) error {
+		o.From = b
+		return nil
+	}
+	if step.from != step.into && !visit.Ask(step.from, useAsSource) {
+		return nil
+	}
+
+	visit.Ask(step.into, func(into backends.Backend) error {
+		err := migrate(ctx, c, into, o)
+		if errors.As(err, new(Verdict)) {
+			verdict = err
+			return nil
+		}
+		return err
+	})
+	return verdict
 }
 
 // migrate carries out one step, and says what came of it.
-func migrate(c *Call, into backends.Backend, o lease.MigrateOptions) error {
+func migrate(ctx context.Context, c *Call, into backends.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {
 		subject += ", from " + o.From.Name()
@@ -92,7 +119,7 @@ func migrate(c *Call, into backends.Backend, o lease.MigrateOptions) error {
 		}
 	}
 
-	n, err := lease.Migrate(context.Background(), into, o)
+	n, err := lease.Migrate(ctx, into, o)
 	for _, tick := range n.Ahead {
 		c.UI.Warn("the coming tick %s of %q counts as done, since it succeeded at %s; to run it, use lockrun forget with --run-id",
 			tick.RunID, tick.Key, tick.At.Format(time.RFC3339))

@@ -6,9 +6,29 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/ui"
 )
+
+var pauseRow = &config.Verb{
+	Name: "pause", Args: "KEY|--all|--prefix P", MaxArgs: 1,
+	Help: "skip all runs of a key from now on. A running job continues",
+
+	Access: config.Writes, Since: config.FirstRelease,
+	Options: "wait holder all prefix for reason", FlagsOnly: "wait prefix",
+	Variants: map[string]config.Variant{
+		"wait": {Help: "how long to wait until running jobs have ended"},
+	},
+	Check: checkSelection,
+}
+
+// checkSelection keeps a script's empty $KEY from selecting all keys.
+func checkSelection(in *config.Input) {
+	if len(in.Keys) == 0 && !in.All && in.Prefix == "" {
+		in.MissingArgument()
+	}
+}
 
 // doPause keeps a key, or many, from being acquired in any of the stores.
 func doPause(c *Call) error { return c.withStores(pause) }

@@ -9,8 +9,19 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
 )
+
+var pruneRow = &config.Verb{
+	Name: "prune",
+	Help: "remove what is past its retention",
+	Long: "It never removes a lease, a pause, a waiter, or a done-mark within done_days.",
+
+	Access:  config.Writes,
+	Options: "prefix idle print",
+	Check:   (*config.Input).ResolveJobKeep,
+}
 
 // doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
 func doPrune(c *Call) error { return c.withStores(prune) }

@@ -17,11 +17,17 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
+// Whether a report goes on with the other stores if a backend is down; see [storeset.Report]. Monitoring must notice that.
+const (
+	withStandIn = true
+	noStandIn   = false
+)
+
 func (c *Call) page() *show.Page { return show.NewPage(c.Out, c.Env, c.Cfg.JSON) }
 
 // show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
-func (c *Call) show(ask func(context.Context, survey.Source, *config.Config, *show.Page) (bool, error)) error {
-	from, err := c.openSource()
+func (c *Call) show(standIn bool, ask func(context.Context, survey.Source, *config.Config, *show.Page) (bool, error)) error {
+	from, err := c.openSource(standIn)
 	if err != nil {
 		return err
 	}
@@ -43,7 +49,7 @@ func (c *Call) show(ask func(context.Context, survey.Source, *config.Config, *sh
 // showUntilStopped prints a report that goes on. Like tail -f, it exits 128+N after signal N, and as after SIGPIPE once
 // its reader is gone.
 func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *config.Config, *show.Page, show.Voice) error) error {
-	from, err := c.openSource()
+	from, err := c.openSource(withStandIn)
 	if err != nil {
 		return err
 	}
@@ -93,9 +99,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 }
 
 // openSource opens the stores that the verb reports on.
-func (c *Call) openSource() (storeset.Report, error) {
+func (c *Call) openSource(standIn bool) (storeset.Report, error) {
 	set, err := c.openStores()
-	standIn := c.Cfg.Verb == "status" || c.Cfg.Verb == "history" || c.Cfg.Verb == "logs"
-
 	return storeset.Report{Set: set, StandIn: standIn}, err
 }

@@ -3,8 +3,19 @@ package verbs
 import (
 	"context"
 
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
 )
+
+var resumeRow = &config.Verb{
+	Name: "resume", Args: "KEY|--all|--prefix P", MaxArgs: 1,
+	Help: "end a pause",
+	Long: "--all and --prefix end only the pauses that were set in that way. A key that was paused by name stays paused.",
+
+	Access: config.Writes, Since: config.FirstRelease,
+	Options: "all prefix", FlagsOnly: "prefix",
+	Check: checkSelection,
+}
 
 // doResume ends the pause of a key, or the pauses that were set for many keys at once.
 func doResume(c *Call) error { return c.withStores(resume) }

@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -13,16 +14,30 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/survey"
 	"github.com/lockrun/lockrun/internal/web"
 )
 
+var serveRow = &config.Verb{
+	Name: "serve",
+	Help: "show all jobs on a web page",
+	Long: "The page shows what runs, what failed and what is late, on all hosts that use the store. It is read-only and has no " +
+		"login. Metrics for Prometheus are at /metrics.",
+
+	Access: config.Reads, Since: config.SecondRelease,
+	Options: "prefix group listen allow-host",
+	Check:   func(in *config.Input) { in.Listen = cmp.Or(in.Listen, config.DefaultListen) },
+}
+
 // doServe serves the web page until TERM or INT.
-func doServe(c *Call) error {
+func doServe(c *Call) error { return serveUntilStopped(c, pageOptions(c)) }
+
+func serveUntilStopped(c *Call, page web.Options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 
-	b, err := c.openSource()
+	b, err := c.openSource(noStandIn)
 	if err == nil {
 		_, err = b.Main().Open()
 		_ = b.Close() // the page opens its own
@@ -31,7 +46,7 @@ func doServe(c *Call) error {
 		return err
 	}
 
-	err = serve(ctx, c)
+	err = serve(ctx, c, page)
 	if !errors.Is(err, http.ErrServerClosed) {
 		c.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
 		return No
@@ -39,14 +54,13 @@ func doServe(c *Call) error {
 	return nil
 }
 
-func serve(ctx context.Context, c *Call) error {
+func serve(ctx context.Context, c *Call, page web.Options) error {
 	l, err := net.Listen("tcp", c.Cfg.Listen)
 	if err != nil {
 		return err
 	}
-	announce(c, l.Addr())
+	announce(c, page, l.Addr())
 
-	page := pageOptions(c)
 	page.Hosts = admittedHosts(c, l.Addr())
 
 	s := &http.Server{
@@ -68,8 +82,8 @@ func admittedHosts(c *Call, addr net.Addr) web.Hosts {
 	return web.Hosts{Port: a.Port, Names: append([]string{self, c.Cfg.Listen}, c.Cfg.AllowHosts...)}
 }
 
-func announce(c *Call, addr net.Addr) {
-	if c.Cfg.Verb == "metrics" {
+func announce(c *Call, page web.Options, addr net.Addr) {
+	if page.MetricsOnly {
 		c.UI.Notice("serving metrics on http://%s/metrics", addr)
 		return
 	}
@@ -82,8 +96,8 @@ func announce(c *Call, addr net.Addr) {
 
 func pageOptions(c *Call) web.Options {
 	return web.Options{
-		Open:    func() (survey.Source, error) { return c.openSource() },
+		Open:    func() (survey.Source, error) { return c.openSource(noStandIn) },
 		Timeout: c.Cfg.BackendTimeout, Zone: time.Local,
-		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups, MetricsOnly: c.Cfg.Verb == "metrics",
+		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups,
 	}
 }

@@ -5,11 +5,34 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
 	"github.com/lockrun/lockrun/internal/ui"
 )
+
+var stopRow = &config.Verb{
+	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1,
+	Help: "stop a running job, on whichever host it runs",
+	Long: "The job gets TERM, then KILL after its grace. It keeps the lock until its processes are gone.\n" +
+		"stop exits 1 if nothing ran, or if the job did not stop in time.",
+
+	Access:  config.Writes,
+	Options: "wait holder token", FlagsOnly: "wait token",
+	Variants: map[string]config.Variant{
+		"wait":  {Help: "how long to wait until the job has stopped", Default: "2m"},
+		"token": {Help: "stop only the run with this token"},
+	},
+	Check: checkStop,
+}
+
+func checkStop(in *config.Input) {
+	if !in.Given("wait") {
+		in.Wait = 2 * time.Minute
+	}
+}
 
 // doStop asks the holders of a key to stop their jobs, and waits until they have.
 func doStop(c *Call) error { return c.withStores(stop) }

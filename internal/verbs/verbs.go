@@ -1,4 +1,5 @@
-// Package verbs has the commands that take no lease, each in the file of its name. Package main has the others.
+// Package verbs has the commands that take no lease, each with its row in the file of its name.
+// Package main has the others.
 //
 // A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
 // a [Verdict].
@@ -6,28 +7,53 @@ package verbs
 
 import "github.com/lockrun/lockrun/internal/config"
 
-// ByName has the commands.
-var ByName = map[string]func(*Call) error{
-	"check":      doCheck,
-	"completion": doCompletion,
-	"crontab":    doCrontab,
-	"doctor":     doDoctor,
-	"forget":     doForget,
-	"help":       doHelp,
-	"history":    doHistory,
-	"init":       doInit,
-	"logs":       doLogs,
-	"metrics":    doMetrics,
-	"migrate":    doMigrate,
-	"pause":      doPause,
-	"prune":      doPrune,
-	"resume":     doResume,
-	"serve":      doServe,
-	"status":     doStatus,
-	"stop":       doStop,
-	"unlock":     doUnlock,
-	"version":    doVersion,
+// commands lists all commands in the order of the help. Those without a function take a lease.
+var commands = []struct {
+	row *config.Verb
+	do  func(*Call) error
+}{
+	{row: config.Run},
+	{crontabRow, doCrontab},
+	{statusRow, doStatus},
+	{historyRow, doHistory},
+	{logsRow, doLogs},
+	{checkRow, doCheck},
+	{stopRow, doStop},
+	{unlockRow, doUnlock},
+	{row: config.Acquire},
+	{row: config.Renew},
+	{row: config.Release},
+	{initRow, doInit},
+	{doctorRow, doDoctor},
+	{pauseRow, doPause},
+	{resumeRow, doResume},
+	{forgetRow, doForget},
+	{pruneRow, doPrune},
+	{migrateRow, doMigrate},
+	{serveRow, doServe},
+	{metricsRow, doMetrics},
+	{versionRow, doVersion},
+	{helpRow, doHelp},
+	{completionRow, doCompletion},
+}
+
+// Rows returns the rows of all commands, those of package main too.
+func Rows() (rows config.Verbs) {
+	for _, command := range commands {
+		rows = append(rows, command.row)
+	}
+	return rows
+}
+
+// Do carries out the command that c names.
+func Do(c *Call) error {
+	for _, command := range commands {
+		if command.row.Name == c.Cfg.Verb && command.do != nil {
+			return command.do(c)
+		}
+	}
+	panic("no function for the command " + c.Cfg.Verb)
 }
 
 // Explain prints the help of the command that was called with --help.
-func Explain(c *Call) error { return c.print(c.Manual.Verb(config.FindVerb(c.Cfg.Verb))) }
+func Explain(c *Call) error { return c.print(c.Manual.Verb(c.Manual.Verbs.Find(c.Cfg.Verb))) }

@@ -254,7 +254,7 @@ func (p *Page) run() {
 	}
 	r := all[i]
 	p.Name, p.Title, p.Run = "run", r.Key+" "+verb(r), r
-	if n := slices.IndexFunc(all[i+1:], started); n >= 0 {
+	if n := slices.IndexFunc(all[i+1:], func(r *backends.Record) bool { return r.Outcome.Started() }); n >= 0 {
 		p.Before = all[i+1+n]
 	}
 	for _, next := range all[:i] {

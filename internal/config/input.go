@@ -1,0 +1,27 @@
+package config
+
+// Input is an invocation as a verb's Check sees it: the settings, and where each came from.
+type Input struct {
+	*Config
+	s *resolver
+}
+
+// Given reports whether a flag, a variable or a file sets the option.
+func (in *Input) Given(option string) bool { return in.s.given(option) }
+
+// Flagged reports whether the command line sets the option.
+func (in *Input) Flagged(option string) bool { return in.s.flagged(option) }
+
+// Source says where the option was set, like "LOCKRUN_TTL".
+func (in *Input) Source(option string) string { return in.s.chosen[option].from }
+
+// Reject makes the invocation a usage error.
+func (in *Input) Reject(format string, a ...any) { in.s.reject(exitUsage, format, a...) }
+
+// MissingArgument rejects the invocation with the verb's usage line.
+func (in *Input) MissingArgument() {
+	in.Reject("an argument is missing; write %s", in.s.verb.Usage(""))
+}
+
+// Caution warns of a valid setting that may do silent harm. The remedy follows a semicolon.
+func (in *Input) Caution(format string, a ...any) { in.s.caution(format, a...) }

@@ -158,9 +158,9 @@ func TestTheRulesArePure(t *testing.T) {
 }
 
 // A type with methods in many files has more than one job.
-func TestNoTypeOfLeaseIsSpreadOverMoreThanTenFiles(t *testing.T) {
+func TestNoTypeIsSpreadOverMoreThanTenFiles(t *testing.T) {
 	spread := map[string][]string{} // the files of each type
-	for name, file := range sourceOf(t, module+"/lease/...") {
+	for name, file := range sourceOf(t, module+"/...") {
 		for _, decl := range file.Decls {
 			method, ok := decl.(*ast.FuncDecl)
 			if !ok || method.Recv == nil {

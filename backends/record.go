@@ -8,34 +8,6 @@ import (
 	"time"
 )
 
-// Outcome is how a run ended.
-type Outcome string
-
-// The outcomes of a run; the words are part of the contract with users.
-const (
-	Succeeded   Outcome = "succeeded"   // COMMAND exited 0
-	Failed      Outcome = "failed"      // COMMAND exited otherwise
-	Skipped     Outcome = "skipped"     // held by another, or paused
-	Done        Outcome = "done"        // the run id had already succeeded
-	Lost        Outcome = "lost"        // the lease was lost while COMMAND ran
-	TimedOut    Outcome = "timeout"     // --timeout ended COMMAND
-	Unavailable Outcome = "unavailable" // the backend could not answer for certain
-	NotStarted  Outcome = "not-started" // COMMAND could not be executed
-	Unlocked    Outcome = "unlocked"    // an operator broke the lease
-	Crashed     Outcome = "crashed"     // the lease ran out, or its holder died, without a release
-	Stopped     Outcome = "stopped"     // lockrun stop, or a run with --replace, ended COMMAND
-)
-
-// The outcomes of runs that had a lease, of those that were refused one, and all of them.
-var (
-	Runs     = []Outcome{Succeeded, Failed, Lost, TimedOut, NotStarted, Unlocked, Crashed, Stopped}
-	Refusals = []Outcome{Unavailable, Skipped, Done}
-	Outcomes = slices.Concat(Runs, Refusals)
-)
-
-// Refusal reports whether the outcome belongs to a run that never had a lease. Refusals are kept apart from runs.
-func (o Outcome) Refusal() bool { return slices.Contains(Refusals, o) }
-
 // Record is one run, finished or refused. Fields that do not apply are null in JSON.
 type Record struct {
 	Key       string
@@ -212,11 +184,6 @@ func Complete(old, new Record) Record {
 		old.EndedAt = new.EndedAt
 	}
 	return old
-}
-
-// Released reports whether only the holder's own release writes this outcome. That is how a repeated release is recognised.
-func (o Outcome) Released() bool {
-	return o == Succeeded || o == Failed || o == TimedOut || o == NotStarted || o == Stopped
 }
 
 // Matches reports whether q asks for r, ignoring the limit.

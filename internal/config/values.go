@@ -173,7 +173,13 @@ func (s *resolver) putHook(pair string, from level) error {
 func (c *Config) Watched() bool { return len(c.Hooks) > 0 || c.Ping != "" }
 
 // outcomes is backends.Outcomes for help and messages.
-const outcomes = "succeeded, failed, skipped, done, lost, timeout, unavailable, not-started, unlocked, crashed, stopped"
+var outcomes = func() string {
+	var words []string
+	for _, o := range backends.Outcomes {
+		words = append(words, string(o))
+	}
+	return strings.Join(words, ", ")
+}()
 
 // checkOutcomes refuses a word that would select nothing.
 func checkOutcomes(list string) error {

@@ -22,7 +22,7 @@ type habits struct {
 const runsByHand = 3
 
 func habitsOf(e *backends.Entry) (h habits) {
-	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !Started(&r) })
+	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })
 
 	h.usual, h.longest = durations(runs)
 	h.every = rhythm(runs)

@@ -48,7 +48,7 @@ func Judge(e *backends.Entry) Verdict {
 	switch {
 	case pause != nil:
 		v.Health = Paused
-	case v.Last != nil && Bad(v.Last) && !handedOver(e):
+	case v.Last != nil && v.Last.Outcome.Bad() && !handedOver(e):
 		v.Health, v.Since = Failed, failingSince(e.Recent)
 	case len(running) > 0:
 		first := slices.MinFunc(running, func(a, b backends.State) int { return a.AcquiredAt.Compare(*b.AcquiredAt) })
@@ -70,20 +70,6 @@ func PauseOf(e *backends.Entry) *backends.State {
 	return e.States[0].Pause
 }
 
-// Bad reports whether a run went wrong. Skips are normal, and a stop is what somebody asked for.
-func Bad(r *backends.Record) bool {
-	switch r.Outcome {
-	case backends.Succeeded, backends.Skipped, backends.Done, backends.Stopped:
-		return false
-	}
-	return true
-}
-
-// Started reports whether a run started its command.
-func Started(r *backends.Record) bool {
-	return !r.Outcome.Refusal() && r.Outcome != backends.NotStarted
-}
-
 // AskedToEnd reports whether a run failed because its lockrun was told to stop, as when a service is handed over.
 func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed && r.Signal != "" }
 
@@ -102,7 +88,7 @@ func TickAfter(r *backends.Record) time.Time {
 
 func failingSince(runs []backends.Record) (since time.Time) {
 	for _, r := range runs {
-		if !Bad(&r) {
+		if !r.Outcome.Bad() {
 			break
 		}
 		since = r.StartedAt
@@ -124,7 +110,7 @@ func handedOver(e *backends.Entry) bool {
 		return true
 	}
 
-	cutOff := slices.Contains([]backends.Outcome{backends.Crashed, backends.Lost, backends.Unlocked}, last.Outcome)
+	cutOff := last.Outcome.Kind() == backends.KindCutOff
 
 	return slices.ContainsFunc(e.Running(), func(s backends.State) bool {
 		prompt := s.AcquiredAt.Sub(last.EndedAt) < handoverTime

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -67,12 +68,19 @@ const reset, bold, dim, red, green, yellow = "\x1b[0m", "\x1b[1m", "\x1b[2m", "\
 // colorOf returns the colour of a state, an outcome or the result of a check.
 func colorOf(word string) string {
 	switch word {
-	case "held", "succeeded", "ok":
+	case "held", "ok":
 		return green
-	case "paused", "skipped", "advice", "stopped", "late", "slow":
+	case "paused", "advice", "late", "slow":
 		return yellow
 	case "free", "done":
 		return dim
+	}
+
+	switch outcome := backends.Outcome(word); {
+	case outcome.Kind() == backends.KindSuccess:
+		return green
+	case !outcome.Bad():
+		return yellow
 	}
 	return red
 }

@@ -52,7 +52,7 @@ func worst(a, b *Job) int {
 
 func (j *Job) addRecords(records []*backends.Record) {
 	for _, r := range records {
-		if r.Outcome == backends.Skipped || r.Outcome == backends.Done {
+		if r.Outcome.Kind() == backends.KindSkip {
 			j.Skips = append(j.Skips, r)
 			continue
 		}
@@ -147,7 +147,7 @@ func (j *Job) holes() (all []hole) {
 // failures returns the runs that went wrong in a row, newest first. The last run may be older than the history.
 func (j *Job) failures() []*backends.Record {
 	n := 0
-	for n < len(j.Runs) && bad(j.Runs[n]) {
+	for n < len(j.Runs) && j.Runs[n].Outcome.Bad() {
 		n++
 	}
 
@@ -164,9 +164,9 @@ func (j *Job) failing(now time.Time) {
 	j.Since = first.StartedAt
 
 	switch {
-	case !started(last) && n == 1:
+	case !last.Outcome.Started() && n == 1:
 		j.Summary = "Could not start " + moment(last.StartedAt, now)
-	case !started(last):
+	case !last.Outcome.Started():
 		j.Summary = fmt.Sprintf("Could not start since %s, %d tries", clock(first.StartedAt, now), n)
 	case n == 1:
 		j.Summary = upper(verb(last)) + " " + moment(last.EndedAt, now)
@@ -219,7 +219,5 @@ func (j *Job) late(now time.Time) {
 		}
 	}
 }
-
-var bad, started = health.Bad, health.Started
 
 func took(r *backends.Record) time.Duration { return r.EndedAt.Sub(r.StartedAt) }

@@ -42,7 +42,7 @@ func blockOf(r *backends.Record, w Window) block {
 // link returns the opening and closing markup of the block's link, with its tooltip.
 func (b *block) link(w Window) (begin, end string) {
 	when := clock(b.StartedAt, w.Now)
-	if started(b.Record) {
+	if b.Outcome.Started() {
 		when += fmt.Sprintf(" to %s, %s on %s", b.EndedAt.In(w.Now.Location()).Format("15:04"), span(took(b.Record)), b.Holder)
 	}
 	return `<a href="` + html.EscapeString(runURL(b.Record)) + `" tabindex="-1">`,

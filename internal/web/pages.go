@@ -53,7 +53,7 @@ type Count struct {
 // functions returns the template functions.
 func functions() template.FuncMap {
 	return template.FuncMap{
-		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "started": started, "took": took,
+		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
 		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said,
 		"full": func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
@@ -231,7 +231,7 @@ func (p *Page) job() {
 			break
 		}
 		n[r.Outcome]++
-		if want == r.Outcome || want == "" && r.Outcome != backends.Skipped && r.Outcome != backends.Done {
+		if want == r.Outcome || want == "" && r.Outcome.Kind() != backends.KindSkip {
 			p.List = append(p.List, r)
 		}
 	}
@@ -258,7 +258,7 @@ func (p *Page) run() {
 		p.Before = all[i+1+n]
 	}
 	for _, next := range all[:i] {
-		if started(next) {
+		if next.Outcome.Started() {
 			p.After = next
 		}
 	}
@@ -267,7 +267,7 @@ func (p *Page) run() {
 	var beside []*backends.Record
 	for _, j := range p.Jobs {
 		for _, x := range j.Runs {
-			if x.Holder == r.Holder && x.Key != r.Key && started(x) && x.EndedAt.After(p.W.From) && x.StartedAt.Before(p.W.To) {
+			if x.Holder == r.Holder && x.Key != r.Key && x.Outcome.Started() && x.EndedAt.After(p.W.From) && x.StartedAt.Before(p.W.To) {
 				beside = append(beside, x)
 			}
 		}
@@ -286,29 +286,28 @@ func runGlyph(r *backends.Record) string {
 }
 
 // red reports whether a single run is shown as trouble.
-func red(r *backends.Record) bool { return bad(r) && !health.AskedToEnd(r) }
+func red(r *backends.Record) bool { return r.Outcome.Bad() && !health.AskedToEnd(r) }
 
 // glyph returns the symbol and CSS class of a state or an outcome.
 func glyph(name any) string {
 	switch fmt.Sprint(name) {
-	case "fine", "succeeded":
+	case "fine":
 		return "ok"
-	case "lost", "crashed", "unlocked":
-		return "cut"
-	case "unavailable", "not-started":
-		return "none"
 	case "late":
 		return "late"
 	case "slow":
 		return "slow"
 	case "running":
 		return "run"
-	case "stopped":
-		return "stop"
 	case "paused":
 		return "pause"
-	case "skipped", "done", "rest":
+	case "rest":
 		return "skip"
 	}
-	return "bad"
+	return kindGlyphs[backends.Outcome(fmt.Sprint(name)).Kind()]
+}
+
+var kindGlyphs = map[backends.OutcomeKind]string{
+	backends.KindSuccess: "ok", backends.KindFailure: "bad", backends.KindCutOff: "cut",
+	backends.KindNoStart: "none", backends.KindStop: "stop", backends.KindSkip: "skip",
 }

@@ -22,7 +22,7 @@ const chartHeight = 150
 func tookChart(w Window, j *Job) template.HTML {
 	var runs []block
 	for _, r := range slices.Concat(j.Runs, j.Held) {
-		if started(r) && r.EndedAt.After(w.From) {
+		if r.Outcome.Started() && r.EndedAt.After(w.From) {
 			runs = append(runs, blockOf(r, w))
 		}
 	}

@@ -35,32 +35,13 @@ func said(r *backends.Record) string {
 
 // verb returns the outcome as a phrase that follows the job's name.
 func verb(r *backends.Record) string {
-	switch r.Outcome {
-	case backends.Failed:
-		if r.Signal != "" {
-			return "was ended by " + r.Signal
-		}
-		if r.ExitCode != nil {
-			return fmt.Sprintf("failed with exit code %d", *r.ExitCode)
-		}
-	case backends.TimedOut:
-		return "ran out of time"
-	case backends.Lost:
-		return "lost its lease and was stopped"
-	case backends.Stopped:
-		return "was stopped"
-	case backends.Unlocked:
-		return "was unlocked"
-	case backends.Skipped:
-		return "was skipped"
-	case backends.Done:
-		return "was already done"
-	case backends.Unavailable:
-		return "got no answer from the store"
-	case backends.NotStarted:
-		return "could not be started"
+	switch {
+	case health.AskedToEnd(r):
+		return "was ended by " + r.Signal
+	case r.Outcome == backends.Failed && r.ExitCode != nil:
+		return fmt.Sprintf("failed with exit code %d", *r.ExitCode)
 	}
-	return string(r.Outcome)
+	return r.Outcome.Traits().Phrase
 }
 
 // explain describes the outcome, and what lockrun did about it.
@@ -69,19 +50,7 @@ func explain(r *backends.Record) string {
 		return "lockrun got a signal and passed it on, as at a shutdown or a handover. The lease was released."
 	}
 
-	return map[backends.Outcome]string{
-		backends.Succeeded:   "The command ended without an error, and the lease was released.",
-		backends.Failed:      "The command itself ended with an error. The lease was released, so the next run can start at once.",
-		backends.TimedOut:    "The command ran for as long as --timeout allows, and was stopped. The lease was released.",
-		backends.Lost:        "The lease could not be kept, so the command was stopped before another host could get it.",
-		backends.Stopped:     "lockrun stop or a run with --replace ended the command. The lease was kept until it was gone.",
-		backends.Unlocked:    "Somebody broke the lease, so the command was stopped.",
-		backends.Crashed:     "Nothing was heard from this run after it had started: its host or lockrun itself died. The job was free again when the lease ran out.",
-		backends.Skipped:     "The command was not started, because another run had the lease or the job was paused.",
-		backends.Done:        "The command was not started, because this run had already succeeded.",
-		backends.Unavailable: "The command was not started, because the store could not say whether another host was running it.",
-		backends.NotStarted:  "The command could not be started.",
-	}[r.Outcome]
+	return r.Outcome.Traits().Explanation
 }
 
 // Habit describes how often the job runs and how long it takes.

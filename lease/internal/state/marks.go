@@ -74,8 +74,8 @@ func (d *Document) standbyRefusal(id string) error {
 
 // conclusive reports whether the job itself or an operator ended a run without success, and not trouble on its host.
 func conclusive(r backends.Record) bool {
-	return r.Outcome == backends.TimedOut || r.Outcome == backends.Stopped ||
-		r.Outcome == backends.Failed && r.Signal == ""
+	shutDown := r.Outcome == backends.Failed && r.Signal != ""
+	return r.Outcome.Traits().Conclusive && !shutDown
 }
 
 // mayBeShutdown reports whether the job died of HUP, INT or TERM. 388f6f7 does not record whether its lockrun got that signal.

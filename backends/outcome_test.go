@@ -1,0 +1,41 @@
+package backends_test
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Without a row, an outcome would silently count as a failure.
+func TestEachOutcomeHasARow(t *testing.T) {
+	var declared []backends.Outcome
+	for _, file := range sourceOf(t, module+"/backends") {
+		ast.Inspect(file, func(node ast.Node) bool {
+			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == 1 && spec.Type != nil && types.ExprString(spec.Type) == "Outcome" {
+				declared = append(declared, backends.Outcome(strings.Trim(types.ExprString(spec.Values[0]), `"`)))
+			}
+			return true
+		})
+	}
+
+	slices.Sort(declared)
+	if rows := slices.Sorted(slices.Values(backends.Outcomes)); !slices.Equal(rows, declared) {
+		t.Errorf("the table has %v, and the constants are %v", rows, declared)
+	}
+	for _, o := range declared {
+		if row := o.Traits(); row.Phrase == "" || row.Explanation == "" {
+			t.Errorf("the page has no words for %s", o)
+		}
+	}
+}
+
+func TestAnOutcomeOfALaterReleaseIsAFailedRun(t *testing.T) {
+	o := backends.Outcome("evicted")
+	if row := o.Traits(); !o.Bad() || !o.Started() || row.Refusal || row.Released || row.Conclusive || row.Phrase != "evicted" {
+		t.Errorf("%+v", row)
+	}
+}

@@ -157,3 +157,23 @@ func TestStatusNamesALocalStore(t *testing.T) {
 	invoke(t, open, nil, "status", "-v", "-b", "redis://127.0.0.1:1").want(t, 0)
 	invoke(t, open, nil, "status").want(t, 0)
 }
+
+// All runs of this test have one host and one pid, as those in a container do.
+func TestARunHasOneIdentityInAllStores(t *testing.T) {
+	a, b := "sqlite://"+t.TempDir()+"/a.db", "sqlite://"+t.TempDir()+"/b.db"
+	for _, stores := range [][]string{{"-b", a}, {"-b", b}, {"-b", a, "-b", b}, {"-b", a, "--record", b}} {
+		invoke(t, openBackend, nil, append(stores, "--key", "k", "--", "true")...).want(t, 0)
+	}
+
+	got := invoke(t, openBackend, nil, "history", "--json", "-b", a, "-b", b)
+	if strings.Count(got.out, "\n") != 4 || strings.Contains(got.out, "owner") {
+		t.Errorf("four runs are shown as %+v", got)
+	}
+
+	invoke(t, openBackend, nil, "acquire", "--key", "held", "-b", a).want(t, 0)
+	invoke(t, openBackend, nil, "acquire", "--key", "held", "-b", b).want(t, 0)
+	got = invoke(t, openBackend, nil, "status", "held", "--json", "-b", a, "-b", b)
+	if strings.Count(got.out, "\n") != 2 || strings.Contains(got.out, "owner") {
+		t.Errorf("two holders are shown as %+v", got)
+	}
+}

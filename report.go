@@ -127,6 +127,7 @@ func (c *claim) record(outcome backends.Outcome, reason string) backends.Record 
 		Holder:    c.req.Holder,
 		Host:      c.req.Host,
 		PID:       c.req.PID,
+		Owner:     c.req.Owner,
 		Outcome:   outcome,
 		Reason:    reason,
 		Waited:    c.req.Waited,

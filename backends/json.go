@@ -29,6 +29,7 @@ type recordJSON struct {
 	Backend   *string  `json:"backend"`
 	Zone      *string  `json:"zone"`
 	Signal    *string  `json:"signal"`
+	Owner     string   `json:"owner,omitempty"` // only read: package lease adds it to what it stores
 }
 
 // stateJSON is the same for status.
@@ -70,7 +71,7 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 		Key: j.Key, RunID: value(j.RunID), Schedule: value(j.Schedule), Attempt: value(j.Attempt), Tries: value(j.Tries), Holder: value(j.Holder), Host: value(j.Host),
 		PID: value(j.PID), Token: value(j.Token), Slot: j.Slot, Outcome: value(j.Outcome), Reason: value(j.Reason),
 		ExitCode: j.ExitCode, Waited: fromSeconds(j.Waited), Output: value(j.Output), Backend: value(j.Backend),
-		Zone: value(j.Zone), Signal: value(j.Signal),
+		Zone: value(j.Zone), Signal: value(j.Signal), Owner: j.Owner,
 	}
 	if j.Duration != nil {
 		d := fromSeconds(*j.Duration)

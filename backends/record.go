@@ -116,7 +116,7 @@ const NotLoose = "it belongs to a running lockrun, which renews and releases it 
 // Refused is the record of a request that was refused with err, a *HeldError or *DoneError, at the store's time at.
 func (r Request) Refused(err error, at time.Time) Record {
 	rec := Record{Key: r.Key, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID, Outcome: Skipped,
-		StartedAt: at, EndedAt: at, Waited: r.Waited, Zone: r.Zone}
+		StartedAt: at, EndedAt: at, Waited: r.Waited, Zone: r.Zone, Owner: r.Owner}
 	var held *HeldError
 	var done *DoneError
 	switch {

@@ -71,14 +71,19 @@ func AllNew(e *backends.Entry) []News {
 
 var seed = maphash.MakeSeed()
 
-// ID identifies a run within this process.
+// ID identifies a run within this process, whichever store the record is from. Without an owner, it holds only for one store.
 func ID(r *backends.Record) uint64 {
 	type identity struct {
 		key, holder string
 		token, at   int64
 		pid         int
+		owner       string
+		refusal     bool
 	}
 
+	if r.Owner != "" {
+		return maphash.Comparable(seed, identity{key: r.Key, owner: r.Owner, refusal: r.Outcome.Refusal()})
+	}
 	if r.Token != 0 {
 		return maphash.Comparable(seed, identity{key: r.Key, token: r.Token})
 	}
@@ -146,8 +151,7 @@ func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 
 func (f *Feed) news(e *backends.Entry) (all []News) {
 	p := f.keys[e.Key]
-	for i := range e.Records {
-		r := &e.Records[i]
+	for _, r := range lastOfEachRun(e.Records) {
 		if r.EndedAt.Before(p.since(r.Outcome.Refusal())) {
 			continue
 		}
@@ -168,6 +172,25 @@ func (f *Feed) news(e *backends.Entry) (all []News) {
 	}
 
 	return all
+}
+
+// lastOfEachRun leaves out a lease that ran out before its run had heard of it, if that run has ended under a later one.
+// The two would correct each other at every poll.
+func lastOfEachRun(records []backends.Record) (last []*backends.Record) {
+	places := make(map[uint64]int, len(records))
+	for i := range records {
+		r := &records[i]
+		id := ID(r)
+
+		if at, known := places[id]; !known {
+			places[id] = len(last)
+			last = append(last, r)
+		} else if r.EndedAt.After(last[at].EndedAt) {
+			last[at] = r
+		}
+	}
+
+	return last
 }
 
 func (f *Feed) advance(e *backends.Entry) {

@@ -14,12 +14,9 @@ import (
 // An embedded store is in use while old jobs and scripts hold keys there. Each of their leases has a slot, which today's
 // unlock, renew and release act on.
 
-// oldOwner begins the owner of a slot that stands for an old lease.
-const oldOwner = "layout0-"
-
 // mergeLease adds a slot for a minimum hold, or one that shows a live lease to waiters and reports.
 func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
-	owner := fmt.Sprint(oldOwner, old.Token)
+	owner := fmt.Sprint(state.OldOwner, old.Token)
 	have := d.FindSlot(func(l *state.Slot) bool { return l.Owner == owner })
 	if have != nil && old.Live { // both releases renew it
 		have.Expires, have.For = state.Latest(have.Expires, old.Expires), max(have.For, old.Expires.Sub(old.At))
@@ -46,7 +43,7 @@ func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 
 // mirrorsOldLease reports whether the slot only shows an old lease. Once renewed here, it lasts by itself.
 func mirrorsOldLease(l *state.Slot) bool {
-	return strings.HasPrefix(l.Owner, oldOwner) && !l.Released && l.Renewed.Equal(l.At)
+	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }
 
 // settle brings a key's old leases in line with what today's commands have done to their slots.

@@ -26,6 +26,9 @@ func EncodeRecord(r backends.Record) string {
 			members = append(members, fmt.Sprintf("%q:%s", name, *value))
 		}
 	}
+	if r.Owner != "" { // an earlier release may drop it
+		members = append(members, `"owner":`+string(Marshal(r.Owner)))
+	}
 	return "{" + strings.Join(members, ",") + "}"
 }
 
@@ -46,6 +49,7 @@ func ParsePage(text []byte) (all []backends.Record) {
 // rewrite returns the line of r, with the unknown fields of the line that it replaces.
 func rewrite(old string, r backends.Record) string {
 	rest := parseObject(old)
+	delete(rest, "owner")
 	for name := range parseObject(string(Marshal(r))) {
 		delete(rest, name)
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -101,7 +102,18 @@ func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backen
 // Record returns the part of a run's record that is known from its start.
 func (l Slot) Record(key string) backends.Record {
 	return backends.Record{Key: key, RunID: l.RunID, Schedule: l.Schedule, Attempt: l.Attempt, Holder: l.Holder, Host: l.Host, PID: l.PID,
-		Token: l.Token, Slot: &l.N, StartedAt: l.At, Waited: l.Waited, Zone: l.Zone}
+		Token: l.Token, Slot: &l.N, StartedAt: l.At, Waited: l.Waited, Zone: l.Zone, Owner: l.runOwner()}
+}
+
+// OldOwner begins the owner of a slot that stands for a lease of the first release.
+const OldOwner = "layout0-"
+
+// runOwner returns the owner if it names the same run in other stores, and otherwise "".
+func (l Slot) runOwner() string {
+	if strings.HasPrefix(l.Owner, OldOwner) {
+		return ""
+	}
+	return l.Owner
 }
 
 // CrashRecord is the record of a lease that ended without a release. If its holder died earlier, nobody knows when, so it is dated now.

@@ -34,7 +34,7 @@ func (l Slot) state(d *Document, at Moment) backends.State {
 	in := l.left(until, at)
 	s := backends.State{Key: d.Key, State: backends.Held, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: &l.N,
 		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in,
-		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable}
+		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable, Owner: l.runOwner()}
 	if !l.Live(at) {
 		s.Ended, s.Reason = true, backends.MinimumHold
 	}

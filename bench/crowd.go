@@ -13,9 +13,9 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// crowds lets many hosts ask for one key at the same instant. They are goroutines, since starting that many processes
+// measureCrowds lets many hosts ask for one key at the same instant. They are goroutines, since starting that many processes
 // would spread them over seconds.
-func (b *bench) crowds() {
+func measureCrowds(b *bench) {
 	b.header(fmt.Sprint(b.crowd, " contenders"), "all finished", "exit 69", "if already connected")
 	b.row("Redis", func(t tb) string { return b.crowdOn(t, storeURL(t, "Redis"), true) })
 	for _, limit := range []int{b.crowd + 100, 100} { // 100 is PostgreSQL's default

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// disk measures how fast the stores grow that keep every version of a document.
-func (b *bench) disk() {
+// measureDisk measures how fast the stores grow that keep every version of a document.
+func measureDisk(b *bench) {
 	b.header("disk space", "a run", "a heartbeat")
 
 	b.row("etcd", func(t tb) string {

@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// etcd lets lockrun and etcdctl lock take turns on one server.
-func (b *bench) etcd() {
+// measureEtcd lets lockrun and etcdctl lock take turns on one server.
+func measureEtcd(b *bench) {
 	b.header("case", "lockrun", "`etcdctl lock`", "ratio")
 
 	b.rows("etcd", func(t tb) {

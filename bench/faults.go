@@ -13,8 +13,8 @@ const (
 	watchFor  = freezeFor + 25*time.Second
 )
 
-// faults shows what becomes of a running job. The cases mostly wait, so all run at once, each with its own server.
-func (b *bench) faults() {
+// measureFaults shows what becomes of a running job. The cases mostly wait, so all run at once, each with its own server.
+func measureFaults(b *bench) {
 	b.header("tool", fmt.Sprint("server frozen for ", freezeFor), "tool killed (`kill -9`)")
 	peers := b.peers()
 	results := make([][2]string, len(peers))

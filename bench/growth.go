@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// growth simulates a job a minute on three hosts, for two years. One run in a hundred fails.
-func (b *bench) growth() {
+// measureGrowth simulates a job a minute on three hosts, for two years. One run in a hundred fails.
+func measureGrowth(b *bench) {
 	const week = 7 * 24 * 60
 	span, ticks := week, 2*365*24*60
 	if b.sizes == quick {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// handover measures the stores that can wake a waiting run, and are in no other table.
-func (b *bench) handover() {
+// measureHandover measures the stores that can wake a waiting run, and are in no other table.
+func measureHandover(b *bench) {
 	b.header("store", "handover")
 
 	for _, store := range []string{"Redis quorum", "ZooKeeper", "Kafka", "NATS", "Kubernetes"} {

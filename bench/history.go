@@ -5,8 +5,8 @@ import "fmt"
 // runsPerKey is how many records lockrun keeps of a key by default.
 const runsPerKey = 1000
 
-// history compares a run on a large store with one on a new store.
-func (b *bench) history() {
+// measureHistory compares a run on a large store with one on a new store.
+func measureHistory(b *bench) {
 	b.header("run among", "large store", "new store", "ratio")
 
 	compare := func(what, store string, runs int) {

@@ -15,8 +15,8 @@ import (
 // largeStores are those that are measured with a key for each order.
 var largeStores = []string{"SQLite", "Redis", "PostgreSQL"}
 
-// manyKeys compares the commands that read every key on two sizes of store.
-func (b *bench) manyKeys() {
+// measureManyKeys compares the commands that read every key on two sizes of store.
+func measureManyKeys(b *bench) {
 	keys := b.records / 10
 	b.header("store", "command", fmt.Sprint(keys, " keys"), fmt.Sprint(keys/10, " keys"), "ratio", "most memory")
 

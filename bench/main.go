@@ -53,21 +53,21 @@ const (
 )
 
 var parts = map[string]func(*bench){
-	"start":    (*bench).start,
-	"trips":    (*bench).trips,
-	"etcd":     (*bench).etcd,
-	"queues":   (*bench).queues,
-	"peers":    (*bench).compare,
-	"handover": (*bench).handover,
-	"memory":   (*bench).memory,
-	"faults":   (*bench).faults,
-	"crowd":    (*bench).crowds,
-	"history":  (*bench).history,
-	"keys":     (*bench).manyKeys,
-	"reads":    (*bench).reads,
-	"disk":     (*bench).disk,
-	"growth":   (*bench).growth,
-	"migrate":  (*bench).migration,
+	"start":    measureStart,
+	"trips":    measureTrips,
+	"etcd":     measureEtcd,
+	"queues":   measureQueues,
+	"peers":    comparePeers,
+	"handover": measureHandover,
+	"memory":   measureMemory,
+	"faults":   measureFaults,
+	"crowd":    measureCrowds,
+	"history":  measureHistory,
+	"keys":     measureManyKeys,
+	"reads":    measureReads,
+	"disk":     measureDisk,
+	"growth":   measureGrowth,
+	"migrate":  measureMigration,
 }
 
 func main() {

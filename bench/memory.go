@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// memory measures each tool beside a sleeping job. They run one by one, or they would share pages.
-func (b *bench) memory() {
+// measureMemory measures each tool beside a sleeping job. They run one by one, or they would share pages.
+func measureMemory(b *bench) {
 	b.header("tool", "anonymous", "PSS")
 
 	for _, p := range b.peers() {

@@ -10,9 +10,9 @@ import (
 	"github.com/lockrun/lockrun/compat/releases"
 )
 
-// migration measures lockrun migrate on data of the oldest release. Half of the records are runs with a done-mark.
+// measureMigration measures lockrun migrate on data of the oldest release. Half of the records are runs with a done-mark.
 // Kafka's are all in memory at once, and the others' one key at a time.
-func (b *bench) migration() {
+func measureMigration(b *bench) {
 	const runs, mostMB = 500, 200
 	keys := max(1, b.records/10/(2*runs))
 

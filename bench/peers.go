@@ -105,8 +105,8 @@ func library(t tb, name, url string, s server) tool {
 	return tool{wrap: java.around("hold"), server: s, library: java}
 }
 
-// compare measures the speed of each tool. Those on etcd have a table of their own.
-func (b *bench) compare() {
+// comparePeers measures the speed of each tool. Those on etcd have a table of their own.
+func comparePeers(b *bench) {
 	b.header("tool", "run", "handover", fmt.Sprint(b.queue, " waiters, from their start"))
 
 	for _, p := range b.peers() {

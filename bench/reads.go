@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// reads counts what reports read of 20 keys with full histories.
-func (b *bench) reads() {
+// measureReads counts what reports read of 20 keys with full histories.
+func measureReads(b *bench) {
 	b.header("20 keys with full histories", "requests", "documents read")
 
 	b.row("`history -n 20`", func(t tb) string {

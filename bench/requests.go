@@ -17,8 +17,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testserver"
 )
 
-// trips counts the round trips of a run that has no rival.
-func (b *bench) trips() {
+// measureTrips counts the round trips of a run that has no rival.
+func measureTrips(b *bench) {
 	b.header("round trips", "first run of a key", "usual run", "mean of 100 runs")
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
@@ -56,8 +56,8 @@ func mean(counts []int) float64 {
 	return float64(sum) / float64(len(counts))
 }
 
-// queues counts the requests of a handover in a long queue and in a short one.
-func (b *bench) queues() {
+// measureQueues counts the requests of a handover in a long queue and in a short one.
+func measureQueues(b *bench) {
 	long, short := 2*b.queue, b.queue/5
 	b.header("store", "requests", fmt.Sprint(long, " waiters"), fmt.Sprint(short, " waiters"), "ratio")
 

@@ -11,8 +11,8 @@ import (
 // skipped is lockrun's exit code if the key is held.
 const skipped = 75
 
-// start compares lockrun with the baseline, each on a store of its own.
-func (b *bench) start() {
+// measureStart compares lockrun with the baseline, each on a store of its own.
+func measureStart(b *bench) {
 	b.header("case", "lockrun", b.baselineName(), "ratio")
 
 	compare := func(name, store string, samples int, scenario func(tb, wrapper) sampler) {

@@ -31,7 +31,7 @@ func (w *world) startCommand(spec Command) *command {
 		spec.Key = cmp.Or(spec.Key, defaultKey)
 	}
 
-	c := &command{process: w.newProcess("op", spec.Host, spec.Mishap), Command: spec}
+	c := &command{process: newProcess(w, "op", spec.Host, spec.Mishap), Command: spec}
 	w.commands = append(w.commands, c)
 	w.log(c.name, "%s", literal(spec))
 

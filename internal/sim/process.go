@@ -41,7 +41,7 @@ type process struct {
 }
 
 // newProcess draws from a generator of its own. So its luck stays the same when other steps are taken out of the plan.
-func (w *world) newProcess(kind, host string, mishap Mishap) *process {
+func newProcess(w *world, kind, host string, mishap Mishap) *process {
 	var stream uint64
 	for _, p := range w.processes {
 		if p.life.from == now() {

@@ -47,7 +47,7 @@ func (w *world) startRun(spec Run) *run {
 	spec.TTL = cmp.Or(spec.TTL, defaultTTL)
 	spec.Slots = max(spec.Slots, 1)
 
-	r := &run{process: w.newProcess("run", spec.Host, spec.Mishap), Run: spec,
+	r := &run{process: newProcess(w, "run", spec.Host, spec.Mishap), Run: spec,
 		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never, copiedAt: never}
 	r.job = job{r: r, ran: span{never, never}, ended: make(chan struct{})}
 	r.onTerm = r.job.forward
@@ -264,7 +264,7 @@ func (r *run) asking() span { return span{r.life.from, min(r.grantedAt, r.refuse
 
 // isDone asks the stores of a run whether its id is done. That costs much less than another run.
 func (w *world) isDone(r *run) (done bool) {
-	p := w.newProcess("probe", r.host, Mishap{})
+	p := newProcess(w, "probe", r.host, Mishap{})
 	p.launch(func(set *storeset.Set) {
 		store, _ := set.Main().Open()
 		err := holder.Probe(p.ctx, store, backends.Request{Key: r.Key, RunID: r.RunID, Slots: 1}, holder.Options{})

@@ -29,6 +29,10 @@ var ErrVersion = errors.New("it was written by another version of lockrun")
 // the password file may change a little later than the server.
 var ErrLogin = errors.New("the login was refused")
 
+// ErrLocal means a mistake on this host, like a missing credentials file. The store may be up, and other hosts may hold the
+// key, so it must not be treated as an outage.
+var ErrLocal = errors.New("this host is not set up for the store")
+
 // HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
 type HeldError struct {
 	Key         string

@@ -120,7 +120,7 @@ func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 func (c *client) dial(ctx context.Context, server string) (*nats.Conn, error) {
 	login, err := c.login()
 	if err != nil {
-		return nil, &backends.Error{Err: err, Remedy: "put the file back"}
+		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Remedy: "put the file back"}
 	}
 
 	var conn *nats.Conn

@@ -128,7 +128,11 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 
 	p, err := pgconn.ConnectConfig(ctx, c)
 	if err != nil {
-		return nil, loginError(err)
+		err = loginError(err)
+		if c.Password == "" && codeOf(err).in(wrongLogin) { // libpq passes over a password file that is missing
+			err = backends.InWords(err.Error(), errors.Join(err, backends.ErrLocal))
+		}
+		return nil, err
 	}
 
 	return &postgresConn{PgConn: p, heard: heard}, nil

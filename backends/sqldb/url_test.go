@@ -172,6 +172,13 @@ func TestPostgresLogins(t *testing.T) {
 		})
 	}
 
+	t.Run("a missing password file is a mistake on this host", func(t *testing.T) {
+		s := driver.Open(t, fill.Replace("postgres://strict@ADDR/lockrun?passfile=/nosuch"))
+		if err := backendtest.Try(t.Context(), s, "k"); !errors.Is(err, backends.ErrLocal) {
+			t.Errorf("got %v", err)
+		}
+	})
+
 	t.Run("a renewed certificate is used", func(t *testing.T) {
 		s := driver.Open(t, fill.Replace("postgres://client@ADDR/lockrun?ca=GOOD&cert=OTHER&key=")+other.KeyFile)
 		other.ReplaceWith(t, certs)

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/lockrun/lockrun/backends"
 )
 
@@ -58,6 +60,25 @@ func Failure(cause, remedy string, permanent bool) error {
 	return &backends.Error{Err: backends.InWords(cause, nil), Remedy: remedy, Permanent: permanent}
 }
 
+// Mistake is a Failure that matches backends.ErrLocal: a file or a setting of this host is missing or wrong.
+func Mistake(cause, remedy string) error {
+	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
+	return &backends.Error{Err: backends.InWords(cause, backends.ErrLocal), Remedy: remedy, Permanent: true}
+}
+
+// ProgramFailure explains an error of RunProgram. A program that cannot be started is a Mistake. One that runs and fails may
+// have found its service down.
+func ProgramFailure(name string, err error, remedy string) error {
+	exit, exited := errors.AsType[*exec.ExitError](err)
+	shellCannot := exited && (exit.ExitCode() == 126 || exit.ExitCode() == 127)
+
+	cause := name + " failed: " + err.Error()
+	if shellCannot || errors.As(err, new(*exec.Error)) || errors.As(err, new(*os.PathError)) {
+		return Mistake(cause, remedy)
+	}
+	return Failure(cause, remedy, true)
+}
+
 // IsRefusal reports whether a token service that answers with this status will do so again.
 func IsRefusal(status int) bool {
 	return status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusForbidden
@@ -71,6 +92,9 @@ func CannotOpen(u *backends.URL, err error) error {
 
 	return err
 }
+
+// Unreadable reports whether path names a file that is missing, or that this user may not read.
+func Unreadable(path string) bool { return path != "" && unix.Access(path, unix.R_OK) != nil }
 
 // TokenFile is a file with a token. Unlike the SDK's, it may end with a newline.
 type TokenFile string

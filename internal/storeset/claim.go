@@ -39,9 +39,11 @@ type Claim struct {
 	asked []*Member // for their leases
 }
 
-// IsOutage reports whether --on-unavailable applies. It never gets past another version, which may be running the job.
+// IsOutage reports whether --on-unavailable applies. It never gets past another version, which may be running the job,
+// or past a mistake on this host.
 func IsOutage(err error) bool {
-	return err != nil && !backends.Positive(err) && !caught.Is(err) && !errors.Is(err, backends.ErrVersion)
+	unanswered := err != nil && !backends.Positive(err) && !caught.Is(err)
+	return unanswered && !errors.Is(err, backends.ErrVersion) && !errors.Is(err, backends.ErrLocal)
 }
 
 // Take returns nil if the job may start. That is under Lease, or else without a lock.

@@ -61,7 +61,7 @@ type awsSettings struct {
 func readAWSSettings() (s awsSettings, err error) {
 	s.env, err = config.NewEnvConfig()
 	if err != nil {
-		return s, cloudauth.Failure(err.Error(), "correct the variable", true)
+		return s, cloudauth.Mistake(err.Error(), "correct the variable")
 	}
 
 	// A variable that logs in needs no profile. The one that is named may be the job's.
@@ -75,7 +75,7 @@ func readAWSSettings() (s awsSettings, err error) {
 		s.roots = x509.NewCertPool()
 		found := s.roots.AppendCertsFromPEM(text)
 		if !found {
-			return s, cloudauth.Failure("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle", true)
+			return s, cloudauth.Mistake("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle")
 		}
 	}
 
@@ -97,10 +97,10 @@ func (s *awsSettings) readProfile() (err error) {
 	case err == nil, missing.Profile == name && s.env.SharedConfigProfile == "":
 		return nil
 	case missing.Profile == name:
-		return cloudauth.Failure(fmt.Sprintf("there is no AWS profile %q in %s", name, files), "correct AWS_PROFILE or HOME", true)
+		return cloudauth.Mistake(fmt.Sprintf("there is no AWS profile %q in %s", name, files), "correct AWS_PROFILE or HOME")
 	}
 
-	return cloudauth.Failure(fmt.Sprintf("the AWS profile %q cannot be used: %v", name, err), "correct "+files, true)
+	return cloudauth.Mistake(fmt.Sprintf("the AWS profile %q cannot be used: %v", name, err), "correct "+files)
 }
 
 // endpoint returns the one that is set for a service, or "".

@@ -88,7 +88,7 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 	provider, err := s.defaultChain(ctx, base)
 	switch {
 	case err != nil:
-		return aws.Credentials{}, cloudauth.Failure("the AWS login failed: "+err.Error(), remedy, true)
+		return aws.Credentials{}, cloudauth.Mistake("the AWS login failed: "+err.Error(), remedy)
 	case aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil)):
 		remedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role"
 	}
@@ -124,6 +124,10 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 	}
 
 	cause := strings.TrimPrefix(err.Error(), "failed to refresh cached credentials, ")
+	if errors.As(err, new(*os.PathError)) { // a token file
+		return keys, cloudauth.Mistake("the AWS login failed: "+cause, remedy)
+	}
+
 	refusal, refused := errors.AsType[smithy.APIError](err)
 	if refused {
 		cause = refusal.ErrorCode() + ": " + refusal.ErrorMessage()
@@ -173,7 +177,7 @@ func (line credentialProcess) Retrieve(ctx context.Context) (aws.Credentials, er
 
 	out, err := cloudauth.RunProgram(ctx, nil, "sh", "-c", line.script())
 	if err != nil {
-		return aws.Credentials{}, cloudauth.Failure(what+" failed: "+err.Error(), "run it by hand", true)
+		return aws.Credentials{}, cloudauth.ProgramFailure(what, err, "run it by hand")
 	}
 
 	var printed processcreds.CredentialProcessResponse

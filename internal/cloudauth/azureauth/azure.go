@@ -46,7 +46,7 @@ func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
 		key, err := base64.StdEncoding.DecodeString(settings["AccountKey"])
 		switch {
 		case err != nil:
-			return nil, time.Time{}, backends.Permanent("the key of the account is not base64",
+			return nil, time.Time{}, cloudauth.Mistake("the key of the account is not base64",
 				"correct AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY")
 		case len(key) > 0:
 			return versioned(sharedKey(account, key)), time.Time{}, nil
@@ -168,7 +168,11 @@ func azureFailure(err error, skipped string) error {
 			return slices.ContainsFunc(unused, func(words string) bool { return strings.Contains(link, words) })
 		})
 
-		return cloudauth.Failure("the Azure login failed: "+cmp.Or(strings.Join(reasons, ", "), "there is none"), remedy, false)
+		cause := "the Azure login failed: " + cmp.Or(strings.Join(reasons, ", "), "there is none")
+		if name := unreadableFile(); name != "" {
+			return cloudauth.Mistake(cause, "name a readable file in "+name)
+		}
+		return cloudauth.Failure(cause, remedy, false)
 	}
 
 	var said struct {
@@ -180,4 +184,15 @@ func azureFailure(err error, skipped string) error {
 
 	cause := "the Azure login failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
 	return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(failed.RawResponse.StatusCode))
+}
+
+// unreadableFile returns the variable of the library that names a file that cannot be read, or "". Its errors do not tell.
+func unreadableFile() string {
+	for _, name := range []string{"AZURE_CLIENT_CERTIFICATE_PATH", "AZURE_FEDERATED_TOKEN_FILE"} {
+		if cloudauth.Unreadable(os.Getenv(name)) {
+			return name
+		}
+	}
+
+	return ""
 }

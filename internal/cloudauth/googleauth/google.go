@@ -63,7 +63,7 @@ func findGoogle(path string) (a googleAccount, err error) {
 		}
 	}
 	if a.text, err = os.ReadFile(path); err != nil {
-		return a, backends.Permanent("the credentials cannot be read: "+err.Error(),
+		return a, cloudauth.Mistake("the credentials cannot be read: "+err.Error(),
 			"name a readable file in GOOGLE_APPLICATION_CREDENTIALS")
 	}
 	a.path = path
@@ -71,7 +71,7 @@ func findGoogle(path string) (a googleAccount, err error) {
 	case google.ServiceAccount, google.AuthorizedUser, google.ExternalAccount, google.ExternalAccountAuthorizedUser, google.ImpersonatedServiceAccount:
 		return a, nil
 	}
-	return a, backends.Permanent(path+" holds no Google credentials",
+	return a, cloudauth.Mistake(path+" holds no Google credentials",
 		"name the JSON file of a service account, or what gcloud auth application-default login wrote")
 }
 
@@ -83,7 +83,7 @@ func (a *googleAccount) token(ctx context.Context, scope string) (*oauth2.Token,
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: within{ctx}})
 	c, err := google.CredentialsFromJSONWithType(ctx, a.text, google.CredentialsType(a.Type), scope)
 	if err != nil {
-		return nil, backends.Permanent("the credentials in "+a.path+" cannot be used", "create the file again")
+		return nil, cloudauth.Mistake("the credentials in "+a.path+" cannot be used", "create the file again")
 	}
 
 	return c.TokenSource.Token()
@@ -120,7 +120,7 @@ func (a *googleAccount) failed(err error) error {
 		cause := fmt.Sprintf("the credentials in %s were refused: %d %s %s", a.path, status, said.Error, said.Text)
 		return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(status))
 	case strings.Contains(err.Error(), "private key"):
-		return backends.Permanent("the key in "+a.path+" cannot be used", "get a new key")
+		return cloudauth.Mistake("the key in "+a.path+" cannot be used", "get a new key")
 	}
 
 	// The library has only text for a refused federation or impersonation.
@@ -129,6 +129,9 @@ func (a *googleAccount) failed(err error) error {
 	_, _ = fmt.Sscanf(rest, "%d", &status)
 
 	cause := fmt.Sprintf("no token for the credentials in %s: %v", a.path, err)
+	if strings.Contains(err.Error(), "credential file") { // the token that a federation begins with
+		return cloudauth.Mistake(cause, "check the file that its credential_source names")
+	}
 	if cloudauth.IsRefusal(status) {
 		return cloudauth.Failure(cause, "check the rules of the identity pool, and who may act as the account", true)
 	}

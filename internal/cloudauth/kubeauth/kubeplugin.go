@@ -47,7 +47,7 @@ func (p *kubePlugin) run(ctx context.Context, cluster kubeCluster) (kubeCredenti
 		remedy = cmp.Or(strings.Join(strings.Fields(p.InstallHint), " "), "install it, or add its folder to PATH")
 	}
 
-	return kubeCredentials{}, cloudauth.Failure("the credential plugin "+p.Command+" failed: "+err.Error(), remedy, true)
+	return kubeCredentials{}, cloudauth.ProgramFailure("the credential plugin "+p.Command, err, remedy)
 }
 
 func (p *kubePlugin) environment(cluster kubeCluster) []string {

@@ -64,7 +64,7 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		err = c.configure(l.entry.Cluster)
 	}
 	if err != nil {
-		return c, cloudauth.CannotOpen(u, cloudauth.Failure(err.Error(), remedy, true))
+		return c, cloudauth.CannotOpen(u, cloudauth.Mistake(err.Error(), remedy))
 	}
 
 	c.TLS.GetClientCertificate = l.clientCertificate
@@ -88,7 +88,10 @@ func (c *Cluster) configure(from kubeCluster) error {
 	}
 	if len(ca) > 0 {
 		c.TLS.RootCAs = x509.NewCertPool()
-		c.TLS.RootCAs.AppendCertsFromPEM(ca)
+		found := c.TLS.RootCAs.AppendCertsFromPEM(ca)
+		if !found && strings.HasPrefix(c.Server, "https:") {
+			return errors.New("certificate-authority holds no certificate")
+		}
 	}
 	if block, _ := pem.Decode(ca); block != nil {
 		c.Authority = fmt.Sprintf("%.6x", sha256.Sum256(block.Bytes))
@@ -131,7 +134,7 @@ func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time
 	if got.Cert != "" {
 		pair, err := tls.X509KeyPair([]byte(got.Cert), []byte(got.Key))
 		if err != nil {
-			return nil, time.Time{}, cloudauth.Failure("the client certificate cannot be used: "+err.Error(), "get a new one", true)
+			return nil, time.Time{}, cloudauth.Mistake("the client certificate cannot be used: "+err.Error(), "get a new one")
 		}
 		l.certificate.Store(&pair)
 	}
@@ -177,13 +180,13 @@ func (u *kubeUser) credentials(ctx context.Context, cluster kubeCluster) (got ku
 	cert, certErr := pemOf(u.Cert, u.CertFile)
 	key, keyErr := pemOf(u.Key, u.KeyFile)
 	if err := cmp.Or(err, certErr, keyErr); err != nil {
-		return got, cloudauth.Failure("the credentials cannot be read: "+err.Error(), remedy, true)
+		return got, cloudauth.Mistake("the credentials cannot be read: "+err.Error(), remedy)
 	}
 	got.Cert, got.Key = string(cert), string(key)
 
 	if u.Provider.Name != "" && got.Token+got.Cert == "" {
-		return got, cloudauth.Failure("the kubeconfig has auth-provider "+u.Provider.Name+", which lockrun does not support",
-			"use an exec plugin, like kubelogin or gke-gcloud-auth-plugin", true)
+		return got, cloudauth.Mistake("the kubeconfig has auth-provider "+u.Provider.Name+", which lockrun does not support",
+			"use an exec plugin, like kubelogin or gke-gcloud-auth-plugin")
 	}
 
 	return got, nil

@@ -23,6 +23,7 @@ import (
 	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
+	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -65,7 +66,10 @@ func (c *call) stores() *storeset.Set {
 		if m.Embedded {
 			m.Shown = "sqlite"
 		}
-		set.Members = append(set.Members, m)
+		if u, err := urlOf(st); err == nil { // else opening it fails
+			m.Place = urlparams.Place(u)
+		}
+		set.Add(m)
 	}
 
 	for _, st := range c.cfg.Backends {

@@ -59,6 +59,7 @@ type PruneOptions struct {
 	Idle   time.Duration // also remove keys unused for so long that have no lease, pause, waiter or done-mark; 0: none
 	DryRun bool          // count, but change nothing
 
+	Only     func(key string) bool // leaves out the keys for which it is false
 	Keep     func(key string) Keep // the settings of one key, instead of Options.Keep
 	OnIdle   func(key string)      // called for each key that is removed
 	Progress func(Pruned)          // called now and then

@@ -44,6 +44,7 @@ type Entry struct {
 	Known    bool      // false for a named key that the store has never seen
 	At       time.Time // when it was read, by the store's clock
 	Revision uint64    // changes when a run starts or is recorded
+	Claim    Claim     // see Claimer
 	States   []State   // as Status returns them
 	Recent   []Record  // the last few runs and the last success, however old; newest first
 	Records  []Record  // see Selection.History; newest first

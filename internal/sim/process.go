@@ -78,7 +78,7 @@ func (p *process) launch(main func(*storeset.Set)) {
 	set := storeset.New()
 	for _, s := range p.w.serversOf(p.host) {
 		store := lease.New(connect(p, s), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}})
-		set.Members = append(set.Members, storeset.Opened(cmp.Or(s.Role, storeset.Backend), store))
+		set.Add(storeset.Opened(cmp.Or(s.Role, storeset.Backend), store))
 	}
 
 	go func() {

@@ -2,7 +2,6 @@ package storeset
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -90,20 +89,4 @@ func complete(own *backends.Record, other backends.Record) {
 	if own.RunID == "" && other.RunID != "" && own.Token == other.Token { // the first release told only the record store
 		own.RunID, own.Attempt = other.RunID, other.Attempt
 	}
-}
-
-// The reason in a fallback's record says why the run had that lease. The name of a store follows each note.
-const (
-	BesideNote   = "beside the lease of "             // the main store, which answered
-	FellBackNote = "under the lease of the fallback " // the fallback
-)
-
-// usesFallback reports whether a key of the fallback belongs to a job of this set. The default fallback also has the keys
-// of the jobs that use no other store.
-func (s *Set) usesFallback(e *backends.Entry) bool {
-	noted := func(r backends.Record) bool {
-		return strings.Contains(r.Reason, FellBackNote) || strings.Contains(r.Reason+";", BesideNote+s.Name()+";")
-	}
-
-	return e.States[0].State == backends.Held || slices.ContainsFunc(e.Recent, noted)
 }

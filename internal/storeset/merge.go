@@ -10,6 +10,7 @@ import (
 // merger adds what the further stores know to the entries of the main one. All stores yield their keys in the same order.
 type merger struct {
 	set     *Set
+	named   bool // the keys were asked for by name
 	cursors []*cursor
 }
 
@@ -52,7 +53,7 @@ func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool
 		}
 
 		ours := slices.ContainsFunc(g.cursors, func(c *cursor) bool {
-			return c.entry != nil && c.entry.Key == e.Key && (c.Roles != Fallback || g.set.usesFallback(c.entry))
+			return c.entry != nil && c.entry.Key == e.Key && (g.named || c.Roles != Fallback || usesFallback(c.entry, g.set.Name()))
 		})
 
 		e.States = []backends.State{{Key: e.Key, State: backends.Free}}

@@ -118,7 +118,7 @@ func (v *Visit) find(ctx context.Context, roles Role, keys Keys, match func(*bac
 			}
 
 			matched, ours := matches[e.Key]
-			if ours || len(keys.Names) > 0 || m.Roles != Fallback || v.set.usesFallback(e) {
+			if ours || len(keys.Names) > 0 || m.Roles != Fallback || usesFallback(e, v.set.Name()) {
 				matches[e.Key] = matched || match(e)
 			}
 		}

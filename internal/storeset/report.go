@@ -52,7 +52,7 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 
 	return func(yield func(*backends.Entry, error) bool) {
 		v := r.Visit(0)
-		others := merger{set: r.Set}
+		others := merger{set: r.Set, named: len(sel.Keys) > 0}
 		for _, m := range r.Members[1:] {
 			next, stop := iter.Pull2(read(m, entries))
 			defer stop()

@@ -35,6 +35,7 @@ const (
 type Member struct {
 	Roles    Role
 	Shown    string // names it if it cannot be opened
+	Place    string // which store it is, however its URL is written; "" leaves that to its name
 	Embedded bool   // it is the default store of this host and user
 
 	open    func() (backends.Backend, error)
@@ -88,6 +89,23 @@ func (m *Member) closeForNow() {
 	}
 }
 
+// standInFor narrows a fallback to what belongs to main.
+func (m *Member) standInFor(main *Member) {
+	if m.backend != nil {
+		m.backend = fallbackOf(main, m.backend)
+		return
+	}
+
+	whole := m.open
+	m.open = func() (backends.Backend, error) {
+		b, err := whole()
+		if err != nil {
+			return nil, err
+		}
+		return fallbackOf(main, b), nil
+	}
+}
+
 func (m *Member) opened() backends.Backend {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -117,7 +135,21 @@ type Set struct {
 
 // New returns the set of these members, with the default timeout. The first one must be a backend.
 func New(members ...*Member) *Set {
-	return &Set{Members: members, Timeout: backends.DefaultTimeout}
+	s := &Set{Timeout: backends.DefaultTimeout}
+	for _, m := range members {
+		s.Add(m)
+	}
+
+	return s
+}
+
+// Add appends a member. From then on, a fallback shows only what belongs to the main store. One that is the record store
+// too stays whole, as any record store does.
+func (s *Set) Add(m *Member) {
+	s.Members = append(s.Members, m)
+	if m.Roles == Fallback {
+		m.standInFor(s.Main())
+	}
 }
 
 // Main returns the first backend, which gives a run its token.

@@ -94,7 +94,7 @@ func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Vis
 	}
 
 	visit.Ask(step.into, func(into backends.Backend) error {
-		err := migrate(ctx, c, into, o)
+		err := migrate(ctx, c, storeset.Whole(into), o)
 		if errors.As(err, new(Verdict)) {
 			verdict = err
 			return nil

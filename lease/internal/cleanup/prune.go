@@ -58,7 +58,7 @@ func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []str
 
 		listed := map[string][]string{}
 		for _, name := range names {
-			if key := storage.KeyOf(name); key != "" && !strings.HasSuffix(name, "/") {
+			if key := storage.KeyOf(name); key != "" && !strings.HasSuffix(name, "/") && (p.Only == nil || p.Only(key)) {
 				listed[storage.KeyName(key)] = append(listed[storage.KeyName(key)], name)
 			}
 		}

@@ -61,7 +61,7 @@ func (r *reporter) queues(ctx context.Context) (map[string][]backends.Queued, er
 
 // entry describes a key by its document alone.
 func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
-	e := &backends.Entry{Key: s.Key, Known: s.known, At: s.at.Now, States: s.States(s.at)}
+	e := &backends.Entry{Key: s.Key, Known: s.known, At: s.at.Now, Claim: s.Claim(), States: s.States(s.at)}
 	if r.Queues {
 		for i := range e.States {
 			e.States[i].Queue = queue

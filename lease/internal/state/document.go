@@ -38,6 +38,8 @@ type Document struct {
 	Cursor  string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
 	Forgot  Forgetting    `json:"forgot,omitzero"`
 	Layout  LayoutNote    `json:"layout,omitzero"`
+	Main    string        `json:"main,omitempty"` // see Claim
+	MainKey string        `json:"main_key,omitempty"`
 	unknown unknown
 }
 
@@ -144,4 +146,14 @@ func (d *Document) visit(tree object, f visitor) {
 		mark.visit(member(member(tree, "runs"), id), f)
 		d.Runs[id] = mark
 	}
+}
+
+// Claim returns whose the key is, if the store is a fallback. Losing it is safe: the key is then as earlier releases left
+// it, and the next main store that needs it claims it.
+func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
+
+// SetClaim gives the key to a main store.
+func (d *Document) SetClaim(c backends.Claim) {
+	d.Main, d.MainKey = c.Main, c.Key
+	d.Did = "claimed as a fallback"
 }

@@ -1,0 +1,259 @@
+package storeset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// claimable is all that a backend of package lease can do.
+type claimable interface {
+	backends.Backend
+	backends.BulkResumer
+	backends.Claimer
+	backends.Cleaner
+	backends.Doctor
+	backends.Prober
+	backends.Rememberer
+	backends.Scoped
+	backends.Stopper
+	backends.Surveyor
+}
+
+// fallback is the part of a fallback that belongs to one main store; see fallback_keys.go. It embeds nothing, so that no
+// method can pass on a key without mapping it.
+type fallback struct {
+	store claimable
+	keys  keyMap
+	main  *Member
+	asked sync.Map // from an owner to the name that it has asked for, so that a run stays with one
+}
+
+// fallbackOf returns the part of b that belongs to main, or all of b if it cannot tell.
+func fallbackOf(main *Member, b backends.Backend) backends.Backend {
+	store, ok := b.(claimable)
+	if !ok {
+		return b
+	}
+
+	f := &fallback{store: store, keys: newKeyMap(store, cmp.Or(main.Place, main.Name())), main: main}
+	if initer, ok := b.(backends.Initer); ok {
+		return fallbackIniter{f, initer}
+	}
+	return f
+}
+
+type fallbackIniter struct {
+	*fallback
+	backends.Initer
+}
+
+// Whole returns all of a member's store. For a fallback, that includes what belongs to other main stores.
+func Whole(b backends.Backend) backends.Backend {
+	if part, ok := b.(interface{ whole() backends.Backend }); ok {
+		return part.whole()
+	}
+	return b
+}
+
+func (f *fallback) whole() backends.Backend { return f.store }
+
+func (f *fallback) Name() string                                { return f.store.Name() }
+func (f *fallback) Close() error                                { return f.store.Close() }
+func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store.Now(ctx) }
+func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
+func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
+
+// refusedAs puts the job's key into a refusal.
+func refusedAs(key string, err error) error {
+	if held, ok := errors.AsType[*backends.HeldError](err); ok {
+		held.Key = key
+	}
+	if done, ok := errors.AsType[*backends.DoneError](err); ok {
+		done.Key = key
+	}
+
+	return err
+}
+
+// with calls do with the name that a key has in the fallback. It claims nothing.
+func (f *fallback) with(ctx context.Context, key string, do func(name string) error) error {
+	name, err := f.keys.name(ctx, key)
+	if err != nil {
+		return err
+	}
+	return refusedAs(key, do(name))
+}
+
+// repeated returns r with the name that its owner has asked for, if it has.
+func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool) {
+	name, found := f.asked.Load([2]string{r.Owner, r.Key})
+	if found {
+		r.Key = name.(string)
+	}
+	return r, found
+}
+
+// claimed returns r with the name that its key has in the fallback.
+func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Request, error) {
+	if mapped, found := f.repeated(r); found {
+		return mapped, nil
+	}
+
+	name, err := f.keys.claim(ctx, r.Key)
+	if err != nil {
+		return r, err
+	}
+
+	f.asked.Store([2]string{r.Owner, r.Key}, name)
+	r.Key = name
+	return r, nil
+}
+
+func (f *fallback) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+	mapped, err := f.claimed(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+
+	l, err := f.store.Acquire(ctx, mapped)
+	return l, refusedAs(r.Key, err)
+}
+
+func (f *fallback) Wait(ctx context.Context, r backends.Request) error {
+	mapped, err := f.claimed(ctx, r)
+	if err != nil {
+		return err
+	}
+	return refusedAs(r.Key, f.store.Wait(ctx, mapped))
+}
+
+func (f *fallback) Abandon(ctx context.Context, r backends.Request) error {
+	mapped, _ := f.repeated(r) // an owner that has not asked has nothing under any name
+	return f.store.Abandon(ctx, mapped)
+}
+
+func (f *fallback) LastSeen(r backends.Request) *backends.HeldError {
+	mapped, _ := f.repeated(r)
+	seen := f.store.LastSeen(mapped)
+	if seen == nil {
+		return nil
+	}
+
+	seen = new(*seen)
+	seen.Key = r.Key
+	return seen
+}
+
+func (f *fallback) Probe(ctx context.Context, r backends.Request) error {
+	if mapped, found := f.repeated(r); found {
+		return refusedAs(r.Key, f.store.Probe(ctx, mapped))
+	}
+
+	return f.with(ctx, r.Key, func(name string) error {
+		r.Key = name
+		return f.store.Probe(ctx, r)
+	})
+}
+
+func (f *fallback) Attach(ctx context.Context, key string, token int64) (l backends.Lease, err error) {
+	err = f.with(ctx, key, func(name string) (err error) {
+		l, err = f.store.Attach(ctx, name, token)
+		return err
+	})
+	return l, err
+}
+
+func (f *fallback) Record(ctx context.Context, r backends.Record) (err error) {
+	r.Key, err = f.keys.claim(ctx, r.Key)
+	if err != nil {
+		return err
+	}
+	return f.store.Record(ctx, r)
+}
+
+func (f *fallback) Break(ctx context.Context, key string, token int64, by string) (broken []backends.State, err error) {
+	err = f.with(ctx, key, func(name string) (err error) {
+		broken, err = f.store.Break(ctx, name, token, by)
+		return err
+	})
+	return statesAs(key, broken), err
+}
+
+func (f *fallback) RequestStop(ctx context.Context, key string, token int64, reason string) (asked []backends.State, err error) {
+	err = f.with(ctx, key, func(name string) (err error) {
+		asked, err = f.store.RequestStop(ctx, name, token, reason)
+		return err
+	})
+	return statesAs(key, asked), err
+}
+
+func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) error {
+	if p.Bulk {
+		if err := f.spareLocalJob(ctx, key); err != nil {
+			return err
+		}
+	}
+
+	name, err := f.keys.claim(ctx, key)
+	if err != nil {
+		return err
+	}
+	return f.store.Pause(ctx, name, p)
+}
+
+// spareLocalJob keeps a pause of many keys from adopting a job that uses no other store, and only has the same key.
+func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
+	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
+		if err != nil {
+			return err
+		}
+		if e.Known && !usesFallback(e, f.main.Name()) {
+			_, err = f.keys.claimAlias(ctx, key)
+			return err
+		}
+	}
+
+	return nil
+}
+
+func (f *fallback) Resume(ctx context.Context, key string) error {
+	return f.with(ctx, key, func(name string) error { return f.store.Resume(ctx, name) })
+}
+
+func (f *fallback) ResumeBulk(ctx context.Context, key string) error {
+	return f.with(ctx, key, func(name string) error { return f.store.ResumeBulk(ctx, name) })
+}
+
+func (f *fallback) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
+	return f.with(ctx, key, func(name string) error { return f.store.Forget(ctx, name, progress) })
+}
+
+func (f *fallback) ForgetRun(ctx context.Context, key, runID string) error {
+	return f.with(ctx, key, func(name string) error { return f.store.ForgetRun(ctx, name, runID) })
+}
+
+// Prune also leaves alone the jobs that use no other store, since their retention may differ.
+func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
+	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
+	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, ours)
+	if err != nil {
+		return backends.Pruned{}, err
+	}
+
+	mapped := o
+	mapped.Prefix = stem(o.Prefix)
+	mapped.Only = func(name string) bool { return keys[name] != "" && (o.Only == nil || o.Only(keys[name])) }
+	if o.Keep != nil {
+		mapped.Keep = func(name string) backends.Keep { return o.Keep(keys[name]) }
+	}
+	if o.OnIdle != nil {
+		mapped.OnIdle = func(name string) { o.OnIdle(keys[name]) }
+	}
+
+	return f.store.Prune(ctx, mapped)
+}

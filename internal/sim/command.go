@@ -19,7 +19,7 @@ type command struct {
 
 	answered bool
 	err      error
-	paused   []string
+	keys     []string // that a pause has named, or a prune has removed
 	stopped  []storeset.Stopped
 	records  []backends.Record
 }
@@ -40,7 +40,7 @@ func (w *world) startCommand(spec Command) *command {
 		told.err = c.carryOut(set, &told)
 
 		c.sync(func() {
-			c.answered, c.err, c.paused, c.stopped, c.records = true, told.err, told.paused, told.stopped, told.records
+			c.answered, c.err, c.keys, c.stopped, c.records = true, told.err, told.keys, told.stopped, told.records
 			w.log(c.name, "ends; done: %t, refused: %t", c.succeeded(), c.refused())
 		})
 	})
@@ -58,7 +58,7 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 	case Pause:
 		var paused storeset.Paused
 		paused, err = set.Pause(c.ctx, keys, backends.Pause{By: c.name, For: c.For, Bulk: c.All})
-		told.paused = paused.Keys
+		told.keys = paused.Keys
 	case Resume:
 		_, err = set.Resume(c.ctx, keys)
 	case Stop:
@@ -68,7 +68,8 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 	case Forget:
 		err = set.Forget(c.ctx, storeset.ForgetRequest{Key: c.Key, RunID: c.RunID})
 	case Prune:
-		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: backends.PruneOptions{Idle: c.For}})
+		removed := func(key string) { told.keys = append(told.keys, key) }
+		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: backends.PruneOptions{Idle: c.For, OnIdle: removed}})
 	case History:
 		told.records, err = c.history(set)
 	}

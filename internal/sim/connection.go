@@ -25,6 +25,8 @@ func connect(p *process, s *server) backends.Store {
 	c := &connection{p: p, server: s}
 
 	switch {
+	case p.old:
+		return oldConnection{c}
 	case s.Witnesses:
 		return struct {
 			*connection

@@ -35,6 +35,21 @@ func Draw(seed uint64) Plan {
 	d.busy = pick(d.Rand, 20*time.Millisecond, 500*time.Millisecond, 5*time.Second, 20*time.Second)
 
 	d.stores()
+	if seed%8 == 7 {
+		d.maintenance()
+	} else {
+		d.crowd()
+	}
+	for range pick(d.Rand, 0, 0, 0, 1, 2) {
+		d.add(d.storeFault())
+	}
+
+	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
+	return d.plan
+}
+
+// crowd draws runs and commands of any kind.
+func (d *drawing) crowd() {
 	if d.IntN(3) == 0 {
 		d.past()
 	}
@@ -45,12 +60,6 @@ func Draw(seed uint64) Plan {
 	for range pick(d.Rand, 0, 1, 2, 5) {
 		d.add(d.command())
 	}
-	for range pick(d.Rand, 0, 0, 0, 1, 2) {
-		d.add(d.storeFault())
-	}
-
-	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
-	return d.plan
 }
 
 func (d *drawing) add(step Step) { d.plan.Steps = append(d.plan.Steps, step) }

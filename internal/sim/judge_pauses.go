@@ -14,20 +14,24 @@ func (c *command) covers(key string) bool {
 	return c.Key == key
 }
 
-// lifts reports whether the command, once it takes effect, may end a pause early.
+func (c *command) sameScope(o *command) bool {
+	return c.All == o.All && c.Prefix == o.Prefix && c.Key == o.Key
+}
+
+// lifts reports whether the command, once it takes effect, may end a pause early. Each scope has its own end.
 func (c *command) lifts(pause *command, key string) bool {
 	switch c.Verb {
 	case Resume, Pause:
-		return c != pause && c.covers(key)
+		return c != pause && c.sameScope(pause)
 	case Forget:
-		return c.Key == key && c.RunID == ""
+		return !pause.All && c.Key == key && c.RunID == ""
 	}
 	return false
 }
 
-// surelyPaused is when a pause must have been in force for the key.
+// surelyPaused is when a pause must have been in force for the key, whether the store knew that or not.
 func (w *world) surelyPaused(pause *command, key string) span {
-	if pause.Verb != Pause || !pause.succeeded() || !slices.Contains(pause.paused, key) {
+	if pause.Verb != Pause || !pause.succeeded() || !pause.covers(key) {
 		return span{never, never}
 	}
 
@@ -56,7 +60,7 @@ func (w *world) maybePaused(pause *command, key string) span {
 	}
 
 	for _, c := range w.commands {
-		same := c.Verb == Resume && c.All == pause.All && c.Prefix == pause.Prefix && c.Key == pause.Key
+		same := c.Verb == Resume && c.sameScope(pause)
 		if same && c.succeeded() && c.life.from > pause.effect().to && w.lostData(c.life, never) == "" {
 			s.to = min(s.to, c.life.to)
 		}
@@ -73,8 +77,37 @@ func (w *world) judgePauses(r *run) {
 
 	for _, c := range w.commands {
 		if paused := w.surelyPaused(c, r.Key); paused.has(granting.from) && paused.has(granting.to) {
-			limits := []limit{w.lostData(c.life, r.grantedAt), w.jumped(span{c.life.from, r.grantedAt})}
+			limits := []limit{
+				w.lostData(c.life, r.grantedAt),
+				w.jumped(span{c.life.from, r.grantedAt}),
+				limitIf(r.Old && !slices.Contains(c.keys, r.Key), oldHost),
+			}
 			w.violateUnless(limits, PausesHold, "%s starts during the pause of %s", r.name, c.name)
+		}
+	}
+}
+
+// judgeIdle checks that prune --idle has removed the keys that nobody used. A pause of many keys is no use of them.
+func (w *world) judgeIdle(prune *command) {
+	if prune.Verb != Prune || prune.For == 0 || !prune.succeeded() || prune.troubled() || w.disturbed(span{0, prune.life.to}) {
+		return
+	}
+
+	lately := span{prune.life.from - prune.For - w.tolerance(), prune.life.to}
+	for _, key := range w.keys() {
+		known, used := false, w.mayBePaused(key, prune.life)
+		for _, r := range w.runs {
+			if r.Key == key && r.life.from < lately.to {
+				known = known || r.released()
+				used = used || r.RunID != "" || r.troubled() || r.life.longer(r.Hold).meets(lately)
+			}
+		}
+		for _, c := range w.commands {
+			used = used || c != prune && !c.All && c.life.from < lately.to && (c.Key == key || c.Verb == Prune)
+		}
+
+		if known && !used && !slices.Contains(prune.keys, key) {
+			w.violate(Bounded, "%s leaves %q, which is idle", prune.name, key)
 		}
 	}
 }

@@ -31,6 +31,7 @@ func (w *world) judgeRuns() {
 
 	for _, c := range w.commands {
 		w.judgeStop(c)
+		w.judgeIdle(c)
 	}
 }
 
@@ -122,7 +123,7 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 			continue
 		}
 
-		w.violate(InOrder, "%s passes %s, which was waiting", r.name, o.name)
+		w.violateUnless([]limit{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s passes %s, which was waiting", r.name, o.name)
 	}
 }
 

@@ -57,6 +57,7 @@ type Run struct {
 	Replace  bool
 	Anyway   bool // --on-unavailable run, unless there is a fallback
 	Script   bool // lockrun acquire --while-pid, and lockrun release
+	Old      bool // it drops the fields that 388f6f7 does not know; it must not wait or replace
 
 	Job      time.Duration // how long it takes
 	Fails    bool          // and prints something

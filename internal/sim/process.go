@@ -23,6 +23,7 @@ type process struct {
 	host   string
 	mishap Mishap
 	random *rand.Rand
+	old    bool // see oldConnection
 
 	ctx       context.Context // ends with TERM or death
 	interrupt context.CancelFunc

@@ -50,6 +50,7 @@ func (w *world) startRun(spec Run) *run {
 	r := &run{process: newProcess(w, "run", spec.Host, spec.Mishap), Run: spec,
 		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never, copiedAt: never}
 	r.job = job{r: r, ran: span{never, never}, ended: make(chan struct{})}
+	r.old = spec.Old
 	r.onTerm = r.job.forward
 	r.onDeath = r.job.die
 
@@ -76,7 +77,7 @@ func (r *run) request() backends.Request {
 		Slots:       r.Slots,
 		Rerun:       r.Rerun,
 		Replace:     r.Replace,
-		Stoppable:   !r.Script,
+		Stoppable:   !r.Script && !r.Old,
 		Loose:       r.Script,
 		Minded:      r.Script,
 	}
@@ -173,7 +174,7 @@ func (r *run) listener() holder.Listener {
 		},
 	}
 
-	if !r.Script {
+	if !r.Script && !r.Old {
 		l.Stop = func(reason string) {
 			r.post("stop", func() { r.obey(reason) })
 		}

@@ -58,10 +58,10 @@ type Backend interface {
 	// ErrNotHeld. by becomes the reason in the records.
 	Break(ctx context.Context, key string, token int64, by string) ([]State, error)
 
-	// Pause refuses new runs of the key. It replaces an earlier pause, and leaves a running job alone.
+	// Pause refuses new runs of the key. It replaces an earlier pause of the same kind, and leaves a running job alone.
 	Pause(ctx context.Context, key string, p Pause) error
 
-	// Resume ends a pause. It returns ErrNotHeld if there is none.
+	// Resume ends the pause that was set by name. It returns ErrNotHeld if there is none.
 	Resume(ctx context.Context, key string) error
 
 	// Now returns the store's clock.
@@ -164,6 +164,7 @@ type Pause struct {
 	Reason string
 	For    time.Duration // 0: until resumed
 	Bulk   bool          // one of many keys: it leaves a pause by name as it is; see [BulkResumer]
+	Scope  PauseScope    // with Bulk: of which keys; pauses of different scopes have their own ends
 }
 
 // Query selects run records.

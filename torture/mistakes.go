@@ -74,7 +74,7 @@ var mutants = []mutant{
 		{"lease/internal/state/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
 	}},
 	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
-		{"lease/internal/cleanup/forget.go", `d.Pause = nil`, `d.Slots, d.Queue = nil, state.QueueNote{}`},
+		{"lease/internal/cleanup/forget.go", `d.IgnorePauses()`, `d.Slots, d.Queue = nil, state.QueueNote{}`},
 	}},
 	{name: "prune removes what is in use", store: "sqlite", fault: "none", key: "tick", rules: []string{ruleOnce, ruleOverlap}, edits: []edit{
 		{"lease/internal/cleanup/prune.go", `if !idle {`, `if !idle && false {`},

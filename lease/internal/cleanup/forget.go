@@ -44,7 +44,7 @@ func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err e
 		}
 
 		known = true
-		d.Pause = nil
+		d.IgnorePauses()
 		if err := c.inUse(ctx, d, at); err != nil {
 			return err
 		}

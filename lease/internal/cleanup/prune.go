@@ -81,7 +81,7 @@ const pruneWorkers = 8
 // eachKey lists names, and calls f for each key that has some, with its document.
 func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, backends.Item, []string) error) error {
 	return p.eachBatch(ctx, prefix, func(keys []string, listed map[string][]string) error {
-		v, err := p.store.Timed().Load(ctx, keys...)
+		v, rules, err := p.store.Timed().LoadKeys(ctx, keys...)
 		if err != nil {
 			return err
 		}
@@ -96,6 +96,7 @@ func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, ba
 					continue
 				}
 
+				d.Rules = rules
 				s := p.sweeper(d, p.store.Moment(v))
 				if err := f(s, v.Items[i], listed[keys[i]]); err != nil {
 					return err

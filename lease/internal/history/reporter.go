@@ -122,7 +122,7 @@ func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapsho
 		names[i] = storage.KeyName(key)
 	}
 
-	v, err := r.reader.Load(ctx, names...)
+	v, rules, err := r.reader.LoadKeys(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +140,7 @@ func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapsho
 			return nil, err
 		}
 
+		d.Rules = rules
 		known := item.Version != "" && !d.Forgotten()
 		if known || named {
 			all = append(all, &snapshot{Document: d, at: r.store.Moment(v), known: known})

@@ -209,12 +209,5 @@ func mergePause(d *state.Document, old *layout0.Pause, at state.Moment) {
 		return
 	}
 
-	pausedSince := d.Pause != nil && !d.Pause.At.Before(old.At)
-	resumedSince := slices.ContainsFunc(d.Pauses, func(p state.Pause) bool { return p.Until.After(old.At) })
-	if pausedSince || resumedSince {
-		return
-	}
-
-	d.EndPause(at)
-	d.Pause = &state.Pause{By: old.By, Reason: old.Reason, At: old.At, Until: old.Until}
+	d.AdoptPause(state.Pause{By: old.By, Reason: old.Reason, At: old.At, Until: old.Until}, at)
 }

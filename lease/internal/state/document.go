@@ -23,7 +23,7 @@ type Document struct {
 	Rev      int64           `json:"rev"`              // rises with each change; it tells which copy of a run's mark is newer
 	Token    int64           `json:"token"`            // the last one granted
 	Starts   int             `json:"starts,omitempty"` // since the last success, of runs without a run id
-	Pause    *Pause          `json:"pause,omitempty"`
+	Pause    *Pause          `json:"pause,omitempty"`  // the one that lasts longest, see pause_stored.go
 	Pauses   []Pause         `json:"pauses,omitempty"` // those that have ended
 	Slots    []Slot          `json:"slots,omitempty"`  // by number; one that ran out stays until somebody takes it
 	Runs     map[string]Mark `json:"runs,omitempty"`   // by run id, the newest
@@ -41,6 +41,10 @@ type Document struct {
 	Main    string        `json:"main,omitempty"` // see Claim
 	MainKey string        `json:"main_key,omitempty"`
 	unknown unknown
+
+	RulesSeen time.Time  `json:"rules,omitzero"` // PauseRules.Changed, when they were last copied
+	Used      time.Time  `json:"used,omitzero"`  // see noteLastUse
+	Rules     PauseRules `json:"-"`              // the store's, if they were read with the document
 }
 
 var errForeign = &backends.Error{Err: errors.New("what is stored under this key was not written by this version of lockrun"),

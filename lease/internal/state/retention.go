@@ -69,13 +69,27 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 
 	d.Log.expire(k, at)
 	d.expireMarks(k, at)
-	d.Pauses = slices.DeleteFunc(d.Pauses, func(p Pause) bool { return p.Until.Before(at.Early.Add(-k.Age)) })
+	d.expirePauses(at.Early.Add(-k.Age))
 	return size() < before
 }
 
-// LastUse is when the key last had a run or a pause. Cleaning is no use.
+// LastUse is when the key last had a run or a pause by name. Cleaning is no use, and neither is a pause of many keys.
 func (d *Document) LastUse() time.Time {
-	var times []time.Time
+	times := d.uses()
+	if len(times) == 0 && d.Used.IsZero() {
+		return time.UnixMicro(d.Rev)
+	}
+	return Latest(append(times, d.Used)...)
+}
+
+// noteLastUse precedes a write that is no use, since a key without any trace of one is judged by its last write.
+func (d *Document) noteLastUse() {
+	if len(d.uses()) == 0 {
+		d.Used = d.LastUse().UTC()
+	}
+}
+
+func (d *Document) uses() (times []time.Time) {
 	if r := d.Log.Newest(func(backends.Record) bool { return true }); r != nil {
 		times = append(times, r.EndedAt)
 	}
@@ -85,15 +99,12 @@ func (d *Document) LastUse() time.Time {
 	for _, l := range d.Slots {
 		times = append(times, l.Renewed, l.Hold)
 	}
-	for _, p := range d.Pauses {
-		times = append(times, p.Until)
-	}
-	if d.Pause != nil {
-		times = append(times, d.Pause.Until)
-	}
 
-	if len(times) == 0 {
-		return time.UnixMicro(d.Rev)
+	own, ended := d.ownPauses()
+	for _, p := range slices.Concat(own, ended) {
+		if p.byName() && p.role() == plain {
+			times = append(times, p.Until)
+		}
 	}
-	return Latest(times...)
+	return times
 }

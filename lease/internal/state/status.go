@@ -19,7 +19,7 @@ func (d *Document) States(at Moment) (all []backends.State) {
 // idleState is the state of the key apart from its slots: free or paused.
 func (d *Document) idleState(at Moment) backends.State {
 	s := backends.State{Key: d.Key, State: backends.Free, Token: d.Token, Pauses: d.pastPauses(at)}
-	if p := d.Pause; d.Paused(at) {
+	if p := d.pause(at); p != nil {
 		s.State, s.Holder, s.Reason, s.AcquiredAt = backends.Paused, p.By, p.Reason, &p.At
 		if !p.Until.IsZero() {
 			in := max(0, p.Until.Sub(at.Now))

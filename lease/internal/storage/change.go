@@ -14,6 +14,9 @@ import (
 // ErrUnchanged is returned by a decision that needs no write.
 var ErrUnchanged = errors.New("nothing to write")
 
+// errOldRules means that the pauses of many keys have to be read again.
+var errOldRules = errors.New("the pauses may have changed")
+
 // Decision changes a document, or says why not.
 type Decision func(d *state.Document, at state.Moment) error
 
@@ -30,13 +33,14 @@ func (c *Client) Change(ctx context.Context, key, runID string, decide Decision)
 }
 
 // ChangeCached is Change, but begins with the document as this process wrote it last. That makes a renewal one exchange.
+// It is for a lease that was granted already, so it does not read the pauses of many keys.
 func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) error {
 	v, ok := c.Cached(key)
+	err := c.usable(ctx)
 	if !ok {
-		return c.Change(ctx, key, "", decide)
+		v, err = c.read(ctx, key, "")
 	}
-
-	if err := c.usable(ctx); err != nil {
+	if err != nil {
 		return err
 	}
 	return c.ChangeFrom(ctx, key, "", v, decide)
@@ -50,15 +54,19 @@ func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) 
 //
 // A conflict brings the newer document with it, which saves a read. That is not enough with a run id: the winner may have
 // moved the mark out of the document, into an archive that this view saw before it was there.
+//
+// Neither the version nor a conflict says anything about the pauses of many keys. But whoever changes those writes the
+// key's document afterwards, which then asks for them to be read again.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
 		conflict := errors.Is(answer, backends.ErrConflict)
 		switch {
 		case conflict && runID == "":
+			is.Rules, is.carried = v.Rules, true
 			v = is
-		case conflict, v.Stale && state.IsDefinite(answer):
-			v, err = c.Read(ctx, key, runID) // the archive has to be read after the document
+		case conflict, answer == errOldRules, v.Stale && state.IsDefinite(answer):
+			v, err = c.reread(ctx, key, runID, v) // the archive has to be read after the document
 		default:
 			return answer
 		}
@@ -81,6 +89,10 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	if err != nil {
 		return v, err
 	}
+	if v.Rules.Name != "" && (v.Stale || v.carried) && d.NeedsCurrentRules(at) {
+		return v, errOldRules
+	}
+
 	if err := decide(d, at); err == ErrUnchanged {
 		return v, nil
 	} else if err != nil {

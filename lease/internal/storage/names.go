@@ -30,6 +30,9 @@ const (
 	Migrations Kind = "m/" // what a migration has done; these belong to no key
 )
 
+// PauseRulesName is the one document with the pauses of many keys, see state.PauseRules.
+const PauseRulesName = "p/all"
+
 // Has reports whether a name, or the beginning of one, is of this kind.
 func (k Kind) Has(name string) bool { return strings.HasPrefix(name, string(k)) }
 

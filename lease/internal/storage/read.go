@@ -14,6 +14,8 @@ import (
 type View struct {
 	Items          []backends.Item // the key's document first, and then what was archived about the run id asked for
 	Extra          []backends.Item // what else Read was asked for
+	Rules          backends.Item   // the pauses of many keys; without a name if they were not asked for
+	carried        bool            // Rules are from an earlier answer than the key's document
 	Now            time.Time       // the store's clock at some time between
 	sent, received time.Duration   // these, by the host's clock that goes on while it is suspended
 	Stale          bool            // it was said in answer to an earlier question, so others may have changed the document since
@@ -66,7 +68,8 @@ func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) 
 	return v, nil
 }
 
-// Read loads a key's document, with a run id what may have been archived about it, and any extra documents.
+// Read loads a key's document, with a run id what may have been archived about it, any extra documents, and the pauses
+// of many keys.
 //
 // The order matters. A mark is archived before it leaves the key's document, and a store reads the first name first. So if
 // the document lacks the mark, the archive that is read after it has the mark. The other way round, both could lack it.
@@ -74,6 +77,23 @@ func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) 
 // Which archives can have the mark depends on the store's clock and the key's retention, and both come with the answer.
 // Read guesses them from the host's, which saves an exchange. If the guess missed a name, it loads everything again.
 func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (View, error) {
+	v, err := c.read(ctx, key, runID, append(slices.Clip(extra), PauseRulesName)...)
+	if err == nil {
+		v.Extra, v.Rules = v.Extra[:len(extra)], v.Extra[len(extra)]
+	}
+	return v, err
+}
+
+// reread asks again for what a view has.
+func (c *Client) reread(ctx context.Context, key, runID string, v View) (View, error) {
+	if v.Rules.Name == "" {
+		return c.read(ctx, key, runID)
+	}
+	return c.Read(ctx, key, runID)
+}
+
+// read is Read without the pauses of many keys.
+func (c *Client) read(ctx context.Context, key, runID string, extra ...string) (View, error) {
 	var archives []string
 	if runID != "" { // a guess
 		now := time.Now().Add(time.Duration(c.skew.Load()))
@@ -110,9 +130,14 @@ func doneAgeOf(data []byte) time.Duration {
 	return d.DoneAge
 }
 
-// Decode reads a key's document, and adds what was archived about the run id.
+// Decode reads a key's document, and adds the pauses of many keys and what was archived about the run id.
 func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Document, error) {
 	d, err := state.Decode(key, v.Items[0].Data)
+	if err != nil {
+		return nil, err
+	}
+
+	d.Rules, err = state.DecodePauseRules(v.Rules.Data)
 	if err != nil || runID == "" {
 		return d, err
 	}

@@ -1,0 +1,83 @@
+package lease
+
+import (
+	"context"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+var _ backends.RulePauser = (*backend)(nil)
+
+func (b *backend) Pause(ctx context.Context, key string, p backends.Pause) error {
+	if err := backends.CheckKey(key); err != nil {
+		return err
+	}
+
+	return b.store.Explain("pause a key", b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
+		d.SetPause(p, at)
+		return b.store.CheckPauseLasts(p)
+	}))
+}
+
+func (b *backend) Resume(ctx context.Context, key string) error {
+	return b.store.Explain("resume a key", b.legacy.Operate(ctx, key, (*state.Document).Resume))
+}
+
+// ResumeBulk implements backends.BulkResumer.
+func (b *backend) ResumeBulk(ctx context.Context, key string) error {
+	return b.store.Explain("resume a key", b.store.Change(ctx, key, "", (*state.Document).ResumeBulk))
+}
+
+// SetPauseRule implements backends.RulePauser.
+func (b *backend) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {
+	return b.store.Explain("pause many keys", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
+		rules.Set(scope, p, at)
+		return b.store.CheckPauseLasts(p)
+	}))
+}
+
+// EndPauseRule implements backends.RulePauser.
+func (b *backend) EndPauseRule(ctx context.Context, scope backends.PauseScope) error {
+	return b.store.Explain("resume many keys", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
+		return rules.End(scope, at)
+	}))
+}
+
+// PauseRules implements backends.RulePauser.
+func (b *backend) PauseRules(ctx context.Context) (all []backends.PauseRule, _ error) {
+	err := b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
+		all = rules.InForce(at)
+		return storage.ErrUnchanged
+	})
+	return all, b.store.Explain("read the pauses", err)
+}
+
+// CopyPauseRules implements backends.RulePauser.
+func (b *backend) CopyPauseRules(ctx context.Context, key string) error {
+	return b.store.Explain("pause a key", b.rewrite(ctx, key, (*state.Document).CopyRules))
+}
+
+// ResumeScope implements backends.RulePauser.
+func (b *backend) ResumeScope(ctx context.Context, key string, scope backends.PauseScope) error {
+	ended := false
+	err := b.rewrite(ctx, key, func(d *state.Document, at state.Moment) { ended = d.ResumeScope(scope, at) })
+	if err == nil && !ended {
+		return backends.ErrNotHeld
+	}
+	return b.store.Explain("resume a key", err)
+}
+
+// rewrite writes a known key even if its pause stays the same. The new version wakes its waiters, and fails each write
+// that was decided by the earlier rules.
+func (b *backend) rewrite(ctx context.Context, key string, change func(*state.Document, state.Moment)) error {
+	return b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
+		if d.Gone() {
+			return storage.ErrUnchanged
+		}
+
+		change(d, at)
+		return nil
+	})
+}

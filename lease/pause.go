@@ -32,6 +32,10 @@ func (b *backend) ResumeBulk(ctx context.Context, key string) error {
 
 // SetPauseRule implements backends.RulePauser.
 func (b *backend) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {
+	if err := b.legacy.RequireMigratedOrUsed(ctx); err != nil {
+		return b.store.Explain("pause many keys", err)
+	}
+
 	return b.store.Explain("pause many keys", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
 		rules.Set(scope, p, at)
 		return b.store.CheckPauseLasts(p)

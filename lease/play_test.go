@@ -42,7 +42,16 @@ func (p *play) step(words []string) string {
 	key, ctx := cmp.Or(options["key"], "k"), p.Context()
 	_, bulk := options["bulk"]
 
+	if words[0] == "pause" || words[0] == "resume" {
+		_, all := options["all"]
+		if all || options["prefix"] != "" {
+			return p.manyKeys(words[0], options)
+		}
+	}
+
 	switch words[0] {
+	case "old":
+		return p.oldHost(key, words[1], duration(options["for"]))
 	case "wait":
 		time.Sleep(duration(words[1]))
 		return ""
@@ -121,7 +130,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 		reason, _ := backends.Within(ctx, 2*time.Second, as[backends.Stoppable](a.lease).AwaitStop)
 		return cmp.Or(reason, "nothing")
 	case "gives":
-		a.Key = "k"
+		a.Key = cmp.Or(options["key"], "k")
 		return Said(p.b.Abandon(ctx, a.Request))
 	case "tells":
 		g := a.lease.Grant()

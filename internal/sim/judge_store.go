@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -145,7 +146,11 @@ func (w *world) judgeSize() {
 
 	for _, s := range w.servers {
 		size, documents := 0, 0
-		for _, it := range s.items {
+		for name, it := range s.items {
+			if strings.HasPrefix(name, "p/") { // the last pauses of many keys belong to none
+				continue
+			}
+
 			size += len(it.Data)
 			if s.Removes || len(it.Data) > 1 { // the manual says why empty ones may stay
 				documents++

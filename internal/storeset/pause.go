@@ -17,72 +17,158 @@ type Keys struct {
 	Prefix string
 }
 
+func (k Keys) scope() backends.PauseScope { return backends.PrefixScope(k.Prefix) }
+
 // Paused is what Pause did.
 type Paused struct {
-	Keys  []string
-	Known bool // a store had seen one of them before
+	Keys  []string // those that were named, or else those that the stores know
+	Known bool     // a store had seen one of them before
 }
 
 // Pause pauses keys in every store that answers, so that the pause holds whichever of them goes down. It needs the
-// backends.
+// backends. Without names, it also covers the keys that no store has seen yet.
 func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, error) {
 	v := s.Visit(Backend)
 
-	known := v.find(ctx, Any, keys, func(e *backends.Entry) bool { return e.Known })
-	done := Paused{Keys: keys.Names, Known: len(known) > 0}
-
-	p.Bulk = len(keys.Names) == 0
-	if p.Bulk {
-		done.Keys = known
+	if len(keys.Names) > 0 {
+		known := v.find(ctx, Any, keys, isKnown)
+		v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b backends.Backend, key string) error {
+			return b.Pause(ctx, key, p)
+		})
+		return Paused{Keys: keys.Names, Known: len(known) > 0}, v.Err()
 	}
-	v.change(ctx, done.Keys, func(ctx context.Context, b backends.Backend, key string) error { return b.Pause(ctx, key, p) })
 
-	return done, v.Err()
+	// The rule comes first. So a key that the listing misses has met the rule at its first run.
+	p.Bulk, p.Scope = true, keys.scope()
+	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error { return rules.SetPauseRule(ctx, p.Scope, p) })
+
+	known := v.find(ctx, Any, keys, isKnown)
+	v.change(ctx, known, func(ctx context.Context, m *Member, b backends.Backend, key string) error {
+		if !m.keepsRules() {
+			return b.Pause(ctx, key, p)
+		}
+
+		rules, err := ability[backends.RulePauser](b)
+		if err != nil {
+			return err
+		}
+		return rules.CopyPauseRules(ctx, key)
+	})
+
+	return Paused{Keys: known, Known: len(known) > 0}, v.Err()
+}
+
+func isKnown(e *backends.Entry) bool { return e.Known }
+
+// keepsRules is false for a mere fallback. A rule there would also pause the jobs that have it as their only store.
+func (m *Member) keepsRules() bool { return m.Roles != Fallback }
+
+// eachWithRules sends one request to each store that keeps rules.
+func (v *Visit) eachWithRules(ctx context.Context, do func(context.Context, backends.RulePauser) error) {
+	v.Each(Any, func(m *Member, b backends.Backend) error {
+		if !m.keepsRules() {
+			return nil
+		}
+
+		rules, err := ability[backends.RulePauser](b)
+		if err != nil {
+			return err
+		}
+		return answered(v.set.request(ctx, func(ctx context.Context) error { return do(ctx, rules) }))
+	})
 }
 
 // Resumed is what Resume did.
 type Resumed struct {
-	Keys []string
-	Left []string // still paused by name
+	Ended  bool                  // there was such a pause
+	Keys   []string              // can run again
+	Left   []string              // are still paused in another way
+	Scopes []backends.PauseScope // of the rules that still cover some of the selected keys, known or not
 }
 
-// Resume ends the pauses of named keys, or those that were set for many keys at once. It needs the backends.
+// Resume ends the pauses that Pause has set for the same selection, and no others. It needs the backends.
 func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	v := s.Visit(Backend)
 
-	paused, resume := keys.Names, func(ctx context.Context, b backends.Backend, key string) error { return b.Resume(ctx, key) }
-	if len(paused) == 0 {
-		paused = v.find(ctx, Any, keys, func(e *backends.Entry) bool { return pauseIn(e.States) != nil })
-		resume = resumeBulk
+	var done Resumed
+	if len(keys.Names) > 0 {
+		done.Keys = v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b backends.Backend, key string) error {
+			return b.Resume(ctx, key)
+		})
+		done.Ended = len(done.Keys) > 0
+	} else {
+		done.Keys, done.Ended = v.resumeMany(ctx, keys)
 	}
 
-	resumed := v.change(ctx, paused, resume)
-	left := slices.DeleteFunc(slices.Clone(paused), func(key string) bool {
-		_, found := slices.BinarySearch(resumed, key)
-		return found
+	done.Left = v.find(ctx, Any, keys, func(e *backends.Entry) bool { return pauseIn(e.States) != nil })
+	done.Keys = slices.DeleteFunc(done.Keys, func(key string) bool {
+		_, left := slices.BinarySearch(done.Left, key)
+		return left
 	})
+	done.Scopes = v.scopesOver(ctx, keys)
 
-	return Resumed{Keys: resumed, Left: left}, v.Err()
+	return done, v.Err()
 }
 
-func resumeBulk(ctx context.Context, b backends.Backend, key string) error {
-	resumer, err := ability[backends.BulkResumer](b)
-	if err != nil {
+// resumeMany goes through the keys even if there was no rule. An earlier release may have paused them, or an earlier
+// resume may have been interrupted.
+func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, ended bool) {
+	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
+		err := rules.EndPauseRule(ctx, keys.scope())
+		ended = ended || err == nil
 		return err
+	})
+
+	known := v.find(ctx, Any, keys, isKnown)
+	resumed = v.change(ctx, known, func(ctx context.Context, _ *Member, b backends.Backend, key string) error {
+		rules, err := ability[backends.RulePauser](b)
+		if err != nil {
+			return err
+		}
+		return rules.ResumeScope(ctx, key, keys.scope())
+	})
+
+	if ended {
+		return known, true
 	}
-	return resumer.ResumeBulk(ctx, key)
+	return resumed, len(resumed) > 0
+}
+
+// scopesOver returns the scopes of the rules that cover some of the keys, in order.
+func (v *Visit) scopesOver(ctx context.Context, keys Keys) (scopes []backends.PauseScope) {
+	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
+		all, err := rules.PauseRules(ctx)
+		for _, rule := range all {
+			if keys.meet(rule.Scope) {
+				scopes = append(scopes, rule.Scope)
+			}
+		}
+		return err
+	})
+
+	slices.Sort(scopes)
+	return slices.Compact(scopes)
+}
+
+func (k Keys) meet(scope backends.PauseScope) bool {
+	if len(k.Names) > 0 {
+		return slices.ContainsFunc(k.Names, scope.Covers)
+	}
+
+	prefix, ofKeys := scope.Prefix()
+	return scope.Covers(k.Prefix) || ofKeys && k.scope().Covers(prefix)
 }
 
 // Drain waits until no job of these keys runs in any store, or the limit has passed. It returns the keys that still run,
 // and tells waiting whenever their number has changed. It needs the backends.
-func (s *Set) Drain(ctx context.Context, keys []string, limit time.Duration, waiting func(running []string)) ([]string, error) {
+func (s *Set) Drain(ctx context.Context, of Keys, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	patience, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	v := s.Visit(Backend)
 	delays, announced := pollDelays(), 0
 	for {
-		keys = v.find(ctx, Leases, Keys{Names: keys}, func(e *backends.Entry) bool { return len(e.Running()) > 0 })
+		keys := v.find(ctx, Leases, of, func(e *backends.Entry) bool { return len(e.Running()) > 0 })
 		if len(keys) == 0 || v.Err() != nil || patience.Err() != nil {
 			return keys, v.Err()
 		}
@@ -90,7 +176,7 @@ func (s *Set) Drain(ctx context.Context, keys []string, limit time.Duration, wai
 		if len(keys) != announced && waiting != nil {
 			waiting(keys)
 		}
-		announced = len(keys)
+		announced, of = len(keys), Keys{Names: keys}
 
 		backends.Sleep(patience, delays.Next())
 	}
@@ -130,16 +216,16 @@ func (v *Visit) find(ctx context.Context, roles Role, keys Keys, match func(*bac
 }
 
 // change calls do for each key and store. It returns the keys for which there was something to do, in order.
-func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, backends.Backend, string) error) []string {
+func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, backends.Backend, string) error) []string {
 	const atOnce = 8
 
 	changed := map[string]bool{}
-	v.Each(Any, func(_ *Member, b backends.Backend) error {
+	v.Each(Any, func(m *Member, b backends.Backend) error {
 		for some := range slices.Chunk(keys, atOnce) {
 			errs := make([]error, len(some))
 			var all sync.WaitGroup
 			for i, key := range some {
-				all.Go(func() { errs[i] = v.set.request(ctx, func(ctx context.Context) error { return do(ctx, b, key) }) })
+				all.Go(func() { errs[i] = v.set.request(ctx, func(ctx context.Context) error { return do(ctx, m, b, key) }) })
 			}
 			all.Wait()
 

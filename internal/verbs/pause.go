@@ -35,37 +35,56 @@ func doPause(c *Call) error { return c.withStores(pause) }
 
 func pause(ctx context.Context, c *Call, set *storeset.Set) error {
 	p := backends.Pause{By: c.operator(), Reason: c.Cfg.Reason, For: c.Cfg.For}
-	paused, err := set.Pause(ctx, storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix}, p)
+	keys := storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix}
 
-	until := "until it is resumed"
-	if p.For > 0 {
-		until = "for " + ui.Duration(p.For)
-	} else if len(paused.Keys) > 1 {
-		until = "until they are resumed"
-	}
-
-	switch {
-	case err != nil:
+	paused, err := set.Pause(ctx, keys, p)
+	if err != nil {
 		return err
-	case len(paused.Keys) == 0:
-		c.UI.Err("nothing to pause: %s has no %s; see lockrun status", set.Name(), selection(c))
-		return No
-	case !paused.Known:
-		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix for many keys",
-			paused.Keys[0], set.Name())
 	}
-	c.UI.Notice("paused: runs of %s are skipped %s", someKeys(paused.Keys), until)
+
+	if len(keys.Names) > 0 {
+		reportPausedKey(c, set, paused)
+	} else {
+		reportPausedKeys(c, set, paused)
+	}
 
 	if c.Cfg.Wait == 0 {
 		return nil
 	}
 
-	running, err := set.Drain(ctx, paused.Keys, c.Cfg.Wait, func(keys []string) { c.UI.Notice("waiting for %s to end", someKeys(keys)) })
+	running, err := set.Drain(ctx, keys, c.Cfg.Wait, func(keys []string) { c.UI.Notice("waiting for %s to end", someKeys(keys)) })
 	if err == nil && len(running) > 0 {
 		c.UI.Err("paused, but still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
 		return No
 	}
 	return err
+}
+
+func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
+	if !paused.Known {
+		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix for many keys",
+			paused.Keys[0], set.Name())
+	}
+
+	c.UI.Notice("paused: runs of %s are skipped %s", someKeys(paused.Keys), pauseEnd(c, "it is resumed"))
+}
+
+// reportPausedKeys needs no terminal, since the log of a maintenance script should show what it has stopped.
+func reportPausedKeys(c *Call, set *storeset.Set, paused storeset.Paused) {
+	until := pauseEnd(c, resumeCommand(backends.PrefixScope(c.Cfg.Prefix)))
+	if !paused.Known {
+		c.UI.Warn("paused every %s %s, but %s has no such key yet; see lockrun status", selection(c), until, set.Name())
+		return
+	}
+
+	c.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s", someKeys(paused.Keys), selection(c), until)
+}
+
+func pauseEnd(c *Call, resumed string) string {
+	if c.Cfg.For > 0 {
+		return "for " + ui.Duration(c.Cfg.For)
+	}
+	return "until " + resumed
 }
 
 // someKeys names the first few keys, and counts the others.

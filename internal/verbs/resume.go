@@ -2,22 +2,26 @@ package verbs
 
 import (
 	"context"
+	"fmt"
+	"strings"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/storeset"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var resumeRow = &config.Verb{
 	Name: "resume", Args: "KEY|--all|--prefix P", MaxArgs: 1,
 	Help: "end a pause",
-	Long: "--all and --prefix end only the pauses that were set in that way. A key that was paused by name stays paused.",
+	Long: "It ends only the pause that was set with the same KEY, --all or --prefix. A key stays paused while any other covers it.",
 
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "all prefix", FlagsOnly: "prefix",
 	Check: checkSelection,
 }
 
-// doResume ends the pause of a key, or the pauses that were set for many keys at once.
+// doResume ends the pause of a key, or the one that was set with the same --all or --prefix.
 func doResume(c *Call) error { return c.withStores(resume) }
 
 func resume(ctx context.Context, c *Call, set *storeset.Set) error {
@@ -26,17 +30,57 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 	switch {
 	case err != nil:
 		return err
-	case len(resumed.Keys) == 0 && len(c.Cfg.Keys) == 0:
-		c.UI.Err("nothing to resume: no %s was paused with --all or --prefix; resume others by name", selection(c))
-		return No
-	case len(resumed.Keys) == 0:
-		c.UI.Err("nothing to resume: %q is not paused", c.Cfg.Keys[0])
+	case !resumed.Ended:
+		c.UI.Err("nothing to resume: %s", whyNotResumed(c, resumed))
 		return No
 	}
 
-	c.UI.Notice("resumed: %s can run again", someKeys(resumed.Keys))
-	if len(resumed.Left) > 0 {
-		c.UI.Notice("still paused by name: %s", someKeys(resumed.Left))
+	tell := c.UI.Announce
+	if len(c.Cfg.Keys) > 0 {
+		tell = c.UI.Notice
+	}
+	if len(resumed.Keys) > 0 {
+		tell("resumed: %s can run again", someKeys(resumed.Keys))
+	}
+
+	switch {
+	case len(resumed.Scopes) > 0:
+		c.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(resumed.Scopes))
+	case len(resumed.Left) > 0:
+		c.UI.Announce("still paused by name: %s", someKeys(resumed.Left))
 	}
 	return nil
+}
+
+func whyNotResumed(c *Call, resumed storeset.Resumed) string {
+	named := len(c.Cfg.Keys) > 0
+
+	switch {
+	case named && len(resumed.Scopes) > 0:
+		return fmt.Sprintf("%q is paused with other keys, not by name; to end that: %s", c.Cfg.Keys[0], resumeCommands(resumed.Scopes))
+	case named && len(resumed.Left) > 0:
+		return fmt.Sprintf("%q is paused with other keys, not by name; use --all or --prefix, as pause did", c.Cfg.Keys[0])
+	case named:
+		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
+	case len(resumed.Scopes) > 0:
+		return "no pause has exactly this scope; to end another: " + resumeCommands(resumed.Scopes)
+	}
+	return fmt.Sprintf("no %s was paused with --all or --prefix; resume others by name", selection(c))
+}
+
+func resumeCommands(scopes []backends.PauseScope) string {
+	var commands []string
+	for _, scope := range scopes {
+		commands = append(commands, resumeCommand(scope))
+	}
+	return strings.Join(commands, "; ")
+}
+
+// resumeCommand returns the command that ends the pause of a scope of keys.
+func resumeCommand(scope backends.PauseScope) string {
+	prefix, _ := scope.Prefix()
+	if prefix == "" {
+		return "lockrun resume --all"
+	}
+	return "lockrun resume --prefix " + ui.ShellWord(prefix)
 }

@@ -24,6 +24,12 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Refusal)
 	defer cancel()
 
+	if d.Gone() { // a pause of many keys also refuses new ones
+		if err := c.makeKnown(ctx, d.Key); err != nil {
+			return err
+		}
+	}
+
 	v, err := c.store.Write(ctx, storage.RefusalName(rec.Key, rec.EndedAt, owner), "", []byte(state.EncodeRecord(rec)))
 	if storage.IgnoreConflict(err) != nil {
 		return err
@@ -35,6 +41,19 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 		_ = s.sweep(ctx, refusalFolder)
 	}
 	return nil
+}
+
+// makeKnown gives a key a document. Without one, reports would not find its refusals, and prune would delete them.
+func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
+	return c.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
+		if !d.Gone() {
+			return storage.ErrUnchanged
+		}
+
+		d.AdoptRetention(c.store.Settings, at)
+		d.Did = "refused"
+		return nil
+	})
 }
 
 // cleanRefusals deletes the refusals that nobody will be shown any more, and packs the others.

@@ -103,6 +103,20 @@ func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
 	return g.checkLayout(ctx, "")
 }
 
+// RequireMigratedOrUsed is RequireMigrated for a command that is meant for many keys.
+func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
+	unmigrated := g.checkLayout(ctx, "")
+	if !errors.Is(unmigrated, layout0.ErrUnmigrated) {
+		return unmigrated
+	}
+
+	keys, err := g.store.ListFrom(ctx, string(storage.Keys), "", 1)
+	if err != nil || len(keys) > 0 {
+		return err
+	}
+	return unmigrated
+}
+
 // Operate is storage.Client.Change for such a command.
 func (g *Gate) Operate(ctx context.Context, key string, decide storage.Decision) error {
 	err := g.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {

@@ -1,0 +1,48 @@
+package compat
+
+import (
+	"testing"
+
+	"github.com/lockrun/lockrun/compat/releases"
+)
+
+// Release 388f6f7 drops the fields that it does not know when its job ends, here in the middle of the maintenance.
+func TestPausesOfManyKeysInAMixedFleet(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases.All[1:] { // the first release shares no store
+		old, today := hosts(t, r, sqliteURL(t))
+
+		job := old.start("-k k").running()
+		today.exits(0, "pause named --for 1h")
+		today.exits(0, "pause --all")
+		job.end().wants(0)
+		old.exits(75, "-k k -- true")
+
+		today.exits(0, "resume --all")
+		old.exits(0, "-k k -- true")
+		today.exits(0, "-k k -- true")
+		old.exits(75, "-k named -- true")
+
+		// What the old host resumes or pauses counts for all.
+		today.exits(0, "pause --prefix k")
+		old.exits(0, "resume k")
+		today.exits(0, "-k k -- true")
+		old.exits(0, "pause k")
+		today.exits(0, "resume --prefix k")
+		today.exits(75, "-k k -- true")
+		today.exits(0, "resume k")
+		old.exits(0, "-k k -- true")
+
+		if r.Commit[:7] != "388f6f7" {
+			old.exits(0, "pause --all")
+			today.exits(75, "-k k -- true")
+			today.exits(0, "resume --all")
+			old.exits(0, "-k k -- true")
+
+			today.exits(0, "pause --all")
+			old.exits(0, "resume --all")
+			today.exits(0, "-k k -- true")
+			today.exits(75, "-k named -- true")
+		}
+	}
+}

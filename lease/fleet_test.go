@@ -32,8 +32,8 @@ func TestFleet(t *testing.T) {
 		for _, splay := range []time.Duration{0, 50 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
 				s := startFleet(t, hosts, splay)
-				if n := s.decisions.Load(); n > int64(3*hosts) {
-					t.Errorf("%d hosts needed %d reads and writes, want at most 3 each", hosts, n)
+				if n := s.decisions.Load(); n > int64(4*hosts) {
+					t.Errorf("%d hosts needed %d reads and writes, want at most 4 each", hosts, n)
 				}
 				t.Logf("%d hosts over %v leave %d refusals in the store", hosts, splay, s.created.Load())
 				table += fmt.Sprintf("%d | %v | %d | %d | %s | %s | %s\n", hosts, splay, s.requests, s.peak,

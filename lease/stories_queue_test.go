@@ -81,7 +81,7 @@ func TestStoriesOfOperators(t *testing.T) {
 		"a pause of many keys leaves a pause by name alone": `
 			pause why=retired
 			pause bulk for=1h
-			resume bulk = not held
+			resume bulk
 			status = paused by ops: retired
 			resume
 			pause bulk

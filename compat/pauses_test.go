@@ -33,7 +33,7 @@ func TestPausesOfManyKeysInAMixedFleet(t *testing.T) {
 		today.exits(0, "resume k")
 		old.exits(0, "-k k -- true")
 
-		if r.Commit[:7] != "388f6f7" {
+		if r.Fleet {
 			old.exits(0, "pause --all")
 			today.exits(75, "-k k -- true")
 			today.exits(0, "resume --all")

@@ -17,7 +17,7 @@ type queue struct {
 	store *storage.Client
 
 	mu       sync.Mutex
-	waiters  map[string]*waiter // by owner
+	waiters  map[string]*waiter       // by owner
 	memories map[string]*recollection // by owner
 }
 

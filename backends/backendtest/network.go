@@ -18,7 +18,7 @@ func RunNetwork(t *testing.T, p *testserver.Proxy, write string, fresh func(t *t
 		"a server that hangs holds nobody up":        testHanging,
 		"after a lost answer the lease is our own":   testLostAnswer,
 		"idle connections may be cut":                testIdle,
-		"a lease costs four exchanges, a skip one":   testExchanges,
+		"a lease costs a read and three writes":      testExchanges,
 		"a server that is gone is named in one line": testGone,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -131,9 +131,21 @@ func testExchanges(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	if err := release(); err != nil {
 		t.Fatal(err)
 	}
-	count("acquire", 2, take(a))
+
+	store := open()
+	defer store.Close()
+	read := 0     // of a key with the pauses of many keys: 2 exchanges if the store reads one document after the other
+	for range 2 { // the first may log in
+		before := p.Requests()
+		if _, _, err := store.Load(t.Context(), "k/k", "p/all"); err != nil {
+			t.Fatal(err)
+		}
+		read = min(p.Requests()-before, 2)
+	}
+
+	count("acquire", read+1, take(a))
 	held := l
-	count("a skip", 1, take(b))
+	count("a skip", read, take(b))
 	l = held
 	count("renew", 1, func() error { return l.Renew(t.Context(), time.Minute) })
 	count("release", 1, release)

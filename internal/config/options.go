@@ -132,7 +132,7 @@ var Options = []Option{
 		Help: "renew the lease in the background while this process lives"},
 	{Name: "all", at: func(c *Config) any { return &c.All },
 		flagOnly: true,
-		Help:     "every key that the store knows"},
+		Help:     "every key, also a new one"},
 	{Name: "prefix", at: func(c *Config) any { return &c.Prefix },
 		check: backends.CheckKey, Arg: "P",
 		Help: "only the keys that start with P"},

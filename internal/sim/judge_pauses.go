@@ -80,6 +80,7 @@ func (w *world) judgePauses(r *run) {
 			limits := []limit{
 				w.lostData(c.life, r.grantedAt),
 				w.jumped(span{c.life.from, r.grantedAt}),
+				w.missedPause(c, r),
 				limitIf(r.Old && !slices.Contains(c.keys, r.Key), oldHost),
 			}
 			w.violateUnless(limits, PausesHold, "%s starts during the pause of %s", r.name, c.name)

@@ -42,10 +42,13 @@ func (w *world) heardOf(earlier, r *run) bool {
 	})
 }
 
-// missedPause applies if the run had to do without all stores that the operator has reached.
+// missedPause applies if the run had to do without all stores that the operator has reached. A fallback hears of a
+// pause of many keys only for those that were known.
 func (w *world) missedPause(pause *command, r *run) limit {
 	return limitIf(!slices.ContainsFunc(w.servers, func(s *server) bool {
-		return r.consulted(s) && (s.index == 0 || pause.reached(s))
+		unknown := s.Role == storeset.Fallback && pause.All &&
+			(!slices.Contains(pause.keys, r.Key) || w.forgot(r.Key, "", span{pause.life.from, r.grantedAt}) != "")
+		return r.consulted(s) && (s.index == 0 || pause.reached(s)) && !unknown
 	}), onUnavailable)
 }
 

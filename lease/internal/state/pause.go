@@ -43,8 +43,6 @@ func (p Pause) outlasts(o Pause) bool {
 	return !o.Until.IsZero() && (p.Until.IsZero() || p.Until.After(o.Until))
 }
 
-func (p Pause) byName() bool { return !p.Bulk }
-
 // longest returns the index of the first pause that no other outlasts, or -1 if none is in force.
 func longest(all []Pause, at Moment) int {
 	best := -1
@@ -79,6 +77,7 @@ func (d *Document) pause(at Moment) *Pause {
 	all := append(own, d.rulesInForce(at)...)
 
 	if i := longest(all, at); i >= 0 {
+		all[i].At = Micros(all[i].At)
 		return &all[i]
 	}
 	return nil
@@ -109,7 +108,8 @@ func (d *Document) AdoptPause(p Pause, at Moment) {
 	resumedSince := slices.ContainsFunc(ended, func(o Pause) bool { return o.Until.After(p.At) })
 
 	if !pausedSince && !resumedSince {
-		d.addPause(p.as(plain), at)
+		p.At = Micros(p.At)
+		d.addPause(p, at)
 	}
 }
 
@@ -130,7 +130,7 @@ func (d *Document) Resume(at Moment) error {
 
 // ResumeBulk ends the key's own pauses that were set for many keys, or returns backends.ErrNotHeld.
 func (d *Document) ResumeBulk(at Moment) error {
-	if d.endOwn(func(p Pause) bool { return p.Bulk }, at) {
+	if d.endOwn(Pause.bulk, at) {
 		return nil
 	}
 	return backends.ErrNotHeld

@@ -10,7 +10,7 @@ import (
 // pauses or resumes the key, it appends Document.Pause there, and so ends the waiting ones too.
 //
 // Release 388f6f7 drops every field that could tell these apart, even at a heartbeat. But it keeps times exactly, and
-// writes them in whole microseconds. So the nanoseconds of Pause.At say which role a stored pause has.
+// writes them in whole microseconds. So the nanoseconds of Pause.At say which role a stored pause has, and repeat Bulk.
 type role int
 
 const (
@@ -19,10 +19,20 @@ const (
 	covered             // the key's own, while another lasts longer
 )
 
-func (p Pause) role() role { return role(p.At.Nanosecond() % 1000) }
+// bulkBit is added to the role.
+const bulkBit = 4
+
+func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
+func (p Pause) role() role   { return role(p.nanos() &^ bulkBit) }
+func (p Pause) bulk() bool   { return p.Bulk || p.nanos()&bulkBit != 0 }
+func (p Pause) byName() bool { return !p.bulk() }
 
 func (p Pause) as(r role) Pause {
+	p.Bulk = p.bulk()
 	p.At = Micros(p.At).Add(time.Duration(r))
+	if p.Bulk {
+		p.At = p.At.Add(bulkBit)
+	}
 	return p
 }
 
@@ -34,7 +44,7 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 		return nil, d.Pauses
 	}
 	if !d.hasCopy() {
-		own = append(own, *d.Pause)
+		own = append(own, d.Pause.as(plain))
 	}
 
 	end := len(d.Pauses)
@@ -53,7 +63,7 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	all := own
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
-		union.At, union.Scope, union.unknown = rules[len(rules)-1].At, "", ""
+		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName) // or resume --all of ee1233c would end that too
 		all = append(all, union.as(copied))
 	}
@@ -63,9 +73,10 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 
 	first := longest(all, at)
 	for i, p := range all {
-		if i == first {
-			d.Pause = &p
-		} else if p.role() != copied {
+		switch {
+		case i == first:
+			d.Pause = new(p.as(p.role()))
+		case p.role() != copied:
 			d.Pauses = append(d.Pauses, p.as(covered))
 		}
 	}

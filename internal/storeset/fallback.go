@@ -19,6 +19,7 @@ type claimable interface {
 	backends.Doctor
 	backends.Prober
 	backends.Rememberer
+	backends.RulePauser
 	backends.Scoped
 	backends.Stopper
 	backends.Surveyor
@@ -190,43 +191,6 @@ func (f *fallback) RequestStop(ctx context.Context, key string, token int64, rea
 		return err
 	})
 	return statesAs(key, asked), err
-}
-
-func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) error {
-	if p.Bulk {
-		if err := f.spareLocalJob(ctx, key); err != nil {
-			return err
-		}
-	}
-
-	name, err := f.keys.claim(ctx, key)
-	if err != nil {
-		return err
-	}
-	return f.store.Pause(ctx, name, p)
-}
-
-// spareLocalJob keeps a pause of many keys from adopting a job that uses no other store, and only has the same key.
-func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
-	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
-		if err != nil {
-			return err
-		}
-		if e.Known && !usesFallback(e, f.main.Name()) {
-			_, err = f.keys.claimAlias(ctx, key)
-			return err
-		}
-	}
-
-	return nil
-}
-
-func (f *fallback) Resume(ctx context.Context, key string) error {
-	return f.with(ctx, key, func(name string) error { return f.store.Resume(ctx, name) })
-}
-
-func (f *fallback) ResumeBulk(ctx context.Context, key string) error {
-	return f.with(ctx, key, func(name string) error { return f.store.ResumeBulk(ctx, name) })
 }
 
 func (f *fallback) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {

@@ -118,7 +118,7 @@ func TestStoriesOfRetention(t *testing.T) {
 			A ends succeeded
 			pause
 			forget
-			stored =
+			stored = p
 			A takes run=r = attempt 1`,
 		"prune spares leases, pauses and done-marks": `
 			A takes key=held ttl=9999h = attempt 1
@@ -131,9 +131,9 @@ func TestStoriesOfRetention(t *testing.T) {
 			wait 2h
 			prune = 0 idle
 			prune idle=1h = 1 idle
-			stored = k, k, k
+			stored = k, k, k, p
 			wait 9600h
 			prune idle=1h = 1 idle
-			stored = k, k`,
+			stored = k, k, p`,
 	})
 }

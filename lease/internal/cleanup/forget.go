@@ -69,6 +69,7 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 
 	var minimal []backends.Item
 	var wait time.Duration
+	var token int64
 	for _, it := range v.Items {
 		d, err := state.Decode("", it.Data)
 		if err != nil || !d.Forgotten() {
@@ -76,10 +77,13 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 		}
 		if left := d.UntilRemovable(c.store.Moment(v)); left < 5*time.Second {
 			minimal = append(minimal, it)
-			wait = max(wait, left)
+			wait, token = max(wait, left), max(token, d.Token)
 		}
 	}
 
+	if err := c.retire(ctx, token); err != nil {
+		return err
+	}
 	if !backends.Sleep(ctx, wait+state.Drift(wait)) {
 		return ctx.Err()
 	}
@@ -90,6 +94,26 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 			return nil
 		}
 		return storage.IgnoreConflict(err)
+	})
+}
+
+// retire keeps new keys from getting any token up to this one. It precedes the removal of a key's document, and a run
+// reads the two in the other order. So a run that misses the key's document finds its token.
+func (c *Cleaner) retire(ctx context.Context, token int64) error {
+	if token == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
+	defer cancel()
+
+	return c.store.ChangePauseRules(ctx, func(rules *state.PauseRules, _ state.Moment) error {
+		if rules.Token >= token {
+			return storage.ErrUnchanged
+		}
+
+		rules.Token, rules.Did = token, "keys were removed"
+		return nil
 	})
 }
 

@@ -23,7 +23,8 @@ type pruner struct {
 	*Cleaner
 	backends.PruneOptions
 
-	minimal atomic.Bool // there are documents of forgotten keys
+	minimal atomic.Bool  // there are documents of forgotten keys
+	retired atomic.Int64 // no new key gets a token up to this one
 	mu      sync.Mutex
 	sum     backends.Pruned
 }
@@ -157,6 +158,14 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 // removeKey begins to forget a key. One without an archive needs no minimal document.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
+		if d.Token > p.retired.Load() {
+			past := at.Early.UnixMicro() // one write serves all idle keys
+			if err := p.retire(ctx, past); err != nil {
+				return err
+			}
+			p.retired.Store(past)
+		}
+
 		err := p.store.Remove(ctx, it)
 		if !errors.Is(err, errors.ErrUnsupported) {
 			return err

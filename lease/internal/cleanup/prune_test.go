@@ -32,7 +32,7 @@ func put(t *testing.T, s backends.Store, name, text string) {
 func contents(t *testing.T, s backends.Store) map[string]string {
 	all := map[string]string{}
 	for _, name := range Listed(t, s, "") {
-		if !storage.Migrations.Has(name) {
+		if name != storage.PauseRulesName {
 			all[name] = Stored(t, s, name)
 		}
 	}
@@ -478,5 +478,30 @@ func TestARunNotesWhenItHasSweptEverything(t *testing.T) {
 		if want := Clock(c.swept).Now.Unix(); d.Swept != want {
 			t.Errorf("after %v, the last sweep was at %d, want %d", c.after, d.Swept, want)
 		}
+	}
+}
+
+func TestTokensRiseAfterARemovalAlthoughTheClockIsSetBack(t *testing.T) {
+	for name, remove := range map[string]func(*testing.T, Backend){
+		"forget": func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) },
+		"prune":  func(t *testing.T, b Backend) { Pruned(t, b, backends.PruneOptions{Idle: time.Second}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var off time.Duration
+			s := memory.New(func() time.Time { return time.Now().Add(off) })
+			before := Acquired(t, host(s), Request(""))
+			Must(t, before.Release(t.Context(), Success))
+
+			time.Sleep(time.Minute)
+			remove(t, host(s))
+			if left := Listed(t, s, "k/"); len(left) > 0 {
+				t.Fatalf("%s left %v", name, left)
+			}
+
+			off = -10 * time.Minute
+			if token := Acquired(t, host(s), Request("")).Grant().Token; token <= before.Grant().Token {
+				t.Errorf("after %s, token %d follows %d", name, token, before.Grant().Token)
+			}
+		})
 	}
 }

@@ -16,6 +16,9 @@ type PauseRules struct {
 	Changed time.Time `json:"changed"`         // rises with each change; a rule's At is the value that it has set
 	Rules   []Pause   `json:"rules,omitempty"` // one for each scope, the oldest first
 	Ended   []Pause   `json:"ended,omitempty"` // the last few
+
+	// Token is at least the last token of each key that was removed. It is here since each run reads this document anyway.
+	Token   int64 `json:"token,omitempty"`
 	unknown unknown
 }
 
@@ -39,7 +42,7 @@ func DecodePauseRules(data []byte) (PauseRules, error) {
 	var s PauseRules
 	err := UnmarshalPreserving(string(data), &s)
 	switch {
-	case err == nil && s.Format == format:
+	case err == nil && s.Format == format && s.Token>>53 == 0:
 		return s, nil
 	case formatOf(data) > format:
 		return s, errNewerRules

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -71,12 +72,14 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 // One more than the last would do, if the document were never lost. But a store may lose its last writes in a failover,
 // and a key may be forgotten. So the token is also at least the store's clock in microseconds. A key gets far less than a
 // million leases a second, which keeps the counter from running ahead of the clock.
+//
+// The clock may be set back after a key was removed. So a key's first token is also above those of all removed keys.
 func (d *Document) NextToken(wanted int64, at Moment) int64 {
 	if wanted <= 0 || wanted >= 1<<52 {
 		wanted = at.Now.UnixMicro()
 	}
 
-	d.Token = max(d.Token+1, wanted)
+	d.Token = max(cmp.Or(d.Token, d.Rules.Token)+1, wanted)
 	return d.Token
 }
 

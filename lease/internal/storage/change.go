@@ -89,7 +89,7 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	if err != nil {
 		return v, err
 	}
-	if v.Rules.Name != "" && (v.Stale || v.carried) && d.NeedsCurrentRules(at) {
+	if v.Rules.Name != "" && (v.Stale || v.carried) && (d.NeedsCurrentRules(at) || d.Token == 0) {
 		return v, errOldRules
 	}
 

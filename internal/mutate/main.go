@@ -76,7 +76,9 @@ func selection() (func(mutant) bool, error) {
 	}
 
 	earlier, err := os.ReadFile(*only)
-	had := func(m mutant, verdict string) bool { return strings.Contains(string(earlier), "\t"+m.name+"\t"+verdict) }
+	had := func(m mutant, verdict string) bool {
+		return strings.Contains(string(earlier), "\t"+m.name+"\t"+verdict)
+	}
 	return func(m mutant) bool { return had(m, "SURVIVED") || !had(m, "killed") }, err
 }
 

@@ -148,7 +148,7 @@ func (s *several) Abandon(ctx context.Context, r backends.Request) error {
 	return errors.Join(errs...)
 }
 
-// Attach finds the lease by its token in the first store, and by its holder in the others.
+// Attach finds the lease by its token in the first store, and by its owner in the others.
 func (s *several) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
 	states, err := s.Status(ctx, key)
 	if err != nil {
@@ -203,16 +203,15 @@ func tokenIn(ctx context.Context, store backends.Backend, like backends.State) (
 		return 0, err
 	}
 
-	states = slices.DeleteFunc(states, func(st backends.State) bool {
-		return st.State != backends.Held || st.Holder != like.Holder || st.Host != like.Host || st.PID != like.PID
+	i := slices.IndexFunc(states, func(st backends.State) bool {
+		samePID := st.Host == like.Host && st.PID == like.PID // for a lease of the first release, which has no owner
+		return st.State == backends.Held && st.Owner == like.Owner && samePID
 	})
-	if len(states) == 0 {
+	if i < 0 {
 		return 0, fmt.Errorf("%w (on %s)", backends.ErrLost, store.Name())
 	}
 
-	// Runs in containers can look alike.
-	sameSlot := slices.IndexFunc(states, func(st backends.State) bool { return *st.Slot == *like.Slot })
-	return states[max(sameSlot, 0)].Token, nil
+	return states[i].Token, nil
 }
 
 // Close closes all stores.

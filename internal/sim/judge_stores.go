@@ -82,7 +82,7 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 
 // judgeReplacement checks that a replacer stops only a run that was there before it.
 func (w *world) judgeReplacement(r, by *run) {
-	limits := []limit{w.lostData(by.life, r.stoppedAt)}
+	limits := []limit{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}
 
 	switch {
 	case !by.Replace:

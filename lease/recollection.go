@@ -89,19 +89,3 @@ func (q *queue) forget(owner string) {
 
 	delete(q.memories, owner)
 }
-
-// LastSeen implements backends.Rememberer.
-func (b *backend) LastSeen(r backends.Request) *backends.HeldError {
-	m := b.queue.memoryOf(r.Owner)
-	longest := m.pause
-	if longest != nil && longest.Until.IsZero() {
-		return longest
-	}
-
-	for _, l := range m.leases {
-		if longest == nil || l.For > longest.Left {
-			longest = l.RememberedError(r, l.For, state.Moment{Now: l.Renewed})
-		}
-	}
-	return longest
-}

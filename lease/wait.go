@@ -219,3 +219,19 @@ func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	o.w.giveTurn(v)
 	return true
 }
+
+// LastSeen implements backends.Rememberer.
+func (b *backend) LastSeen(r backends.Request) *backends.HeldError {
+	m := b.queue.memoryOf(r.Owner)
+	longest := m.pause
+	if longest != nil && longest.Until.IsZero() {
+		return longest
+	}
+
+	for _, l := range m.leases {
+		if longest == nil || l.For > longest.Left {
+			longest = l.RememberedError(r, l.For, state.Moment{Now: l.Renewed})
+		}
+	}
+	return longest
+}

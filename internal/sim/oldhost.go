@@ -84,10 +84,3 @@ func dropLaterFields(name string, value any) {
 		}
 	}
 }
-
-// oldWrote applies if an old host may have written to the key during that time, and so dropped the note about its queue.
-func (w *world) oldWrote(key string, during span) limit {
-	return limitIf(slices.ContainsFunc(w.runs, func(r *run) bool {
-		return r.Old && r.Key == key && r.life.longer(longestDelay).meets(during)
-	}), oldHost)
-}

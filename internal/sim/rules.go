@@ -150,3 +150,10 @@ func (w *world) billed(no, yes time.Duration) time.Duration {
 
 // deadWaiter is how long a dead waiter may hold the queue up.
 func (w *world) deadWaiter() time.Duration { return w.billed(15*time.Second, 45*time.Second) }
+
+// oldWrote applies if an old host may have written to the key during that time, and so dropped the note about its queue.
+func (w *world) oldWrote(key string, during span) limit {
+	return limitIf(slices.ContainsFunc(w.runs, func(r *run) bool {
+		return r.Old && r.Key == key && r.life.longer(longestDelay).meets(during)
+	}), oldHost)
+}

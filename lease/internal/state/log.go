@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -107,28 +106,6 @@ func (g *Log) Find(token int64) *backends.Record {
 		return &r
 	}
 	return nil
-}
-
-// AddRecord records a run that had no release. old is what a page has with the same token.
-func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
-	k = d.AdoptRetention(k, at)
-	d.Log.NoteUnmarked()
-
-	if l := d.FindSlot(func(l *Slot) bool { return r.Token != 0 && l.Token == r.Token && !l.Recorded }); l != nil {
-		l.Recorded = true
-		d.Log.add(l.CrashRecord(d.Key, at), k, at)
-	}
-	if old != nil && d.Log.indexOf(r.Token) < 0 {
-		r = backends.Complete(*old, r)
-	}
-	r = Dated(r, at)
-	d.Log.add(r, k, at)
-
-	if r.Outcome == backends.Succeeded && r.RunID != "" {
-		d.countAttempts(r.RunID, max(0, r.Attempt-d.Runs[r.RunID].Attempts), time.Time{}, at)
-		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
-		d.countAttempts(r.RunID, 0, r.EndedAt, at)
-	}
 }
 
 // NoteUnmarked remembers in which pages the records so far will end up.

@@ -282,3 +282,25 @@ func IsFinal(err error) bool {
 
 // IsDefinite reports whether err is an answer, like "held" or "lost". Any other error leaves open what has happened.
 func IsDefinite(err error) bool { return backends.Positive(err) }
+
+// AddRecord records a run that had no release. old is what a page has with the same token.
+func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
+	k = d.AdoptRetention(k, at)
+	d.Log.NoteUnmarked()
+
+	if l := d.FindSlot(func(l *Slot) bool { return r.Token != 0 && l.Token == r.Token && !l.Recorded }); l != nil {
+		l.Recorded = true
+		d.Log.add(l.CrashRecord(d.Key, at), k, at)
+	}
+	if old != nil && d.Log.indexOf(r.Token) < 0 {
+		r = backends.Complete(*old, r)
+	}
+	r = Dated(r, at)
+	d.Log.add(r, k, at)
+
+	if r.Outcome == backends.Succeeded && r.RunID != "" {
+		d.countAttempts(r.RunID, max(0, r.Attempt-d.Runs[r.RunID].Attempts), time.Time{}, at)
+		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
+		d.countAttempts(r.RunID, 0, r.EndedAt, at)
+	}
+}

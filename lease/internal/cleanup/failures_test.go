@@ -1,0 +1,164 @@
+package cleanup_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
+	tick := Clock(-time.Hour).Now
+	r := tickRequest(tick)
+	done, failed := state.Mark{Rev: 1, At: tick, Done: tick, Schedule: r.Schedule}, state.Mark{Rev: 1, At: tick, Schedule: r.Schedule}
+	scheduled := keyWith(archived+`,"runs":{"other":{"rev":1,"at":"2026-01-01T00:00:00Z","schedule":"* * * * *","zone":"UTC"}}`, 1)
+
+	for _, marks := range [][2]state.Mark{{done, failed}, {failed, done}} {
+		s := newWatched(t, scheduled, markAt(-storage.Period, r.RunID, marks[0]), markAt(0, r.RunID, marks[1]))
+		for _, left := range []int{1, 0} {
+			Pruned(t, host(s), backends.PruneOptions{})
+			wantDone(t, host(s), r)
+			if names := Listed(t, s, "r/"); len(names) != left {
+				t.Errorf("want %d, left: %v", left, names)
+			}
+		}
+	}
+}
+
+func TestAStepThatFailsIsTakenAgain(t *testing.T) {
+	for _, request := range []string{"list r/", "load r/"} {
+		s := newWatched(t, keyWith(overdue+`,"cursor":"0"`, 1), markAt(-1000*Day, "a", state.Mark{}))
+		s.fail(request, errDown)
+		cleanAsARun(t, s)
+
+		if cursor := document(t, s).Cursor; cursor != "0" || s.count(request) == 0 {
+			t.Errorf("%s: the cursor is %q after %q", request, cursor, s.requests)
+		}
+	}
+}
+
+// Without it, a run after the prune would find what is left of the archives.
+func TestAnInterruptedPruneLeavesAMinimalDocument(t *testing.T) {
+	for _, members := range []string{archived, `"log":{"next":1}`} {
+		s := newWatched(t, keyWith(members, 0))
+		s.fail("list s/", errDown)
+
+		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour})
+		if text := Stored(t, s, storage.KeyName("k")); !errors.Is(err, errDown) || !strings.Contains(text, "forgotten") {
+			t.Errorf("%s: %v, and the document is %q", members, err, text)
+		}
+	}
+}
+
+func TestAnIdleKeyThatCouldNotBeRemovedKeepsItsPages(t *testing.T) {
+	s := newWatched(t, keyWith(`"log":{"next":1}`, 0), map[string]string{storage.PageName("k", 0): recordAt(-Day)})
+	s.fail("swap k/", backends.ErrConflict)
+
+	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
+		t.Errorf("%+v, left: %v", sum, Listed(t, s, ""))
+	}
+}
+
+func TestAKeyWhoseQueueCannotBeReadIsNotIdle(t *testing.T) {
+	for _, members := range []string{inOrder, archived} {
+		s := newWatched(t, keyWith(members, 0))
+		c := cleaner(s, func(context.Context, *state.Document, state.Moment) error { return errDown })
+
+		if sum, err := c.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour}); !errors.Is(err, errDown) || sum.Idle > 0 {
+			t.Errorf("%s: %+v, %v", members, sum, err)
+		}
+	}
+}
+
+func TestAFailureAmongRefusalsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(Clock(0).Now))
+		s := newWatched(t, keyWith(inOrder, 1), refusalsFrom(-999*Day, 1), packAt(-Day, recordAt(-1000*Day)))
+
+		failEach(t, contents(t, s), func(b Backend) error {
+			_, err := b.Prune(t.Context(), backends.PruneOptions{})
+			return err
+		}, func(s backends.Store) {
+			if left := Listed(t, s, "s/"); len(left) != 1 || Stored(t, s, left[0]) != recordAt(-Day) {
+				t.Errorf("left: %v", left)
+			}
+		})
+
+		s.fail("swap s/", errDown)
+		if err := host(s).Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}); !errors.Is(err, errDown) {
+			t.Errorf("a refusal that was not written: %v", err)
+		}
+	})
+}
+
+func TestRefusalsThatAnotherHostDeletesAreLeftToIt(t *testing.T) {
+	for name, refusals := range map[string]map[string]string{"a pack": packAt(-Day), "singles": refusalsFrom(-Day, 32)} {
+		s := newWatched(t, keyWith(inOrder, 1), refusals)
+		first := slices.Min(Listed(t, s.Store, "s/"))
+		s.before = func(request string) error {
+			if request == "load "+first {
+				return s.Delete(t.Context(), first)
+			}
+			return nil
+		}
+
+		if sum := Pruned(t, host(s), backends.PruneOptions{}); sum.Documents > 0 || s.count("swap") > 0 {
+			t.Errorf("%s: %+v after %q", name, sum, s.requests)
+		}
+	}
+}
+
+func TestTheLastStepOfForget(t *testing.T) {
+	recent := keyWith(fmt.Sprintf(`"token":%d`, Clock(0).Now.UnixMicro()), 1)
+	for name, c := range map[string]struct {
+		wrap     func(backends.Store) backends.Store
+		patience time.Duration
+		want     error
+		removals int
+	}{
+		"a store that cannot remove": {wrap: Basic, patience: time.Second / 2},
+		"a server that cannot":       {wrap: Full, patience: time.Minute, removals: 1},
+		"an interruption":            {wrap: Full, patience: time.Second / 2, want: context.DeadlineExceeded},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newWatched(t, recent)
+			s.fail("remove", errors.ErrUnsupported)
+			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
+			defer cancel()
+
+			err := host(c.wrap(s)).Forget(ctx, "k", nil)
+			if !errors.Is(err, c.want) || s.count("remove") != c.removals || !document(t, s).Forgotten() {
+				t.Errorf("%s: %v after %q", name, err, s.requests)
+			}
+		})
+	}
+}
+
+func TestForgetRunWhileTheKeyChanges(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*testing.T, Backend)
+		want   error
+		did    string
+	}{
+		"a run":  {change: func(t *testing.T, b Backend) { Ran(t, b, Request(""), Success) }, did: "a done-mark was forgotten"},
+		"forget": {change: func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) }, want: backends.ErrNotHeld, did: "forgotten"},
+	} {
+		now := Clock(0).Now
+		s := newWatched(t, keyWith(archived, 1), markAt(0, "a", state.Mark{Rev: 1, At: now, Done: now}))
+		slow := meanwhile(t, s, "swap", storage.Keys, func() { c.change(t, host(Basic(s))) })
+
+		err := host(slow).ForgetRun(t.Context(), "k", "a")
+		if did := document(t, s).Did; !errors.Is(err, c.want) || did != c.did || isDone(t, host(s), Request("a")) {
+			t.Errorf("%s: %v, and the document says %q", name, err, did)
+		}
+	}
+}

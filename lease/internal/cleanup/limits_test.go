@@ -1,0 +1,295 @@
+package cleanup_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/lease/internal/cleanup"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// watched is a store whose clock stands at Clock(0). It notes each request as "VERB NAME", and lists folders backwards.
+type watched struct {
+	*memory.Store
+	before func(request string) error // may be nil
+
+	mu       sync.Mutex
+	requests []string
+}
+
+func newWatched(t *testing.T, documents ...map[string]string) *watched {
+	s := &watched{Store: memory.New(func() time.Time { return Clock(0).Now })}
+	for _, some := range documents {
+		for name, text := range some {
+			put(t, s.Store, name, text)
+		}
+	}
+	return s
+}
+
+func (s *watched) arrive(verb string, names ...string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, name := range names {
+		s.requests = append(s.requests, verb+" "+name)
+		if s.before == nil {
+			continue
+		}
+		if err := s.before(verb + " " + name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fail answers the requests that begin with prefix with err.
+func (s *watched) fail(prefix string, err error) {
+	s.before = func(request string) error {
+		if strings.HasPrefix(request, prefix) {
+			return err
+		}
+		return nil
+	}
+}
+
+func (s *watched) count(prefix string) int {
+	return len(slices.DeleteFunc(slices.Clone(s.requests), func(request string) bool { return !strings.HasPrefix(request, prefix) }))
+}
+
+func (s *watched) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	if err := s.arrive("load", names...); err != nil {
+		return nil, time.Time{}, err
+	}
+	return s.Store.Load(ctx, names...)
+}
+
+func (s *watched) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	if err := s.arrive("swap", name); err != nil {
+		return backends.Item{}, time.Time{}, err
+	}
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+// List also returns the names with an error, like a store that fails at its last page.
+func (s *watched) List(ctx context.Context, prefix string) ([]string, error) {
+	names, err := s.Store.List(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+
+	slices.Sort(names)
+	slices.Reverse(names)
+	return names, s.arrive("list", prefix)
+}
+
+func (s *watched) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+	if err := s.arrive("list", prefix); err != nil {
+		return nil, err
+	}
+	return s.Store.ListFrom(ctx, prefix, after, limit)
+}
+
+func (s *watched) Remove(ctx context.Context, name, version string) error {
+	if err := s.arrive("remove", name); err != nil {
+		return err
+	}
+	return s.Store.Remove(ctx, name, version)
+}
+
+func recordAt(since time.Duration) string {
+	return state.EncodeRecord(backends.Record{Key: "k", Outcome: backends.Failed, EndedAt: Clock(since).Now})
+}
+
+// keyWith returns the document of k, with more members and some records of this moment.
+func keyWith(members string, records int) map[string]string {
+	text := `{"lockrun":1,"key":"k","rev":2,` + members + `}` + strings.Repeat("\n"+recordAt(0), records)
+	return map[string]string{storage.KeyName("k"): text}
+}
+
+// Members of a key's document.
+const (
+	inOrder   = `"token":1`
+	overdue   = `"swept":1`
+	archived  = `"moved":true`
+	forgotten = `"forgot":{"rev":2}`
+)
+
+// refusalsFrom returns n refusals, one each second.
+func refusalsFrom(since time.Duration, n int) map[string]string {
+	all := map[string]string{}
+	for i := range n {
+		at := since + time.Duration(i)*time.Second
+		all[storage.RefusalName("k", Clock(at).Now, "a")] = recordAt(at)
+	}
+	return all
+}
+
+// packAt returns a pack with a refusal of that time, after some older lines.
+func packAt(since time.Duration, older ...string) map[string]string {
+	name := storage.PackName(storage.RefusalName("k", Clock(since).Now, "a"))
+	return map[string]string{name: strings.Join(append(older, recordAt(since)), "\n")}
+}
+
+// markAt returns the mark of a run id, as it was archived at that time.
+func markAt(since time.Duration, id string, mark state.Mark) map[string]string {
+	at := Clock(since).Now
+	return map[string]string{storage.MarkNames("k", id, at, at)[0]: string(state.Marshal(mark))}
+}
+
+func document(t *testing.T, s *watched) *state.Document {
+	t.Helper()
+	d, err := state.Decode("k", []byte(Stored(t, s.Store, storage.KeyName("k"))))
+	Must(t, err)
+	return d
+}
+
+func cleaner(s backends.Store, inUse cleanup.InUse) *cleanup.Cleaner {
+	return cleanup.New(storage.New(s, backends.Options{}), nil, inUse)
+}
+
+// cleanAsARun does what follows a release.
+func cleanAsARun(t *testing.T, s *watched) {
+	cleaner(s, nil).AfterRecord(t.Context(), document(t, s), Clock(0))
+}
+
+type parts = []map[string]string
+
+func TestWhatARunAsksOfTheStore(t *testing.T) {
+	now := Clock(0).Now
+	youngMark := markAt(0, "a", state.Mark{Rev: 1, At: now})
+	youngTicks := map[string]string{storage.TicksName("k", now): fmt.Sprintf("2026-01-01 1 %d 86400 B\n", now.Unix())}
+
+	for name, c := range map[string]struct {
+		documents parts
+		requests  map[string]int
+	}{
+		"nothing, if an older release has dropped the time of the last sweep": {
+			documents: parts{keyWith(inOrder, 1)}, requests: map[string]int{"": 0},
+		},
+		"the refusals, with a page": {
+			documents: parts{keyWith(inOrder, untilCompaction)}, requests: map[string]int{"list": 1, "list s/": 1},
+		},
+		"all folders, with each 16th page": {
+			documents: parts{keyWith(`"log":{"first":15,"next":15}`, untilCompaction)}, requests: map[string]int{"list": 8},
+		},
+		"the names of young archives, and no more": {
+			documents: parts{keyWith(archived+`,"done_age":`+fmt.Sprint(int64(2*storage.Period)), untilCompaction), youngMark, youngTicks},
+			requests:  map[string]int{"list": 3, "load r/": 0, "load t/": 0, "swap k/": 1},
+		},
+		"no single refusal": {
+			documents: parts{keyWith(overdue, 1), refusalsFrom(-time.Hour, 3)}, requests: map[string]int{"load s/": 0},
+		},
+		"only the refusals that the last pack can have": {
+			documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 40), packAt(-999 * Day)}, requests: map[string]int{"load s/": 33},
+		},
+	} {
+		s := newWatched(t, c.documents...)
+		cleanAsARun(t, s)
+
+		for prefix, want := range c.requests {
+			if got := s.count(prefix); got != want {
+				t.Errorf("%s: %d times %q, want %d: %q", name, got, prefix, want, s.requests)
+			}
+		}
+	}
+}
+
+func TestWhatARunLeaves(t *testing.T) {
+	oldPage := map[string]string{storage.PageName("k", 100): recordAt(-1000 * Day)}
+	paged := keyWith(overdue+`,"log":{"first":100,"next":101}`, 1)
+	oldMark := markAt(0, "a", state.Mark{Rev: 1, At: Clock(0).Now})
+
+	for name, c := range map[string]struct {
+		documents parts
+		fails     string
+		folder    string
+		left      int
+	}{
+		"an expired page":                 {documents: parts{paged, oldPage}, folder: "h/"},
+		"a page that the key still names": {documents: parts{paged, oldPage}, fails: "swap k/", folder: "h/", left: 1},
+		"more than a step of refusals":    {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, folder: "s/", left: 6},
+		"a listing that breaks off":       {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", folder: "s/", left: 2},
+		"a pack after an expired refusal": {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, folder: "s/", left: 1},
+		"no pack in a pack":               {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, folder: "s/", left: 32},
+		"a young mark that was forgotten": {
+			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, folder: "r/",
+		},
+	} {
+		s := newWatched(t, c.documents...)
+		if c.fails != "" {
+			s.fail(c.fails, errDown)
+		}
+		cleanAsARun(t, s)
+
+		if left := Listed(t, s.Store, c.folder); len(left) != c.left {
+			t.Errorf("%s: want %d, left: %v", name, c.left, left)
+		}
+	}
+}
+
+func TestASweepWithoutAPageCountsNone(t *testing.T) {
+	s := newWatched(t, keyWith(overdue, 1))
+	cleanAsARun(t, s)
+	if d := document(t, s); d.Log.Next != 0 || d.Swept == 1 {
+		t.Errorf("the next page is %d, and the last sweep was at %d", d.Log.Next, d.Swept)
+	}
+}
+
+func TestWhatPruneCounts(t *testing.T) {
+	longAgo := Clock(-1000 * Day).Now
+	rec := backends.Record{Key: "k", Outcome: backends.Failed, StartedAt: longAgo, EndedAt: longAgo}
+	rec.Output = storage.OutputName(rec)
+	withOutput := map[string]string{storage.KeyName("k"): `{"lockrun":1,"key":"k","rev":1}` + "\n" + state.EncodeRecord(rec), rec.Output: "text"}
+
+	for name, c := range map[string]struct {
+		documents parts
+		want      backends.Pruned
+	}{
+		"an expired mark":                 {documents: parts{keyWith(archived, 1), markAt(0, "a", state.Mark{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"the output of the last record":   {documents: parts{withOutput}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"the refusals of no key":          {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},
+		"a forgotten and a foreign key":   {documents: parts{keyWith(forgotten, 0), {"k/other": "text"}}, want: backends.Pruned{Skipped: 1}},
+		"all that belongs to an idle key": {documents: parts{keyWith(inOrder, 0), {storage.StopName("k", 2): "stop"}}, want: backends.Pruned{Keys: 1, Idle: 1, Documents: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if got := prunedAsPlanned(t, newWatched(t, c.documents...), backends.PruneOptions{Idle: 2000 * Day}); got != c.want {
+				t.Errorf("got %+v, want %+v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
+	s := newWatched(t, keyWith(inOrder, 1))
+	Pruned(t, host(s), backends.PruneOptions{})
+	if s.count("list k/") != 1 {
+		t.Errorf("%q", s.requests)
+	}
+}
+
+// Each run here has read the key before the first refusal made it known.
+func TestFewRefusalsCleanUpAndNoneOfANewKey(t *testing.T) {
+	const n = 400 // one in 32 cleans up
+	for rev, most := range map[int64]int{0: 0, 2: n / 4} {
+		s := newWatched(t, keyWith(inOrder, 1))
+		c, d := cleaner(s, nil), &state.Document{Key: "k", Rev: rev}
+		for range n {
+			Must(t, c.RecordRefusal(t.Context(), d, "a", backends.Record{Key: "k", EndedAt: Clock(0).Now}))
+		}
+
+		if got := s.count("list"); got > most {
+			t.Errorf("at revision %d, %d of %d have cleaned up", rev, got, n)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package cleanup_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/lease/internal/cleanup"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// rulesWith returns the store's document of pause rules, which also has the last token of the keys that were removed.
+func rulesWith(members string) map[string]string {
+	return map[string]string{storage.PauseRulesName: `{"lockrun":1,` + members + `}`}
+}
+
+func TestWhichIdleKeysPruneRemoves(t *testing.T) {
+	for name, c := range map[string]struct {
+		rules map[string]string
+		only  func(string) bool
+		fails bool
+		left  int
+	}{
+		"one that is asked for":          {only: func(key string) bool { return key == "k" }},
+		"no other":                       {only: func(key string) bool { return key != "k" }, left: 1},
+		"none that a rule pauses":        {rules: rulesWith(`"rules":[{"scope":"all"}]`), left: 1},
+		"none whose token would be lost": {fails: true, left: 1},
+	} {
+		s := newWatched(t, keyWith(inOrder, 0), c.rules)
+		if c.fails {
+			s.fail("swap "+storage.PauseRulesName, errDown)
+		}
+
+		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour, Only: c.only})
+		if left := Listed(t, s, "k/"); errors.Is(err, errDown) != c.fails || len(left) != c.left {
+			t.Errorf("%s: %v, left: %v", name, err, left)
+		}
+	}
+}
+
+func TestForgettingAPausedKeyKeepsTheRulesAndTheHighestToken(t *testing.T) {
+	for token, want := range map[int64]int64{4: 5, 6: 6} {
+		s := newWatched(t, keyWith(fmt.Sprintf(`"token":%d,"pause":{}`, token), 0), rulesWith(`"token":5,"rules":[{"scope":"all"}]`))
+		Must(t, host(s).Forget(t.Context(), "k", nil))
+
+		rules, err := state.DecodePauseRules([]byte(Stored(t, s, storage.PauseRulesName)))
+		if err != nil || rules.Token != want || len(rules.Rules) != 1 {
+			t.Errorf("after token %d: %+v, %v", token, rules, err)
+		}
+	}
+}
+
+func TestARefusalMakesItsKeyKnown(t *testing.T) {
+	rec := backends.Record{Key: "k", Outcome: backends.Skipped, EndedAt: Clock(0).Now}
+	stale := &state.Document{Key: "k"}
+
+	s := newWatched(t)
+	client := storage.New(s, backends.Options{Keep: backends.Keep{Age: 1000 * Day}})
+	Must(t, cleanup.New(client, nil, nil).RecordRefusal(t.Context(), stale, "a", rec))
+	if d := document(t, s); d.Did != "refused" || d.Age != 1000*Day {
+		t.Errorf("%+v", d)
+	}
+
+	s = newWatched(t, keyWith(inOrder, 0))
+	Must(t, cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec))
+	if s.count("swap k/") > 0 || s.count("swap s/") != 1 {
+		t.Errorf("a key that has become known meanwhile: %q", s.requests)
+	}
+
+	s = newWatched(t)
+	s.fail("swap k/", errDown)
+	if err := cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec); !errors.Is(err, errDown) {
+		t.Errorf("a key that cannot be written: %v", err)
+	}
+}

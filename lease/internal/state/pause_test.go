@@ -1,0 +1,291 @@
+package state
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+var (
+	everyKey  = backends.PrefixScope("")
+	thisKey   = backends.PrefixScope("k")
+	otherKeys = backends.PrefixScope("other")
+)
+
+// pauseStep is something that happens to the pauses of a key.
+type pauseStep func(d *Document, at Moment)
+
+func named(by string, lasts time.Duration) pauseStep {
+	return func(d *Document, at Moment) { d.SetPause(backends.Pause{By: by, For: lasts, Scope: otherKeys}, at) }
+}
+
+func inBulk(by string, lasts time.Duration, scope backends.PauseScope) pauseStep {
+	return func(d *Document, at Moment) {
+		d.SetPause(backends.Pause{By: by, For: lasts, Bulk: true, Scope: scope}, at)
+	}
+}
+
+func ruled(by string, lasts time.Duration, scope backends.PauseScope) pauseStep {
+	return func(d *Document, at Moment) { d.Rules.Set(scope, backends.Pause{By: by, For: lasts}, at) }
+}
+
+func unruled(scope backends.PauseScope) pauseStep {
+	return func(d *Document, at Moment) { _ = d.Rules.End(scope, at) }
+}
+
+func adopted(by string, since time.Duration) pauseStep {
+	return func(d *Document, at Moment) {
+		d.AdoptPause(Pause{By: by, At: clock(since).Now.Add(time.Duration(copied))}, at)
+	}
+}
+
+func resumedIn(scope backends.PauseScope) pauseStep {
+	return func(d *Document, at Moment) { d.ResumeScope(scope, at) }
+}
+
+func atOnce(steps ...pauseStep) pauseStep {
+	return func(d *Document, at Moment) {
+		for _, step := range steps {
+			step(d, at)
+		}
+	}
+}
+
+func resumed(d *Document, at Moment)     { _ = d.Resume(at) }
+func resumedBulk(d *Document, at Moment) { _ = d.ResumeBulk(at) }
+func copiedRules(d *Document, at Moment) { d.CopyRules(at) }
+func rulesLost(d *Document, _ Moment)    { d.Rules = PauseRules{} }
+func ignored(d *Document, _ Moment)      { d.IgnorePauses() }
+func aMinutePasses(*Document, Moment)    {}
+func expired(d *Document, at Moment)     { d.expirePauses(at.Now) }
+
+// oldWrote drops the fields that 388f6f7 does not know.
+func oldWrote(d *Document, _ Moment) {
+	d.Pause.Bulk, d.Pause.Scope = false, ""
+	for i := range d.Pauses {
+		d.Pauses[i].Bulk, d.Pauses[i].Scope = false, ""
+	}
+}
+
+func oldResumed(d *Document, at Moment) {
+	d.Pause.Until = at.Now
+	d.Pause, d.Pauses = nil, append(d.Pauses, *d.Pause)
+}
+
+func oldPaused(d *Document, at Moment) {
+	oldResumed(d, at)
+	d.Pause = &Pause{By: "old", At: at.Now, Until: at.Now.Add(time.Hour)}
+}
+
+// afterSteps takes a step each minute, and returns the moment of the last.
+func afterSteps(steps ...pauseStep) (d *Document, at Moment) {
+	d = blank()
+	for i, step := range steps {
+		at = clock(time.Duration(i) * time.Minute)
+		step(d, at)
+	}
+	return d, at
+}
+
+func pausedBy(p *Pause) string {
+	if p == nil {
+		return ""
+	}
+	return p.By
+}
+
+func TestWhichPauseCounts(t *testing.T) {
+	type steps = []pauseStep
+	const hour = time.Hour
+	ann, rule, bulk := named("ann", 0), ruled("rule", 0, everyKey), inBulk("bulk", 0, everyKey)
+
+	for name, c := range map[string]struct {
+		steps   steps
+		by, old string // whose pause this release obeys, and an earlier one
+		own     int
+		past    string
+	}{
+		"by name":                        {steps: steps{ann}, by: "ann", old: "ann", own: 1},
+		"replaced by a shorter one":      {steps: steps{ann, named("bob", hour)}, by: "bob", old: "bob", own: 1, past: "ann"},
+		"resumed":                        {steps: steps{ann, resumed}, past: "ann"},
+		"run out":                        {steps: steps{named("ann", time.Second), resumedBulk}, past: "ann"},
+		"run out, and still stored":      {steps: steps{named("ann", time.Second), aMinutePasses}, old: "ann", own: 1, past: "ann"},
+		"a copy that is lifted at once":  {steps: steps{atOnce(rule, copiedRules, oldResumed)}, past: "rule"},
+		"recent history stays":           {steps: steps{ann, atOnce(resumed, expired)}, past: "ann"},
+		"a name wins a tie":              {steps: steps{bulk, ann}, by: "ann", old: "ann", own: 2},
+		"the longer one, set first":      {steps: steps{inBulk("bulk", 2*hour, ""), named("ann", hour)}, by: "bulk", old: "bulk", own: 2},
+		"the longer one, set last":       {steps: steps{named("ann", hour), inBulk("bulk", hour, "")}, by: "bulk", old: "bulk", own: 2},
+		"an endless one":                 {steps: steps{named("ann", hour), bulk}, by: "bulk", old: "bulk", own: 2},
+		"an endless one, set first":      {steps: steps{ann, inBulk("bulk", hour, "")}, by: "ann", old: "ann", own: 2},
+		"resume spares many":             {steps: steps{ann, bulk, resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
+		"resume spares a scope":          {steps: steps{bulk, resumed}, by: "bulk", old: "bulk", own: 1},
+		"resume of an older bulk":        {steps: steps{inBulk("bulk", 0, ""), resumed}, past: "bulk"},
+		"resume ends one at a time":      {steps: steps{ann, inBulk("bulk", 0, ""), resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
+		"resuming many spares a name":    {steps: steps{ann, bulk, resumedBulk}, by: "ann", old: "ann", own: 1, past: "bulk"},
+		"also after an older write":      {steps: steps{ann, bulk, oldWrote, resumedIn(thisKey)}, by: "ann", old: "ann", own: 1, past: "bulk"},
+		"scopes have their own ends":     {steps: steps{bulk, inBulk("k", 0, thisKey), resumedIn(thisKey)}, by: "bulk", old: "bulk", own: 1, past: "k"},
+		"an older resume ends all":       {steps: steps{ann, bulk, oldResumed}, past: "ann"},
+		"a rule":                         {steps: steps{rule}, by: "rule"},
+		"a rule for others":              {steps: steps{ruled("rule", 0, otherKeys), copiedRules}},
+		"a rule that has run out":        {steps: steps{ruled("rule", time.Second, everyKey), copiedRules}, past: "rule"},
+		"a copied rule":                  {steps: steps{rule, copiedRules}, by: "rule", old: "rule"},
+		"a copy that is shorter":         {steps: steps{ann, ruled("rule", hour, everyKey), copiedRules}, by: "ann", old: "ann", own: 1},
+		"a copy that is longer":          {steps: steps{named("ann", hour), rule, copiedRules}, by: "rule", old: "rule", own: 1},
+		"a copy whose rule has ended":    {steps: steps{rule, copiedRules, unruled(everyKey)}, old: "rule", past: "rule"},
+		"a copy whose rule was lost":     {steps: steps{rule, copiedRules, rulesLost}, by: "rule", old: "rule"},
+		"such a copy, run out":           {steps: steps{ruled("rule", 90*time.Second, everyKey), copiedRules, rulesLost, copiedRules}},
+		"such a copy, resumed":           {steps: steps{rule, copiedRules, rulesLost, resumedIn(everyKey)}},
+		"rules have their own ends":      {steps: steps{rule, ruled("k", 0, thisKey), unruled(thisKey)}, by: "rule", past: "k"},
+		"a rule replaces its like":       {steps: steps{rule, ruled("next", hour, everyKey)}, by: "next", past: "rule"},
+		"a lifted copy":                  {steps: steps{rule, copiedRules, oldResumed}, past: "rule"},
+		"a lifted copy of two rules":     {steps: steps{rule, ruled("k", hour, thisKey), copiedRules, oldResumed}, past: "rule"},
+		"a lifted copy never expires":    {steps: steps{rule, copiedRules, oldResumed, expired}, past: "rule"},
+		"a pause after a lifted copy":    {steps: steps{rule, copiedRules, oldResumed, named("ann", hour)}, by: "ann", old: "ann", own: 1, past: "rule"},
+		"a rule after a lifted copy":     {steps: steps{rule, copiedRules, oldResumed, ruled("k", 0, thisKey)}, by: "k", past: "rule"},
+		"a replaced copy":                {steps: steps{rule, copiedRules, oldPaused}, by: "rule", old: "old", own: 1, past: "rule"},
+		"a replaced copy, later":         {steps: steps{rule, copiedRules, oldPaused, oldResumed}, by: "rule", past: "rule old"},
+		"a resume lifts no rule":         {steps: steps{rule, ann, resumed}, by: "rule", old: "rule", past: "ann"},
+		"history expires":                {steps: steps{ann, resumed, named("bob", 0), bulk, expired}, by: "bob", old: "bob", own: 2},
+		"a key to be forgotten":          {steps: steps{rule, ann, ignored}},
+		"adopted":                        {steps: steps{adopted("first", 0)}, by: "first", old: "first", own: 1},
+		"not adopted after a pause":      {steps: steps{ann, adopted("first", -hour)}, by: "ann", old: "ann", own: 1},
+		"not adopted after a resume":     {steps: steps{ann, resumed, adopted("first", 0)}, past: "ann"},
+		"the past is in order of ending": {steps: steps{rule, ann, unruled(everyKey), resumed}, past: "rule ann"},
+	} {
+		d, at := afterSteps(c.steps...)
+		want(t, name, pausedBy(d.pause(at)), c.by)
+		want(t, name+", for an earlier release", pausedBy(d.Pause), c.old)
+
+		own, _ := d.ownPauses()
+		want(t, name+", own pauses", len(own), c.own)
+
+		var past []string
+		for _, p := range d.pastPauses(at) {
+			past = append(past, p.By)
+		}
+		want(t, name+", past pauses", strings.Join(past, " "), c.past)
+	}
+}
+
+func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
+	rule := ruled("rule", 0, everyKey)
+	for name, c := range map[string]struct {
+		steps []pauseStep
+		ended [3]bool // by Resume, ResumeBulk and ResumeScope
+	}{
+		"none":                     {},
+		"by name":                  {steps: []pauseStep{named("ann", 0)}, ended: [3]bool{true, false, false}},
+		"run out":                  {steps: []pauseStep{named("ann", time.Second), aMinutePasses}},
+		"in the scope":             {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [3]bool{false, true, true}},
+		"by an earlier release":    {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [3]bool{true, true, true}},
+		"the copy of an ended one": {steps: []pauseStep{rule, copiedRules, unruled(everyKey)}, ended: [3]bool{false, false, true}},
+		"the copy of another rule": {steps: []pauseStep{ruled("k", 0, thisKey), copiedRules}},
+		"a copy that has run out":  {steps: []pauseStep{ruled("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
+	} {
+		first, at := afterSteps(c.steps...)
+		second, _ := afterSteps(c.steps...)
+		third, _ := afterSteps(c.steps...)
+		want(t, name, [3]bool{first.Resume(at) == nil, second.ResumeBulk(at) == nil, third.ResumeScope(everyKey, at)}, c.ended)
+	}
+}
+
+func TestWhatAPausedRunIsTold(t *testing.T) {
+	for lasts, left := range map[time.Duration]time.Duration{0: 0, time.Hour: 59 * time.Minute} {
+		d, at := afterSteps(inBulk("bulk", lasts, everyKey), aMinutePasses)
+		no := d.PauseRefusal(at)
+		want(t, "since", no.Since, clock(0).Now)
+		want(t, "left", no.Left, left)
+		want(t, "state", d.States(at)[0].State, backends.Paused)
+		want(t, "state of another key", blank().States(at)[0].State, backends.Free)
+	}
+}
+
+func TestWhatAnEarlierReleaseFindsInAPause(t *testing.T) {
+	for bulk, first := range map[bool]pauseStep{true: aMinutePasses, false: named("ann", time.Hour)} {
+		d, _ := afterSteps(first, ruled("rule", 0, everyKey), copiedRules)
+		want(t, "resume --all ends it", d.Pause.Bulk, bulk)
+		want(t, "scope", d.Pause.Scope, "")
+	}
+
+	d, _ := afterSteps(inBulk("bulk", 0, everyKey), oldWrote, copiedRules)
+	want(t, "a dropped field is back", d.Pause.Bulk, true)
+
+	d, _ = afterSteps(named("ann", 0))
+	want(t, "scope of a pause by name", d.Pause.Scope, "")
+}
+
+func TestWhenTheRulesAreReadAgain(t *testing.T) {
+	rule := ruled("rule", 0, everyKey)
+	for name, c := range map[string]struct {
+		steps []pauseStep
+		again bool
+	}{
+		"no rule":                {steps: []pauseStep{named("ann", 0)}},
+		"a rule may have ended":  {steps: []pauseStep{rule}, again: true},
+		"the key has seen newer": {steps: []pauseStep{rule, unruled(everyKey), copiedRules, rulesLost}, again: true},
+	} {
+		d, at := afterSteps(c.steps...)
+		want(t, name, d.NeedsCurrentRules(at), c.again)
+	}
+}
+
+func TestTheDocumentsSayWhatHappenedToPauses(t *testing.T) {
+	for did, step := range map[string]pauseStep{"paused by ann": named("ann", 0), "resumed": resumed, "the pauses of many keys changed": copiedRules} {
+		d, _ := afterSteps(step)
+		want(t, "did", d.Did, did)
+	}
+}
+
+func TestOnlyAPauseByNameIsAUse(t *testing.T) {
+	written := func(d *Document, at Moment) { d.Encode(at) }
+	for name, c := range map[string]struct {
+		steps []pauseStep
+		used  time.Duration
+	}{
+		"a copy":                  {steps: []pauseStep{written, copiedRules, written}},
+		"a resume of many":        {steps: []pauseStep{written, resumedIn(everyKey), written}},
+		"a pause of many":         {steps: []pauseStep{written, inBulk("bulk", time.Hour, everyKey)}},
+		"a pause that ends early": {steps: []pauseStep{named("ann", time.Hour), copiedRules, resumed}, used: 2 * time.Minute},
+		"a lifted copy":           {steps: []pauseStep{written, named("ann", time.Hour), ruled("rule", 0, everyKey), copiedRules, oldResumed}},
+	} {
+		d, _ := afterSteps(c.steps...)
+		want(t, name, d.LastUse().UTC(), clock(c.used).Now)
+	}
+}
+
+func TestTheRulesOfAStore(t *testing.T) {
+	var s PauseRules
+	s.Set(everyKey, backends.Pause{By: "ann", For: time.Minute}, clock(0))
+	s.Set(thisKey, backends.Pause{By: "bob"}, clock(0))
+	want(t, "did", s.Did, "paused by bob")
+	want(t, "rules of one instant have an order", s.Rules[1].At.After(s.Rules[0].At), true)
+
+	at := clock(time.Hour)
+	want(t, "in force", len(s.InForce(at)), 1)
+	want(t, "the end of one that has run out", s.End(everyKey, at), backends.ErrNotHeld)
+	want(t, "the end of one that was never set", s.End(otherKeys, at), backends.ErrNotHeld)
+	must(t, s.End(thisKey, at))
+	want(t, "did", s.Did, "resumed")
+}
+
+func TestWhichRulesCanBeRead(t *testing.T) {
+	for text, refusal := range map[string]error{
+		``:                        nil,
+		`{"lockrun":1}`:           nil,
+		`{}`:                      errForeignRules,
+		`{"lockrun":1,"rules":1}`: errForeignRules,
+		`{"lockrun":2}`:           errNewerRules,
+
+		fmt.Sprintf(`{"lockrun":1,"token":%d}`, int64(1)<<53): errForeignRules,
+	} {
+		_, err := DecodePauseRules([]byte(text))
+		want(t, text, err, refusal)
+	}
+
+	s, err := DecodePauseRules([]byte(`{"lockrun":1,"new":1,"rules":[{"new":2}],"ended":[{"new":3}]}`))
+	must(t, err)
+	want(t, "unknown fields", strings.Count(string(MarshalPreserving(&s)), `"new"`), 3)
+}

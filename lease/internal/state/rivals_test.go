@@ -1,0 +1,187 @@
+package state
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// live returns a slot whose lease lasts for the first minute.
+func live(l Slot) Slot {
+	l.Expires = clock(time.Minute).Now
+	return l
+}
+
+func withSlots(slots ...Slot) *Document {
+	d := blank()
+	for n, l := range slots {
+		l.N, l.Token = n, int64(n+1)
+		d.Slots = append(d.Slots, l)
+	}
+	return d
+}
+
+func replacerAt(ticket string, until time.Duration) *Place {
+	return &Place{Ticket: ticket, Holder: "ann", Slots: 1, Replace: true, Until: clock(until).Now}
+}
+
+func TestWhatOccupiesASlot(t *testing.T) {
+	hold, allDied := clock(time.Hour).Now, func(string) bool { return true }
+	for name, c := range map[string]struct {
+		slot     Slot
+		died     func(string) bool
+		occupied bool
+	}{
+		"a holder without a proof":  {slot: live(Slot{}), died: allDied, occupied: true},
+		"a proof without a witness": {slot: live(Slot{Proof: "p"}), occupied: true},
+		"a dead holder":             {slot: live(Slot{Proof: "p"}), died: allDied},
+		"a hold":                    {slot: Slot{Hold: hold}, occupied: true},
+		"a hold that never began":   {slot: Slot{Hold: hold, Provisional: true}},
+	} {
+		at := clock(0)
+		at.Died = c.died
+		want(t, name, c.slot.occupied(at), c.occupied)
+	}
+
+	want(t, "a request without slots for a free key", blank().refusal(backends.Request{}, clock(0)), nil)
+}
+
+func TestAFullKeyTellsOfAllItsHolders(t *testing.T) {
+	other, held := live(Slot{}), Slot{RunID: "a", Released: true, Hold: clock(time.Hour).Now}
+	for name, c := range map[string]struct {
+		slots              []Slot
+		transient, sameRun bool
+	}{
+		"plain holders":                 {slots: []Slot{other, other}},
+		"a provisional one among them":  {slots: []Slot{other, live(Slot{Provisional: true}), other}, transient: true},
+		"the hold of the same run":      {slots: []Slot{held, other}, sameRun: true},
+		"such a lease that has run out": {slots: []Slot{other, {RunID: "a", Provisional: true}}},
+	} {
+		no := heldError(t, withSlots(c.slots...).refusal(request("a"), clock(0)))
+		want(t, name, [2]bool{no.Transient, no.SameRun}, [2]bool{c.transient, c.sameRun})
+	}
+}
+
+func TestAWaitingReplacerGoesFirst(t *testing.T) {
+	d, at, replacer := blank(), clock(0), request("")
+	replacer.Replace = true
+	d.Announce(replacerAt("2-b", time.Minute), 0)
+
+	want(t, "a plain run waits for", heldError(t, d.RefusalInQueue(request(""), nil, at)).Holder, "ann")
+	want(t, "a plain run after its place has run out", d.RefusalInQueue(request(""), nil, clock(time.Minute)), nil)
+	want(t, "a newer replacer", d.RefusalInQueue(replacer, nil, at), nil)
+	want(t, "an older replacer", heldError(t, d.RefusalInQueue(replacer, replacerAt("1-a", time.Minute), at)).Reason, backends.Replaced)
+
+	ahead := []Place{{Ticket: "1-a", Slots: 1, Until: clock(time.Minute).Now}}
+	want(t, "a waiter in a replacer's way", d.ObstacleTo(replacer, ahead, at.Now, at), Obstacle{})
+
+	want(t, "another one withdraws", d.WithdrawReplacer("1-a"), false)
+	want(t, "it withdraws", d.WithdrawReplacer("2-b"), true)
+	want(t, "did", d.Did, "no longer awaited by ann")
+	want(t, "it withdraws again", d.WithdrawReplacer("2-b"), false)
+
+	d.Announce(replacerAt("3-c", time.Minute), 0)
+	d.ServeReplacer("4-d")
+	want(t, "after one was served", d.Queue, QueueNote{Until: clock(time.Minute).Now, Replacer: "4-d"})
+}
+
+func TestOnlyTheNewestReplacerIsAnnounced(t *testing.T) {
+	for name, c := range map[string]struct {
+		place       *Place
+		unannounced bool
+		newest      string
+	}{
+		"an older one":         {place: replacerAt("1-a", time.Minute), newest: "2-b"},
+		"the same":             {place: replacerAt("2-b", time.Minute), newest: "2-b"},
+		"the same, for longer": {place: replacerAt("2-b", 2*time.Minute), unannounced: true, newest: "2-b"},
+		"a newer one":          {place: replacerAt("3-c", time.Minute), unannounced: true, newest: "3-c"},
+	} {
+		d := blank()
+		d.Announce(replacerAt("2-b", time.Minute), time.Hour)
+		want(t, name, d.Unannounced(c.place), c.unannounced)
+
+		d.Announce(c.place, 0)
+		want(t, name, d.Queue.Replacer, c.newest)
+	}
+}
+
+func TestAReplacerIsRankedByItsStart(t *testing.T) {
+	d, r, at := blank(), request(""), clock(time.Hour)
+	d.ServeReplacer(ticket(at.Now.UnixMicro()+5, "other"))
+	want(t, "a new one is the newest", d.ReplacerTicket(r, at) > d.Queue.Replacer, true)
+
+	r.Waited = time.Hour
+	want(t, "one that has waited elsewhere", d.ReplacerTicket(r, at), ticket(clock(0).Now.UnixMicro(), r.Owner))
+}
+
+func TestWhomAReplacerAsksToStop(t *testing.T) {
+	rev := clock(0).Now
+	willing, deaf := live(Slot{Terms: Terms{Limit: 2, Stoppable: true}}), live(Slot{Terms: Terms{Limit: 2}})
+	for name, c := range map[string]struct {
+		slots   []Slot
+		limit   int
+		paused  bool
+		tokens  string
+		refusal string
+	}{
+		"nobody if a slot is free":      {slots: []Slot{willing}, limit: 2, tokens: "[]"},
+		"nobody on a paused key":        {slots: []Slot{willing}, limit: 1, paused: true, tokens: "[]"},
+		"a willing one before an older": {slots: []Slot{deaf, willing}, limit: 2, tokens: "[2]"},
+		"all, to be alone":              {slots: []Slot{deaf, willing}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
+		"one whose terms were dropped":  {slots: []Slot{live(Slot{})}, limit: 1, tokens: "[1]", refusal: "may obey"},
+		"one that wrote no terms":       {slots: []Slot{live(Slot{Renewed: rev})}, limit: 1, tokens: "[1]", refusal: "ignores"},
+		"a detached lease":              {slots: []Slot{live(Slot{Attachable: true})}, limit: 1, tokens: "[1]", refusal: "ignores"},
+	} {
+		d, r := withSlots(c.slots...), request("")
+		d.Rev, r.Replace, r.Slots = rev.UnixMicro(), true, c.limit
+		if c.paused {
+			d.SetPause(backends.Pause{}, clock(0))
+		}
+
+		var tokens []int64
+		for _, l := range d.ToReplace(r, clock(0)) {
+			tokens = append(tokens, l.Token)
+		}
+		want(t, name, fmt.Sprint(tokens), c.tokens)
+
+		no := d.unstoppable(r, clock(0))
+		want(t, name, no != nil && no.Unstoppable, c.refusal != "")
+		want(t, name, no != nil && no.MayObey, c.refusal == "may obey")
+	}
+}
+
+func TestWhatShowsThatAStoreHasLostALease(t *testing.T) {
+	const born = 7
+	before, then, later := clock(0).Now, clock(time.Minute).Now, clock(time.Hour).Now
+	l := Slot{Token: 5, Renewed: then, Expires: then}
+	recorded := Log{Recent: []string{EncodeRecord(backends.Record{Token: 5})}}
+
+	for name, c := range map[string]struct {
+		d           Document
+		known, lost bool
+	}{
+		"it is unchanged":           {d: Document{Token: 5, Slots: []Slot{l}}, known: true},
+		"it was renewed for less":   {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: later, Expires: before}}}, known: true},
+		"the clock was set back":    {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: later}}}, known: true},
+		"its slot has a record":     {d: Document{Token: 5, Slots: []Slot{{Token: 5, Recorded: true}}}, known: true},
+		"it has only a record":      {d: Document{Token: 5, Born: born + 1, Log: recorded}, known: true},
+		"it was given back":         {d: Document{Token: 5, Born: born}},
+		"the birth was dropped":     {d: Document{Token: 5}},
+		"a renewal was undone":      {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: before}}}, lost: true},
+		"the token has fallen":      {d: Document{Token: 4, Born: born}, lost: true},
+		"the document is a new one": {d: Document{Token: 6, Born: born + 1}, lost: true},
+	} {
+		want(t, name, [2]bool{l.KnownTo(&c.d), l.LostIn(&c.d, born)}, [2]bool{c.known, c.lost})
+	}
+}
+
+func TestARefusalByARememberedLease(t *testing.T) {
+	for ids, same := range map[[2]string]bool{{"a", "a"}: true, {"a", "b"}: false, {"", ""}: false} {
+		l := live(Slot{RunID: ids[0], For: time.Second})
+		no := l.RememberedError(request(ids[1]), time.Minute, clock(0))
+		want(t, fmt.Sprint(ids), no.SameRun, same)
+		want(t, "left", no.Left, time.Minute)
+	}
+}

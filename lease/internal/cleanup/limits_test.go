@@ -207,6 +207,7 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 func TestWhatARunLeaves(t *testing.T) {
 	oldPage := map[string]string{storage.PageName("k", 100): recordAt(-1000 * Day)}
 	paged := keyWith(overdue+`,"log":{"first":100,"next":101}`, 1)
+	tick := markAt(0, "2026-01-01T00:00:00Z", state.Mark{Rev: 2, At: Clock(0).Now, Schedule: "@daily"})
 	oldMark := markAt(0, "a", state.Mark{Rev: 1, At: Clock(0).Now})
 
 	for name, c := range map[string]struct {
@@ -215,12 +216,13 @@ func TestWhatARunLeaves(t *testing.T) {
 		folder    string
 		left      int
 	}{
-		"an expired page":                 {documents: parts{paged, oldPage}, folder: "h/"},
-		"a page that the key still names": {documents: parts{paged, oldPage}, fails: "swap k/", folder: "h/", left: 1},
-		"more than a step of refusals":    {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, folder: "s/", left: 6},
-		"a listing that breaks off":       {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", folder: "s/", left: 2},
-		"a pack after an expired refusal": {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, folder: "s/", left: 1},
-		"no pack in a pack":               {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, folder: "s/", left: 32},
+		"an expired page":                               {documents: parts{paged, oldPage}, folder: "h/"},
+		"a page that the key still names":               {documents: parts{paged, oldPage}, fails: "swap k/", folder: "h/", left: 1},
+		"more than a step of refusals":                  {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, folder: "s/", left: 6},
+		"a listing that breaks off":                     {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", folder: "s/", left: 2},
+		"a pack after an expired refusal":               {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, folder: "s/", left: 1},
+		"no pack in a pack":                             {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, folder: "s/", left: 32},
+		"a tick of a key that has no schedule any more": {documents: parts{keyWith(overdue+`,"forgot":{"rev":1}`, 1), tick}, folder: "r/", left: 1},
 		"a young mark that was forgotten": {
 			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, folder: "r/",
 		},

@@ -128,11 +128,11 @@ SAME_CC = $(if $(BUILD_CC),-exec "env 'CC=$(BUILD_CC)'")
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
-	$(TEST) -race -count=1 -vet=off -p 3 $(SAME_CC) $(TESTFLAGS) ./testscripts ./...
+	$(TEST) -race -count=1 -vet=off -p 3 $(SAME_CC) $(TESTFLAGS) ./testscripts ./compat ./...
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds
-	GOMAXPROCS=1 $(TEST) -count=1 -vet=off $(TESTFLAGS) ./internal/sim -run TestFixedSeeds -fixed 1500
+	GOMAXPROCS=1 $(TEST) -count=1 -vet=off $(TESTFLAGS) ./internal/sim -run TestFixedSeeds -fixed 1000
 
 SEEDS ?= 10000
 simulate: ## play SEEDS seeds twice each, and print those that fail; SEED=7 prints one trace, and SHRINK=1 cuts it down

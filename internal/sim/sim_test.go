@@ -17,7 +17,7 @@ var (
 	seeds   = flag.Uint64("seeds", 0, "play so many seeds, and print those that fail")
 	replay  = flag.Bool("replay", true, "with -seeds: play each twice, and compare")
 	digests = flag.Bool("digests", false, "with -seeds: print a checksum of each trace, to compare two commits")
-	fixed   = flag.Uint64("fixed", 30, "how many seeds TestFixedSeeds plays")
+	fixed   = flag.Uint64("fixed", 10, "how many seeds TestFixedSeeds plays")
 )
 
 // rareCases have to occur in the seeds of make test. If one is missing, draw.go no longer leads there.

@@ -158,7 +158,7 @@ func (w *world) judgeSize() {
 		}
 
 		if keys := len(w.keys()); documents > keys || size > 400*keys {
-			w.violate(Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
+			w.violateUnless([]limit{w.strandedIn(s)}, Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
 		}
 	}
 }

@@ -18,6 +18,9 @@ func (p *process) reached(s *server) bool {
 
 // consulted reports whether the run must have had this server's consent.
 func (r *run) consulted(s *server) bool {
+	if r.Script && s.Role == storeset.Fallback { // acquire has none
+		return false
+	}
 	return r.reached(s) || s.Role == 0 && !r.outage && slices.Contains(r.w.serversOf(r.host), s)
 }
 
@@ -145,4 +148,12 @@ func (w *world) maybePausedOn(host string, pause *command, key string) span {
 
 func (w *world) mayBePausedFor(r *run, during span) bool {
 	return slices.ContainsFunc(w.commands, func(c *command) bool { return w.maybePausedOn(r.host, c, r.Key).meets(during) })
+}
+
+// strandedIn applies if a pause of many keys may have taken an old host's key in the fallback for a local job's.
+func (w *world) strandedIn(s *server) limit {
+	unrecorded := slices.ContainsFunc(w.runs, func(r *run) bool { return r.Old && r.troubled() })
+	paused := slices.ContainsFunc(w.commands, func(c *command) bool { return c.Verb == Pause && c.All })
+
+	return limitIf(s.Role == storeset.Fallback && unrecorded && paused, oldHost)
 }

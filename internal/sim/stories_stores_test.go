@@ -60,6 +60,12 @@ func TestStoriesOfSeveralStores(t *testing.T) {
 				Run{At: 3 * s},
 			}}},
 
+		{"a pause of all keys finds the first run of an old host in the fallback", "succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Run{Old: true, Job: 2 * s},
+				Command{At: 1 * s, Verb: Pause, All: true},
+			}}},
+
 		{"a pause in the record store holds too", "skipped",
 			Plan{Stores: withRecord, Steps: []Step{
 				Command{Verb: Pause},

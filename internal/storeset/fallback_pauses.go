@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -28,13 +29,26 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 		if err != nil {
 			return err
 		}
-		if e.Known && !usesFallback(e, f.main.Name()) {
+		if e.Known && !usesFallback(e, f.main.Name()) && !f.heldInMainToo(ctx, e) {
 			_, err = f.keys.claimAlias(ctx, key)
 			return err
 		}
 	}
 
 	return nil
+}
+
+// heldInMainToo recognises the first run of an earlier release, which claims nothing and has left no record yet.
+func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
+	main, err := f.main.Open()
+	if err != nil || len(e.Running()) == 0 {
+		return false
+	}
+
+	states, _ := main.Status(ctx, e.Key) // without an answer, the job may be a local one
+	return slices.ContainsFunc(states, func(s backends.State) bool {
+		return slices.ContainsFunc(e.Running(), func(here backends.State) bool { return SameRun(s, here) })
+	})
 }
 
 func (f *fallback) Resume(ctx context.Context, key string) error {

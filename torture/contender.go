@@ -128,8 +128,9 @@ func (g *game) args(r *run) []string {
 	if r.key == severalStores {
 		args = append(args, "-b", fmt.Sprintf("sqlite://%s/host-%d.db", g.dir, r.host), "-b", g.arena.url)
 	}
-	if r.key == withFallback {
-		args = append(args, "--on-unavailable", "fallback", "--fallback", "sqlite://"+g.dir+"/fallback.db")
+	if r.key == withFallback { // half of them name another main store, and only a record store is shared across those
+		fallback := "sqlite://" + g.dir + "/fallback.db"
+		args = append(args, "--on-unavailable", "fallback", "--fallback", fallback, "--record", fallback)
 	}
 	if r.key == withFallback && r.host%2 == 0 {
 		args = append(args, "-b", "sqlite:///dev/null/down.db")

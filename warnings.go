@@ -34,6 +34,9 @@ func (c *claim) refusalWarning(err error) string {
 	switch {
 	case errors.As(err, new(nestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", c.req.Key)
+	case isHeld && !held.Paused && held.Reason == backends.Remembered:
+		return fmt.Sprintf("nothing ran: the store went down or lost data while %s held %q, and that job may still run; "+
+			"wait longer than its TTL", held.Holder, c.req.Key)
 	case isHeld && c.req.Replace && held.Unstoppable:
 		return "nothing ran: " + verbs.Unstoppable(c.req.Key, held.Holder, held.Token)
 	case isHeld && c.req.Replace && c.cfg.Wait > 0 && !held.Final && !held.Paused:

@@ -254,3 +254,39 @@ func TestThreeKeysTakeAtMostTwiceTheRoundTripsOfOne(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHistoryHasARunThatGaveUpAtItsOwnKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer()
+		runWith(s, 0, "k").must(t)
+
+		_, err := runWith(s, 10*time.Second, "k", "db").Acquire(t.Context())
+		if !errors.As(err, new(*backends.HeldError)) {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+
+		skips, err := s.open().History(t.Context(), backends.Query{Key: "k", Outcomes: []backends.Outcome{backends.Skipped}})
+		if err != nil || len(skips) != 1 {
+			t.Errorf("the history has the skips %v, %v; want one", skips, err)
+		}
+	})
+}
+
+func TestWhichAnswerOfSeveralKeysCounts(t *testing.T) {
+	silence := errors.New("connection refused")
+	held, drained := &backends.HeldError{}, &backends.HeldError{Final: true}
+
+	for name, c := range map[string]struct {
+		answers []error
+		want    int
+	}{
+		"the own key's refusal comes first":          {[]error{held, drained}, 0},
+		"a final refusal ends the run in any case":   {[]error{silence, drained}, 1},
+		"a held key says nothing about a silent one": {[]error{nil, held, silence}, 2},
+		"nor about the own key":                      {[]error{silence, held}, 0},
+	} {
+		if i, err := obstacle(backends.Request{Key: "k", Slots: 1}, c.answers); i != c.want || err != c.answers[c.want] {
+			t.Errorf("%s: the answer of key %d counts (%v), want that of key %d", name, i, err, c.want)
+		}
+	}
+}

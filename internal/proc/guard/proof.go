@@ -66,10 +66,18 @@ func (p *proof) noStray() bool {
 		return false
 	}
 
-	children, none := proctable.ExactChildren(p.self.Parent)
+	children, exact := proctable.ExactChildren(p.self.Parent)
 	if !slices.Contains(children, p.self.PID) { // the list cannot be read, or the adopter has died
 		return false
 	}
+
+	harmless := p.allHarmless(children)
+	return exact && harmless && syscall.Getppid() == p.self.Parent
+}
+
+// allHarmless reads these children of the adopter. It notes the dead ones, and kills those with the job's mark.
+func (p *proof) allHarmless(children []int) bool {
+	all := true
 
 	var dead []proctable.Process
 	for _, pid := range children {
@@ -79,13 +87,13 @@ func (p *proof) noStray() bool {
 		}
 
 		if !found || !p.harmless(child) { // one that has vanished may have left a child
-			none = false
+			all = false
 			p.killIfMarked(child)
 		}
 	}
 	p.dead = dead
 
-	return none && syscall.Getppid() == p.self.Parent
+	return all
 }
 
 // harmless reports whether a child of the adopter neither works for the job, nor can have a descendant that does.

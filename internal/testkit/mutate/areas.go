@@ -53,7 +53,7 @@ var areas = []area{
 
 	{"catchup", "internal/client/catchup/*.go", slices.Concat(clientTests, simulator, scripts("catch_up", "example_catch_up"))},
 
-	{guardArea, "internal/proc/guard/*.go", slices.Concat([]suite{{pkg: "./internal/proc/supervise"}},
+	{guardArea, "internal/proc/guard/*.go", slices.Concat([]suite{{pkg: "./internal/proc/guard"}, {pkg: "./internal/proc/supervise"}},
 		scripts("kill9", "frozen_lockrun", "descendants_guarded"))},
 
 	{"outcome", "outcome.go", slices.Concat([]suite{{pkg: "."}},

@@ -138,7 +138,7 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, err err
 		return err
 	case endsRun(r, err):
 		_ = abandon(k.parts[i], r, quickAbandon) // its place, which would also end by itself
-	case !r.Last && !r.Replace: // a replacer has a rank of its own
+	case !r.Last:
 		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // otherwise Wait takes the place
 			k.ticket.Store(ticket)
 		}

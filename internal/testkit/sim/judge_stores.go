@@ -107,6 +107,7 @@ func (w *world) judgeReplacement(r, by *run) {
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
 	case r.Replace && by.waitingAt+w.tolerance() < r.life.from:
 		w.violateUnless(limits, NewestWins, "%s stops %s, which is newer", by.name, r.name)
+	case by.With != "": // it may have been waiting for a further key, and has left its own to others meanwhile
 	case !by.troubled() && !r.troubled() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:
 		w.violateUnless(limits, NewestWins, "%s is started only to be stopped by %s", r.name, by.name)
 	}

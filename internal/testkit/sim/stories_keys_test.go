@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,4 +34,34 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 				Run{At: 2 * s, Key: "cdn"},
 			}}},
 	})
+}
+
+func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
+	tell(t, []story{
+		{"a replacer keeps its place when it moves to the queue of a further key", "stopped succeeded succeeded succeeded",
+			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
+				Run{Key: "job", Job: 60 * s, Stubborn: true},
+				Run{At: 100 * ms, Key: "job", With: "cdn", Wait: 60 * s, Replace: true},
+				Run{At: 200 * ms, Key: "job", With: "cdn", Wait: 60 * s, Job: 5 * s},
+				Run{At: 300 * ms, Key: "cdn", Job: 20 * s},
+			}}},
+
+		{"a replacer that waits for a further key leaves its own to others", "succeeded succeeded stopped",
+			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
+				Run{Key: "cdn", Job: 5 * s},
+				Run{At: 1 * s, Key: "job", With: "cdn", Wait: 60 * s, Replace: true},
+				Run{At: 2 * s, Key: "job", Job: 60 * s},
+			}}},
+	})
+}
+
+// A further key has no record of the release, which would put the waiter right. The seed draws the readings of the clock.
+func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
+	for seed := range uint64(10) {
+		tell(t, []story{{fmt.Sprint("seed ", seed), "succeeded succeeded",
+			Plan{Seed: seed, Stores: []Store{{Notifies: true, Latency: 5 * ms, Blur: 1 * s}}, Steps: []Step{
+				Run{Key: "job", With: "cdn", Job: 1 * s},
+				Run{At: 500 * ms, Key: "cdn", Wait: 3 * s},
+			}}}})
+	}
 }

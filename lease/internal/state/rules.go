@@ -212,7 +212,7 @@ func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment
 	if l.AutoRenewed {
 		ttl = max(ttl, l.TTL)
 	}
-	l.Renewed, l.Expires, l.For = at.Now, at.Late.Add(ttl), ttl
+	l.Renewed, l.Expires, l.For = l.renewalTime(at), at.Late.Add(ttl), ttl
 	l.Provisional = false
 	l.startLockDelay(0, at)
 	d.Did = "renewed by " + l.Holder

@@ -22,6 +22,14 @@ func (w *world) owed(r *run) bool {
 	return !slices.ContainsFunc(w.clocksAt(r.first, r.beganAt), mayBeBefore)
 }
 
+// awaitingTick is when a series that was started shortly before its tick may sleep, because it runs no tick before it is due.
+func (w *world) awaitingTick(r *run) span {
+	t := w.timetableOf(r.Key)
+	tick := cadenceOf(r.Schedule).tickOfStart(t.clock.shows(r.beganAt) + t.slack)
+
+	return span{r.beganAt, max(r.beganAt, t.around(tick).to)}
+}
+
 // mayRerun reports whether --rerun can apply to the run. In a series it is for the current tick alone.
 func (w *world) mayRerun(r *run) bool { return r.Rerun && !w.owed(r) }
 

@@ -132,10 +132,17 @@ func (w *world) judgeWait(r *run) {
 		busy = append(busy, span{o.At, o.At + o.For + w.deadWaiter()})
 	}
 
+	if r.series != nil {
+		busy = append(busy, w.awaitingTick(r))
+	}
+
 	// Those far back in the queue poll less often.
 	patience := w.billed(6*time.Second, 16*time.Second) + w.tolerance()
 	if w.mayBeInReserve(r) {
 		patience = reserveDelay + w.tolerance()
+	}
+	if r.series != nil && r.grant.Attempt > 1 { // it may have turned to this tick only once the key was free
+		patience += timeToReport
 	}
 
 	for _, idle := range gaps(r.asking(), busy) {

@@ -180,9 +180,10 @@ func (w *world) judgeStop(c *command) {
 			w.violateUnless(w.leaseLimits(r, c.life.to), StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
 		}
 
-		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from && !r.Old)
+		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)
+		listens := !r.Script && !r.Old
 		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
-		if meant && !r.Script && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
+		if meant && listens && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
 			w.violateUnless(w.leaseLimits(r, notice), StopsWork, "%s does not notice the stop of %s in time", r.name, c.name)
 		}
 	}

@@ -130,7 +130,11 @@ func (t *timetable) surelySkipped(tick time.Duration) bool {
 	at := t.around(tick)
 	return slices.ContainsFunc(t.runs, func(r *run) bool {
 		undisturbed := !r.outage && firstOf(t.w.leaseLimits(r, at.to)) == ""
-		return r.Slots == 1 && r.job.ran.has(at.from) && r.job.ran.has(at.to) && undisturbed
+
+		// Without its release, the store knows of a run only until its last renewal.
+		storeKnew := r.released() || !r.troubledDuring(span{at.from - r.TTL, at.to})
+
+		return r.Slots == 1 && r.job.ran.has(at.from) && r.job.ran.has(at.to) && undisturbed && storeKnew
 	})
 }
 

@@ -54,6 +54,7 @@ func (w *world) violate(rule Rule, format string, args ...any) {
 const (
 	requestTimeout = 5 * time.Second // --backend-timeout
 	manualTTL      = time.Minute     // --ttl
+	timeToReport   = 5 * time.Second // how long a repeat may wait for the report of the attempt before
 	historyAge     = 90 * day        // history_days
 	doneAge        = 400 * day       // done_days
 )

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
 // Shrink returns a smaller plan that still breaks the rule. It leaves out steps and stores, and sets fields to zero.
@@ -34,7 +37,10 @@ func simplifications(plan Plan) (all []Plan) {
 		p := plan
 		p.Steps, p.Stores = slices.Clone(p.Steps), slices.Clone(p.Stores)
 		change(&p)
-		all = append(all, p)
+
+		if !slices.ContainsFunc(p.Steps, isRefusedAtOnce) {
+			all = append(all, p)
+		}
 	}
 
 	for i := range plan.Steps {
@@ -59,6 +65,12 @@ func simplifications(plan Plan) (all []Plan) {
 	}
 
 	return all
+}
+
+// isRefusedAtOnce reports whether a step is a run that names its own key again, which lockrun would not start.
+func isRefusedAtOnce(step Step) bool {
+	r, isRun := step.(Run)
+	return isRun && holder.CheckKeys(cmp.Or(r.Key, defaultKey), r.further()) != nil
 }
 
 // withOneZero returns copies of a struct, each with one more field zero. Times, roles and verbs stay.

@@ -111,3 +111,13 @@ func overtakenRun() Plan {
 	}
 	return Plan{Steps: steps}
 }
+
+func TestShrinkingLeavesARunItsOwnKey(t *testing.T) {
+	for _, plan := range simplifications(Plan{Steps: []Step{Run{Key: "job", With: defaultKey}}}) {
+		for _, step := range plan.Steps {
+			if r := step.(Run); r.Key == "" && r.With != "" {
+				t.Errorf("%v holds one key twice", plan)
+			}
+		}
+	}
+}

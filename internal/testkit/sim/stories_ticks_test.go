@@ -179,3 +179,25 @@ func TestTheFatesOfAMonthAddUp(t *testing.T) {
 		}
 	}
 }
+
+func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
+	tell(t, []story{
+		{"a tick is missed if the store cannot know that the job still ran", "lost",
+			Plan{Stores: []Store{{Witnesses: true}}, Strict: true, Steps: []Step{
+				Run{At: 180935 * ms, Schedule: everyMinute, TTL: 60 * s, Job: 100 * s},
+				Outage{At: 201332 * ms, For: 300 * s},
+			}}},
+
+		{"an early start with --catch-up waits for its tick", "succeeded",
+			Plan{Steps: []Step{Run{At: time.Hour - 20*s, Schedule: nightlyAtOne, CatchUp: 7 * day}}}},
+
+		{"a job of 0.2.0 notices no stop", "succeeded",
+			Plan{Steps: []Step{Run{Old: true, Job: 10 * s}, Command{At: 1 * s, Verb: Stop}}}},
+
+		{"a run that turns to the tick of a crash leaves time for its report", "succeeded succeeded",
+			Plan{Seed: 8283, Stores: []Store{{Witnesses: true}, {}}, Steps: []Step{
+				Run{At: 150495 * ms, Schedule: everyTenSeconds, Job: 30 * s, Mishap: Mishap{Harm: KillLockrun, After: 14889 * ms}},
+				Run{At: 160683 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s, Wait: 60 * s},
+			}}},
+	})
+}

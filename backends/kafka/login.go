@@ -24,7 +24,7 @@ func accountOf(u *backends.URL) (*account, error) {
 	named := strings.ToUpper(u.Param("sasl"))
 
 	switch {
-	case named != "" && named != "PLAIN" && algorithms[named] == nil:
+	case named != "" && mechanisms[named] == nil:
 		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512 (IAM, OAuth and Kerberos are not supported)", usage)
 	case u.User == "" && named == "":
 		return nil, nil

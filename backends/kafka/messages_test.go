@@ -42,6 +42,7 @@ func TestScram(t *testing.T) {
 		{"m²\u00a0🔑", 4096, honest, nil},
 		{"pencil", 4096, impostor, errImpostor},
 		{"m²", 4096, impostor, errImpostor},
+		{"", 4096, honest, badLogin},
 		{"pencil", 1 << 30, honest, errNotKafka},
 	} {
 		l := login{mechanism: "SCRAM-SHA-256", user: "user", password: c.password}

@@ -51,6 +51,13 @@ func habitsOf(e *backends.Entry) (h habits) {
 	}
 	h.excuseTicksOf(runs)
 
+	for _, s := range e.Ticks {
+		if s.Fate == backends.TickPaused && h.cron != nil && s.Has(h.due) { // such a tick is not missed, and not owed
+			h.excuseUntil(s.Last)
+			h.excuseTicksOf(runs)
+		}
+	}
+
 	return h
 }
 

@@ -56,6 +56,13 @@ func paused(until *time.Time) fact {
 	return func(e *backends.Entry) { e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until} }
 }
 
+// pausedOver lets the ticks between these ages have come during a pause that is over.
+func pausedOver(first, last time.Duration) fact {
+	return func(e *backends.Entry) {
+		e.Ticks = append(e.Ticks, backends.Stretch{Fate: backends.TickPaused, First: noon.Add(-first), Last: noon.Add(-last)})
+	}
+}
+
 func took(d time.Duration) fact {
 	return func(e *backends.Entry) { e.Recent[0].EndedAt = e.Recent[0].StartedAt.Add(d) }
 }
@@ -125,6 +132,9 @@ func TestJudge(t *testing.T) {
 	want("dead for nine days", Late, 15*hour, ran(ok, 9*day+9*hour), nightly)
 	want("dead and paused", Paused, 0, ran(failed, 9*day+9*hour), nightly, paused(nil))
 	want("paused tonight", Paused, 39*hour, ran(ok, 9*hour), nightly, paused(new(noon.Add(day))))
+	want("was paused for two nights", OK, 15*hour, ran(ok, 2*day+9*hour), nightly, pausedOver(day+9*hour, 9*hour))
+	want("was paused, and has missed the night after", Late, 15*hour, ran(ok, 2*day+9*hour), nightly, pausedOver(day+9*hour, day+9*hour))
+	want("was dead before its pause", Late, 15*hour, ran(ok, 2*day+9*hour), nightly, pausedOver(9*hour, 9*hour))
 	want("on weekdays in Tokyo", OK, 30*hour, ran(ok, 42*hour), scheduled("0 3 * * 1-5", "Asia/Tokyo"))
 	want("with a splay", OK, 3*hour, ran(ok, 4*hour+10*minute), scheduled("0 3-23/4 * * *", "UTC"))
 	want("made up for an old tick, and died", Late, minute, ran(ok, 10*minute), scheduled("* * * * *", "UTC"))

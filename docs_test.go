@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/report/show"
 )
@@ -213,14 +214,14 @@ func headings(text string) (names []string) {
 	return names
 }
 
-// TestReadmeNamesEveryStore wants each scheme of stores.go in README.md or on a store's page.
+// TestReadmeNamesEveryStore wants each scheme of a store in README.md or on a store's page.
 func TestReadmeNamesEveryStore(t *testing.T) {
 	text := readFile("README.md")
 	for _, page := range must(filepath.Glob("docs/backends/*.md")) {
 		text += readFile(page)
 	}
 
-	for scheme := range drivers {
+	for scheme := range drivers.ByScheme {
 		if !strings.Contains(text, scheme+"://") {
 			t.Errorf("no document shows a URL that begins with %s://", scheme)
 		}

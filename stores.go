@@ -10,50 +10,13 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/backends/dynamo"
-	"github.com/lockrun/lockrun/backends/etcd"
-	"github.com/lockrun/lockrun/backends/firestore"
-	"github.com/lockrun/lockrun/backends/kafka"
-	"github.com/lockrun/lockrun/backends/kubernetes"
-	"github.com/lockrun/lockrun/backends/nats"
-	"github.com/lockrun/lockrun/backends/objects"
-	"github.com/lockrun/lockrun/backends/quorum"
-	"github.com/lockrun/lockrun/backends/redis"
-	"github.com/lockrun/lockrun/backends/sqldb"
 	"github.com/lockrun/lockrun/backends/sqlite"
-	"github.com/lockrun/lockrun/backends/zookeeper"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
-
-// drivers maps URL schemes to stores. This table is the only thing that links a store in.
-var drivers = map[string]backends.OpenFunc{
-	"sqlite":          sqlite.Open,
-	"redis":           redis.Open,
-	"rediss":          redis.Open,
-	"redis+sentinel":  redis.Open,
-	"redis+cluster":   redis.Open,
-	"redis+quorum":    quorum.Of(redis.Open),
-	"rediss+sentinel": redis.Open,
-	"rediss+cluster":  redis.Open,
-	"rediss+quorum":   quorum.Of(redis.Open),
-	"mysql":           sqldb.Open,
-	"postgres":        sqldb.Open,
-	"postgresql":      sqldb.Open,
-	"firestore":       firestore.Open,
-	"s3":              objects.Open,
-	"gs":              objects.Open,
-	"azblob":          objects.Open,
-	"dynamodb":        dynamo.Open,
-	"kafka":           kafka.Open,
-	"zookeeper":       zookeeper.Open,
-	"etcd":            etcd.Open,
-	"kubernetes":      kubernetes.Open,
-	"nats":            nats.Open,
-	"tls":             nats.Open, // as the tools of NATS write it
-}
 
 // opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
 type opener func(cfg *config.Config) (backends.Backend, error)
@@ -121,11 +84,11 @@ func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err err
 	if err != nil {
 		return nil, err
 	}
-	open, ok := drivers[u.Scheme]
+	open, ok := drivers.ByScheme[u.Scheme]
 	if !ok {
 		return nil, &backends.UsageError{
 			What: u.String(), Why: "there is no store called " + u.Scheme,
-			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(drivers)), ", "),
+			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(drivers.ByScheme)), ", "),
 		}
 	}
 	if !u.HasPassword {

@@ -10,8 +10,8 @@ import (
 
 // Store keeps small documents by name. It is all that a new backend has to implement; package lease builds leases on it.
 //
-// A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. The table in stores.go
-// lists it. Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
+// A store's package has a function Open(*URL, Options) (Store, error), which does not use the network. The table in
+// internal/drivers lists it. Read backends/memory for the smallest store, and backends/etcd for one with a server: it shows the
 // helpers for TLS, HTTP, and errors in plain words. A store in which something has to be created first is an Initer too, and
 // one with something to check is a Doctor; both are in backends.go.
 //

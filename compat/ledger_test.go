@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/past"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -38,7 +38,7 @@ func (h host) ranDaysAgo(job daily, days int) {
 	store, err := sqlite.Open(url, backends.Options{})
 	check(h.t, err)
 
-	b := lease.New(setBack{Store: store, by: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
+	b := lease.New(past.Store{Store: store, Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(h.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "earlier",
@@ -55,22 +55,6 @@ func (h host) store() (url string) {
 		}
 	}
 	return url
-}
-
-// setBack is a store whose clock is behind.
-type setBack struct {
-	backends.Store
-	by time.Duration
-}
-
-func (s setBack) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	items, now, err := s.Store.Load(ctx, names...)
-	return items, now.Add(-s.by), err
-}
-
-func (s setBack) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	item, now, err := s.Store.Swap(ctx, name, version, data)
-	return item, now.Add(-s.by), err
 }
 
 func TestTheLedgerInAMixedFleet(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/past"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -35,7 +36,7 @@ func ranAt(file, key, expr string, tick time.Time) error {
 		return err
 	}
 
-	b := lease.New(setBack{store, time.Since(tick)}, backends.Options{})
+	b := lease.New(past.Store{Store: store, Behind: time.Since(tick)}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(context.Background(), backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "earlier",
@@ -44,20 +45,4 @@ func ranAt(file, key, expr string, tick time.Time) error {
 		return err
 	}
 	return l.Release(context.Background(), backends.End{Outcome: backends.Succeeded})
-}
-
-// setBack is a store whose clock is behind.
-type setBack struct {
-	backends.Store
-	by time.Duration
-}
-
-func (s setBack) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	items, now, err := s.Store.Load(ctx, names...)
-	return items, now.Add(-s.by), err
-}
-
-func (s setBack) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	item, now, err := s.Store.Swap(ctx, name, version, data)
-	return item, now.Add(-s.by), err
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -378,8 +379,19 @@ func (d *document) monitoring() {
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer collector.Close()
 
+	var posts atomic.Int32
+	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posts.Add(1) }))
+	defer chat.Close()
+
+	need(d.t, "curl")
+	webhook := filepath.Join(d.dir, "slack.url")
+	write(d.t, webhook, []byte(chat.URL+"\n"), 0o600)
+
 	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"), "http://localhost:4318", collector.URL,
-		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"))
+		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)
+	if posts.Load() != 2 {
+		d.t.Errorf("the chat has %d messages about two failed runs", posts.Load())
+	}
 	if text, err := os.ReadFile(mail); err != nil || !strings.Contains(string(text), "\nSubject: lockrun: nightly failed on ") {
 		d.t.Errorf("the mail is %q, %v", text, err)
 	}

@@ -40,4 +40,18 @@ func (d *drawing) severalKeys() {
 		}
 		d.add(c)
 	}
+
+	if d.IntN(4) == 0 {
+		d.movingWaiter()
+	}
+}
+
+// movingWaiter draws a run that has to move from the queue of one key to that of another, where a later run waits already.
+func (d *drawing) movingWaiter() {
+	at, first := d.moment(), 4*time.Second+d.upTo(4*time.Second)
+
+	d.add(Run{At: at, Key: "left", Job: first})
+	d.add(Run{At: at + time.Second, Key: "left", With: "right", Wait: time.Hour, Job: d.upTo(time.Second)})
+	d.add(Run{At: at + 2*time.Second, Key: "right", Job: first + d.upTo(8*time.Second)})
+	d.add(Run{At: at + 3*time.Second, Key: "right", With: "left", Wait: time.Hour, Job: d.upTo(time.Second)})
 }

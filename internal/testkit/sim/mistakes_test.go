@@ -44,6 +44,7 @@ var mistakes = []mistake{
 
 	{"a further key is not locked", NoOverlap, inHolder, `Key: «f.key.Name», Slots`, `f.key.Name + r.Owner`},
 	{"a further key gets the job's records", AllOrNone, inHolder, `Job: «r.Key»,`, `""`},
+	{"a waiter moves to the back of each queue", InOrder, inHolder, `case «!r.Last»:`, `false`},
 	{"a waiter loses its ticket between keys", Progress, inHolder, `k.ticket.Store(ticket)`, ``},
 
 	{"tokens only count", TokensRise, inState, `wanted = at.Now.UnixMicro()`, ``},

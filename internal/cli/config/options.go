@@ -51,7 +51,7 @@ var Options = []Option{
 	{Group: "The lock", Name: "key", Short: "k", at: func(c *Config) any { return &c.Key }, scope: ofLease | ofHolder, Arg: "KEY", Def: "required", outer: true, perJob: true,
 		Help: "name of the lock, up to 255 bytes. Case-sensitive"},
 	{Name: "backend", Short: "b", at: func(c *Config) any { return &c.backendNames }, scope: ofStore, Many: true, Arg: "URL|NAME", Def: "embedded SQLite",
-		Help: "store that keeps the lock. If you repeat it, all of the stores must grant it"},
+		Help: "store that keeps the lock. If you repeat it, all of the stores must grant it", operatorHelp: "store that the jobs use. Repeat it if they use several"},
 	{Name: "record", at: func(c *Config) any { return &c.recordName }, scope: ofStore, Arg: "URL|NAME", Def: "none",
 		Help: "also copy the record of each run to this store", operatorHelp: recordsHelp},
 	{Name: "ttl", at: func(c *Config) any { return &c.TTL }, scope: ofLease, Arg: "D|auto", Def: "60s",

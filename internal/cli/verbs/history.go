@@ -12,8 +12,9 @@ var historyRow = &config.Verb{
 		"skipped as already done.\n--json has those runs, but not the other rows. --outcome selects any of them.",
 
 	Access: config.Reads, Since: config.FirstRelease,
-	Options: "prefix json limit since outcome follow interval",
-	Check:   checkHistory,
+	Options:  "prefix json limit since outcome follow interval",
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--follow` asks the store"}},
+	Check:    checkHistory,
 }
 
 func checkHistory(in *config.Input) {

@@ -19,8 +19,9 @@ var statusRow = &config.Verb{
 	Long: "Without KEY it shows all keys. With KEY it exits 0 if all of them are held, and otherwise 1.",
 
 	Access: config.Reads, Since: config.FirstRelease,
-	Options: "holder prefix json mine watch interval",
-	Check:   checkStatus,
+	Options:  "holder prefix json mine watch interval",
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--watch` asks the store"}},
+	Check:    checkStatus,
 }
 
 func checkStatus(in *config.Input) {

@@ -40,6 +40,8 @@ type contender struct {
 	refusal error         // why it has none, if the job may not start
 	outage  error         // why the run lacks the lease of a backend
 	broken  bool          // a store has panicked, and must not be used again
+
+	wasFailed func() bool // see lookAtHealth; nil if no hook hears of a recovery
 }
 
 // newContender catches signals from now on, so that none is missed while the store is asked.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
@@ -29,10 +31,47 @@ func (r *runner) crashListener() func(backends.Record) {
 	}
 }
 
-// recovered reports whether a success follows a problem, if a hook wants to know. A run that somebody stopped is no problem.
+// lookAtHealth reads, while the job starts, whether it counts as failed, if a hook wants to hear of a recovery. The release
+// may drop the record that says so. The caller therefore calls wasFailed before it releases a success.
+func (c *contender) lookAtHealth() {
+	if c.lease == nil || len(c.cfg.Hooks[config.EventRecovered]) == 0 {
+		return
+	}
+
+	limit := min(cmp.Or(c.cfg.BackendTimeout, backends.DefaultTimeout), c.lease.TTL/8)
+	c.wasFailed = sync.OnceValue(func() bool {
+		key, err := holder.Call(context.Background(), limit, c.readKey)
+		return err == nil && health.FailedUntilNow(key)
+	})
+
+	go c.wasFailed()
+}
+
+func (c *contender) readKey(ctx context.Context) (*backends.Entry, error) {
+	entries, err := survey.Collect(c.store.Survey(ctx, backends.Selection{Keys: []string{c.req.Key}}))
+	if err != nil {
+		return nil, err
+	}
+	return entries[0], nil
+}
+
+// recovered reports whether a success has ended a problem, if a hook wants to know. The success of a backfill need not.
 func (c *contender) recovered(e ending) bool {
-	followsNoSuccess := c.lease != nil && c.lease.Failures > 0
-	if e.Outcome != backends.Succeeded || !followsNoSuccess || len(c.cfg.Hooks[config.EventRecovered]) == 0 {
+	if e.Outcome != backends.Succeeded || c.wasFailed == nil {
+		return false
+	}
+	if !c.wasFailed() && !c.followsBadRun() {
+		return false
+	}
+
+	key, err := askAfterwards(c, c.readKey)
+	return err != nil || health.Judge(key).Health != health.Failed // if in doubt, an alert must not stay open
+}
+
+// followsBadRun reports whether a run has gone wrong since the last success. A run that somebody stopped has not. But it
+// makes the job healthy without closing the alert of a failure before it.
+func (c *contender) followsBadRun() bool {
+	if c.lease.Failures == 0 {
 		return false
 	}
 
@@ -55,11 +94,9 @@ func (r *runner) warnIfPausedItself(e ending) {
 	case isHeld && held.Paused && held.Holder == reason.PauseAfter && r.foundCrash.Load():
 		why = held.Reason
 	case r.cfg.PauseAfter > 0 && e.Outcome.Bad() && !e.releasedAt.IsZero():
-		entries, _ := askAfterwards(r.contender, func(ctx context.Context) ([]*backends.Entry, error) {
-			return survey.Collect(r.store.Survey(ctx, backends.Selection{Keys: []string{r.req.Key}}))
-		})
-		if len(entries) > 0 && health.Judge(entries[0]).PausedItself {
-			why = health.PauseOf(entries[0]).Reason
+		key, err := askAfterwards(r.contender, r.readKey)
+		if err == nil && health.Judge(key).PausedItself {
+			why = health.PauseOf(key).Reason
 		}
 	}
 

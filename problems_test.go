@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,4 +126,38 @@ func TestCheckNamesSilentHostsAndStillPasses(t *testing.T) {
 	c.lockrun("check").want(t, 0, `gone silent: "web-2"`)
 	c.lockrun("pause --host web-2 --quiet").want(t, 0)
 	c.lockrun("check").want(t, 0)
+}
+
+func TestAJobHasRecoveredOnceItIsNoLongerFailed(t *testing.T) {
+	log := tempFile(t, "")
+	hook := tempFile(t, "#!/bin/sh\necho $LOCKRUN_RUN_ID >>"+log+"\n")
+	if err := os.Chmod(hook, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	withHook := "--hook recovered=" + hook + " "
+	wantRecoveries := func(want ...string) {
+		t.Helper()
+		if got := strings.Fields(string(must(os.ReadFile(log)))); !slices.Equal(got, want) {
+			t.Errorf("the hook heard of %q, want %q", got, want)
+		}
+	}
+
+	c := newCalendar(t)
+	c.at("01 02:00:01").start(eachNight, withHook).want(t, 0)
+	c.at("03 02:00:01").start(eachNight, withHook, "exit 3").want(t, 3)
+
+	c.start(eachNight, withHook+tickOn(2)).want(t, 0)
+	wantRecoveries()
+
+	c.at("04 02:00:01").start(eachNight, withHook).want(t, 0)
+	wantRecoveries("2026-10-04T02:00:00Z")
+
+	// The first tick that is made up fails, and many follow it.
+	c.at("25 02:00:01").start(eachNight, withHook+"--catch-up 30d", "test $day != 05").want(t, 1)
+	wantRecoveries("2026-10-04T02:00:00Z")
+
+	c.at("26 02:00:01").start(eachNight, withHook).want(t, 0)
+	c.at("27 02:00:01").start(eachNight, withHook).want(t, 0)
+	wantRecoveries("2026-10-04T02:00:00Z", "2026-10-26T02:00:00Z")
 }

@@ -89,11 +89,16 @@ func (r *runner) run() ending {
 	beat := startHeartbeat(r.lease, r.cfg.OnLost == "kill", r.ui, r.observers)
 	defer beat.end()
 
+	r.lookAtHealth()
+
 	e, tree := r.execute(path, beat)
 	if tree != nil {
 		defer tree.Close() // after the release, which need not wait for it
 	}
 
+	if e.Outcome == backends.Succeeded && r.wasFailed != nil {
+		r.wasFailed() // it has returned long ago, unless the job was very short
+	}
 	e = r.release(e)
 
 	released, backfill := !e.releasedAt.IsZero(), r.cfg.RunID != ""

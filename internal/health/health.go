@@ -157,6 +157,12 @@ func PauseOf(e *backends.Entry) *backends.State {
 // AskedToEnd reports whether a run failed because its lockrun was told to stop, as when a service is handed over.
 func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed && r.Signal != "" }
 
+// FailedUntilNow reports whether the runs that have ended make a job failed. It leaves out a run that has begun since.
+func FailedUntilNow(e *backends.Entry) bool {
+	failure, _ := failureOf(&backends.Entry{At: e.At, Recent: e.Recent, States: []backends.State{{State: backends.Free}}})
+	return failure != nil
+}
+
 // failureOf returns the run that makes a job failed, or nil, and when the trouble began.
 func failureOf(e *backends.Entry) (_ *backends.Record, since time.Time) {
 	runs := inTurn(e.Recent)

@@ -144,6 +144,18 @@ func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {
 	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "tick 2026-10-15T02:00:00Z .* not counted")
 }
 
+func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
+	const eachMinute = "CRON_TZ=UTC * * * * *"
+
+	c := newCalendar(t)
+	c.at("10 16:00:01").start(eachMinute, "--catch-up 1h").want(t, 0)
+	for minute := 1; minute <= 5; minute++ {
+		c.at(fmt.Sprintf("10 16:%02d:30", minute)).lockrun("--key k -- /bin/true").want(t, 0)
+	}
+
+	c.at("10 16:06:01").start(eachMinute, "--catch-up 1h").want(t, 0, "tick 2026-10-10T16:04:00Z .* not counted")
+}
+
 func TestBackfillsHideNoFailure(t *testing.T) {
 	c := newCalendar(t)
 	c.at("01 02:00:01").start(eachNight, "").want(t, 0)

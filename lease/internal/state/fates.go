@@ -93,8 +93,9 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 
 	// Jobs may share a key so that they exclude each other. The one that loses the race at a tick has not missed it.
 	past := d.obstacles(newBookkeeper(d, at).records(), at)
+	race := min(time.Minute, cron.After(own).Sub(own)/4)
 	for i := range past.leases {
-		past.leases[i].from -= int64(time.Minute / time.Second)
+		past.leases[i].from -= int64(race / time.Second)
 	}
 
 	from, latest := c.Until, cron.Tick(at.Now.Add(-r.Waited))

@@ -163,8 +163,12 @@ func (c *call) withScriptLease(do func(*storeset.Set, full.Backend) error) int {
 
 	err = do(set, store)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
+	further, lostFurther := errors.AsType[*holder.LostKeyError](err)
 
 	switch {
+	case lostFurther:
+		c.ui.Err("the lease of %q with token %d is gone, because its key %q was broken or ran out; stop the work that needs it",
+			c.cfg.Key, c.cfg.Token, further.Key)
 	case errors.Is(err, backends.ErrLost):
 		c.ui.Err("the lease of %q with token %d is gone: it was released, broken or ran out; stop the work that needs it",
 			c.cfg.Key, c.cfg.Token)

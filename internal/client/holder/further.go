@@ -127,9 +127,22 @@ type furtherLease struct{ full.Lease }
 
 // Renew says which key is lost.
 func (l furtherLease) Renew(ctx context.Context, ttl time.Duration) error {
-	err := l.Lease.Renew(ctx, ttl)
+	return nameLoss(l.Request().Key, l.Lease.Renew(ctx, ttl))
+}
+
+// LostKeyError is backends.ErrLost for a further key.
+type LostKeyError struct {
+	Key string
+	Err error
+}
+
+func (e *LostKeyError) Error() string { return fmt.Sprintf("%v (that of %q)", e.Err, e.Key) }
+func (e *LostKeyError) Unwrap() error { return e.Err }
+
+// nameLoss adds a further key's name to ErrLost.
+func nameLoss(key string, err error) error {
 	if errors.Is(err, backends.ErrLost) {
-		return fmt.Errorf("%w (that of %q)", err, l.Request().Key)
+		return &LostKeyError{Key: key, Err: err}
 	}
 	return err
 }

@@ -56,8 +56,8 @@ func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease,
 
 	// A run that has met others looks before it takes. Two that each took what they could get would keep refusing each other.
 	if k.askedBefore.Swap(true) {
-		if i, err := k.lookFirst(ctx, part); err != nil {
-			return nil, k.refusedAt(ctx, r, i, err)
+		if i, answers := k.lookFirst(ctx, part); answers[i] != nil {
+			return nil, k.refusedAt(ctx, r, i, answers)
 		}
 	}
 
@@ -70,7 +70,7 @@ func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease,
 		return err
 	})
 	if i, err := obstacle(r, errs); err != nil {
-		return nil, k.refusedAt(ctx, r, i, err)
+		return nil, k.refusedAt(ctx, r, i, errs)
 	}
 
 	leasetrace.Free(ctx)
@@ -78,18 +78,18 @@ func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease,
 }
 
 // lookFirst looks at all keys, and asks for the one that seems to be in the way. Unlike a look, that keeps the run's place,
-// and records the end of the run. It returns that key's index and refusal, or no error if all seem free.
-func (k *keys) lookFirst(ctx context.Context, r backends.Request) (int, error) {
+// and records the end of the run. It returns that key's index, and the answers of all. That of the key is nil if all seem free.
+func (k *keys) lookFirst(ctx context.Context, r backends.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
 	i, err := obstacle(r, answers)
 	if err == nil || isUnanswered(err) {
-		return i, err
+		return i, answers
 	}
 
 	_, answers[i] = k.parts[i].Acquire(ctx, r)
 	markLeaving(r, answers)
-	return i, answers[i]
+	return i, answers
 }
 
 // obstacle returns the answer that counts among those of all keys, and its index. It is nil if all keys are free.
@@ -132,19 +132,37 @@ func markLeaving(r backends.Request, answers []error) {
 }
 
 // refusedAt deals with the answer of the key that is in the way.
-func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, err error) error {
+func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
+	err := answers[i]
+
 	switch {
 	case isUnanswered(err):
 		return err
 	case endsRun(r, err):
 		_ = abandon(k.parts[i], r, quickAbandon) // its place, which would also end by itself
 	case !r.Last:
+		i = queueFor(i, answers)
 		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // otherwise Wait takes the place
 			k.ticket.Store(ticket)
 		}
 	}
 
 	return k.refused(ctx, r, i, err)
+}
+
+// queueFor returns the key at which to wait after the refusal of key i. That is the same, except after an outage. All keys
+// then hold the run back for a while, so that the runs which have waited can take their places. Different jobs meet only in
+// the queue of a further key, so the run takes its place there.
+func queueFor(i int, answers []error) int {
+	afterOutage := func(answer error) bool {
+		_, refusal := kindOf(answer)
+		return refusal != nil && (reason.IsEmpty(refusal.Reason) || strings.HasPrefix(refusal.Reason, reason.Unordered))
+	}
+
+	if i == 0 && afterOutage(answers[0]) {
+		return 1 + slices.IndexFunc(answers[1:], afterOutage) // its own key if there is none
+	}
+	return i
 }
 
 // Wait waits at the key that has refused.
@@ -184,16 +202,10 @@ func Attach(ctx context.Context, store full.Backend, key string, token int64) (f
 
 	held := &leases{all: []heldIn{{Lease: own}}, atOnce: true}
 	for name := range strings.SplitSeq(r.With, "\n") {
-		token, err := tokenIn(ctx, store, backends.State{Key: name, Owner: FurtherOwner(r.Owner, name), Host: r.Host, PID: r.PID})
-		if err != nil {
+		lease, err := attachLike(ctx, store, backends.State{Key: name, Owner: FurtherOwner(r.Owner, name), Host: r.Host, PID: r.PID})
+		if err := held.attach(heldIn{Lease: furtherLease{lease}}, nameLoss(name, err)); err != nil {
 			return nil, err
 		}
-
-		lease, err := store.Attach(ctx, name, token)
-		if err != nil {
-			return nil, err
-		}
-		held.all = append(held.all, heldIn{Lease: furtherLease{full.LeaseOf(lease)}})
 	}
 
 	return held, nil

@@ -18,6 +18,7 @@ import (
 type leases struct {
 	all     []heldIn
 	atOnce  bool        // see several
+	gone    error       // why a part is not among them: it was lost before a script's lease was attached
 	checked atomic.Bool // Release has made sure that no lease is lost. A repetition would take those that it has released for lost
 }
 
@@ -25,6 +26,19 @@ type leases struct {
 type heldIn struct {
 	full.Lease
 	store string // its name; "" if all parts are in the same stores
+}
+
+// attach adds a part of a script's lease. If that is lost, so is the whole, but a release still has to free the other parts.
+func (l *leases) attach(part heldIn, err error) error {
+	switch {
+	case err == nil:
+		l.all = append(l.all, part)
+	case errors.Is(err, backends.ErrLost) && len(l.all) > 0:
+		l.gone = err
+	default:
+		return err
+	}
+	return nil
 }
 
 // on adds the store's name to ErrLost.
@@ -63,6 +77,10 @@ func (l *leases) Files() (files []*os.File) {
 
 // Renew renews all parts at once, so that a silent store keeps no other from being renewed. It returns as soon as one is lost.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
+	if l.gone != nil {
+		return l.gone
+	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -95,6 +113,8 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 			end.Outcome, end.Reason = backends.Lost, err.Error()
 		}
 	}
+
+	noteLoss(l.gone)
 
 	hasFurtherKeys := l.atOnce && end.Outcome != backends.Lost
 	if (setsDoneMark(l.Request(), end) || hasFurtherKeys) && !l.checked.Swap(true) {

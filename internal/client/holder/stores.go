@@ -102,19 +102,27 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 
 	held := &leases{}
 	for _, store := range s.parts {
-		token, err := tokenIn(ctx, store, states[i])
-		if err != nil {
+		lease, err := attachLike(ctx, store, states[i])
+		if err := held.attach(heldIn{Lease: lease, store: store.Name()}, err); err != nil {
 			return nil, err
 		}
-
-		lease, err := store.Attach(ctx, key, token)
-		if err != nil {
-			return nil, err
-		}
-		held.all = append(held.all, heldIn{Lease: full.LeaseOf(lease), store: store.Name()})
 	}
 
 	return held, nil
+}
+
+// attachLike finds the lease that a store gave to the run described by like.
+func attachLike(ctx context.Context, store full.Backend, like backends.State) (full.Lease, error) {
+	token, err := tokenIn(ctx, store, like)
+	if err != nil {
+		return nil, err
+	}
+
+	lease, err := store.Attach(ctx, like.Key, token)
+	if err != nil {
+		return nil, err
+	}
+	return full.LeaseOf(lease), nil
 }
 
 // Break breaks the lease in the first store, and the same run's leases in the others.

@@ -38,7 +38,7 @@ func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")
-		if name == module+"/internal/testkit/sim" { // it runs all layers
+		if name == module+"/internal/testkit/sim" || name == module+"/internal/drivers" { // one runs all layers, the other lists the stores
 			continue
 		}
 		for dep := range strings.SplitSeq(deps, ",") {

@@ -286,6 +286,31 @@ func TestRights(t *testing.T) {
 	if all, err := lease.New(reader, readOnly).History(t.Context(), backends.Query{}); err != nil || len(all) != 1 {
 		t.Errorf("History = %+v, %v", all, err)
 	}
+
+	testRightsOfATeam(t, lease.New(driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), backends.Options{}))
+}
+
+func testRightsOfATeam(t *testing.T, team backends.Backend) {
+	if _, err := team.Now(t.Context()); err != nil {
+		t.Errorf("the team cannot read the clock: %v", err)
+	}
+
+	for tick := range 30 { // enough to move records and done-marks out of the key's document
+		r := backendtest.Request("team-a-job")
+		r.Schedule, r.Zone, r.RunID = "@hourly", "UTC", time.Date(2026, 1, 1, tick, 0, 0, 0, time.UTC).Format(time.RFC3339)
+
+		l, err := team.Acquire(t.Context(), r)
+		if err == nil {
+			err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
+		}
+		if err != nil {
+			t.Fatalf("run %d of the team: %v", tick, err)
+		}
+	}
+
+	if _, err := team.Acquire(t.Context(), backendtest.Request("team-b-job")); !backends.IsPermanent(err) {
+		t.Errorf("for another team's key it got %v", err)
+	}
 }
 
 // Somebody deletes the index, or a key's document, and nothing else.

@@ -65,3 +65,25 @@ func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
 			}}}})
 	}
 }
+
+func TestStoriesOfFurtherKeysAndClocks(t *testing.T) {
+	tell(t, []story{
+		{"a waiter takes no renewal for lost after the clock was set back", "succeeded succeeded",
+			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
+				Run{Key: "job", With: "cdn", Job: 1500 * ms},
+				ClockStep{At: 100 * ms, By: -8 * s},
+				Run{At: 300 * ms, Key: "cdn", Wait: 4 * s},
+			}}},
+	})
+}
+
+func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
+	tell(t, []story{
+		{"a host of 0.2.0 skips because of a key that is taken for a moment", "skipped skipped",
+			Plan{Seed: 14702, Steps: []Step{
+				Run{At: 11 * ms, Key: "web"},
+				Run{At: 12 * ms, Key: "cdn", With: "web db"},
+				Run{At: 15 * ms, Old: true},
+			}}},
+	})
+}

@@ -43,11 +43,10 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return no
 }
 
-// renewalTime dates a renewal. An uncertain clock may show an earlier time than at the last renewal, although nobody has set
-// it. A waiter would take that for a renewal that was undone, and wait for a whole TTL.
+// renewalTime dates a renewal, never before the last one. The store's clock may be uncertain, or set back. A waiter would
+// take the earlier time for a renewal that was undone, and wait for a whole TTL.
 func (l *Slot) renewalTime(at Moment) time.Time {
-	behind, uncertainty := l.Renewed.Sub(at.Now), at.Late.Sub(at.Early)
-	if behind > 0 && behind <= uncertainty {
+	if l.Renewed.After(at.Now) {
 		return l.Renewed.Add(time.Microsecond)
 	}
 	return at.Now

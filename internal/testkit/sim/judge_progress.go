@@ -68,7 +68,8 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		}
 
 	case backends.Skipped:
-		if r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) {
+		interrupted := r.mayWait() && r.mishap.Harm == Term && r.harmedAt <= r.refusedAt
+		if interrupted || r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) {
 			return
 		}
 		if !slices.ContainsFunc(r.parts(), w.inTheWay) {
@@ -94,7 +95,8 @@ func (w *world) inTheWay(r *run) bool {
 		}
 
 		waits := o.mayWait() && o.asking().longer(w.reaction()).meets(last)
-		if waits || w.holding(o).meets(last) || w.haunting(o).meets(last) {
+		glimpsed := r.Old && o.bid && o.asking().longer(w.reaction()).meets(last) // 0.2.0 does not outwait a provisional lease
+		if waits || glimpsed || w.holding(o).meets(last) || w.haunting(o).meets(last) {
 			count++
 			slots = min(slots, o.Slots)
 			if sameRun || count >= slots {

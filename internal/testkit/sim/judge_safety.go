@@ -122,7 +122,12 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 // judgeOrder looks for a waiter that this run has passed. That the waiter started later shows that it could have.
 func (w *world) judgeOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
-		cameFirst := w.queuedAt(o)+w.reaction() < r.life.from
+		lead := w.reaction()
+		if o.With != "" || o.whole != nil { // tickets of different queues are compared by the store's clock alone
+			lead += 2 * w.blur()
+		}
+
+		cameFirst := w.queuedAt(o)+lead < r.life.from
 		passed := o.started() && o.askedAt > r.grantedAt+w.reaction() && r.Slots == 1 && o.needsNoMoreThan(r)
 		if !cameFirst || !passed || o.troubled() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
 			continue

@@ -79,10 +79,15 @@ func (w *world) mayCount(r *run) bool {
 	return r.bid && !(undisturbed && (harmless || !r.granted()))
 }
 
+// mayFindCrash reports whether an earlier lease of the run's key may have ended without a record. The run's limit applies to that.
+func (w *world) mayFindCrash(r *run) bool {
+	return slices.ContainsFunc(w.rivalsOf(r), func(o *run) bool { return o.bid && o.troubled() && !o.released() && o.life.from < r.life.to })
+}
+
 // maybeSelfPaused returns the times in which the key may have paused itself.
 func (w *world) maybeSelfPaused(key string) (all []span) {
 	for _, last := range w.runs {
-		if last.Key != key || last.PauseAfter == 0 || !w.mayCount(last) {
+		if last.Key != key || last.PauseAfter == 0 || !(w.mayCount(last) || w.mayFindCrash(last)) {
 			continue
 		}
 
@@ -134,8 +139,13 @@ func (w *world) mayHavePausedItself(key string, during span) bool {
 }
 
 // liftSelfPause resumes a key that may have paused itself. A run comes first, since it may find one crash too many.
+// Each store finds that by itself.
 func (w *world) liftSelfPause(key string) {
-	if w.mayHavePausedItself(key, span{now(), never}) {
+	if !w.mayHavePausedItself(key, span{now(), never}) {
+		return
+	}
+
+	for range w.plan.Stores {
 		w.runToEnd(Run{Key: key})
 		w.carryOut(Command{Verb: Resume, Key: key})
 	}

@@ -53,7 +53,10 @@ type exchange[T any] struct {
 // call sends a request, and waits for its answer or the end of ctx. serve runs when the request arrives.
 func call[T any](ctx context.Context, c *connection, what string, serve func(reply func(T, error))) (T, error) {
 	x := &exchange[T]{connection: c, ctx: ctx, what: what, serve: serve, done: make(chan struct{})}
-	label := c.server.name + " " + what
+
+	// A late report may send one request twice at the same instant. The two are not interchangeable, as their deadlines differ.
+	deadline, _ := ctx.Deadline()
+	label := c.server.name + " " + what + "\x00" + deadline.Format(time.RFC3339Nano)
 
 	c.p.post(label, x.send)
 	defer context.AfterFunc(ctx, func() { c.p.post(label, x.giveUp) })()

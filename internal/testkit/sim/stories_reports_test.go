@@ -14,3 +14,18 @@ func TestATickIsMissedBetweenAJobAndItsLateReport(t *testing.T) {
 		t.Error(result.Trace)
 	}
 }
+
+// The quick and the patient tries of its report coincide every 15 seconds.
+func TestALateReportReplays(t *testing.T) {
+	plan := Plan{Steps: []Step{
+		Run{RunID: "x", Job: 3552 * ms},
+		Outage{At: 3 * s, For: 100 * s},
+	}}
+
+	first := Play(t, plan).Trace
+	for range 3 {
+		if Play(t, plan).Trace != first {
+			t.Fatal("the same plan has given another trace")
+		}
+	}
+}

@@ -108,7 +108,9 @@ func (k *checker) check() {
 // doubtedEmptyStore reports whether a run's wait has ended during the TTL that it gives a new key after an outage. It has to
 // say so, and the store must really have had a fault.
 func (k *checker) doubtedEmptyStore(r *run) bool {
-	meetsRun := func(w window) bool { return w.fault != "" && w.from <= r.ended && r.began <= cmp.Or(w.to, k.now)+k.slack }
+	meetsRun := func(w window) bool {
+		return w.fault != "" && w.from <= r.ended && r.began <= cmp.Or(w.to, k.now)+k.slack
+	}
 	return r.wait > 0 && strings.Contains(r.stderr, "the store came back without") && slices.ContainsFunc(k.windows, meetsRun)
 }
 

@@ -94,7 +94,7 @@ needs: # what the tests use beside Go: installed where that is allowed, else nam
 	@$(GO) mod download
 	@$(GO) mod download -modfile=tools/go.mod
 	@$(GO) run ./internal/testkit/testserver/download
-	@$(GO) run ./compat/releases/download
+	@$(GO) run ./internal/testkit/compat/releases/download
 
 fmt:
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not gofmt'ed:"; echo "$$out"; exit 1; }
@@ -135,7 +135,7 @@ SAME_CC = -exec "env 'CGO_CFLAGS=$(CGO_CFLAGS)' $(if $(BUILD_CC),'CC=$(BUILD_CC)
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
-	$(QUICK_C) $(TEST) -race -count=1 -vet=off -p 3 -timeout 20m $(SAME_CC) $(TESTFLAGS) ./testscripts ./compat ./lease/... ./torture ./internal/testkit/sim ./internal/report/web ./...
+	$(QUICK_C) $(TEST) -race -count=1 -vet=off -p 3 -timeout 20m $(SAME_CC) $(TESTFLAGS) ./testscripts ./internal/testkit/compat ./lease/... ./internal/testkit/torture ./internal/testkit/sim ./internal/report/web ./...
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds
@@ -177,13 +177,13 @@ package-test: ## packages of this commit: equal when built twice, installed into
 
 # It downloads first, so it is not under loopback-only. Each platform then gets a network of its own.
 platforms: ## run the examples under a kubelet, systemd and three crons, and the smoke test on arm64; needs root
-	$(GO) run ./platforms $(PLATFORMSFLAGS)
+	$(GO) run ./internal/testkit/platforms $(PLATFORMSFLAGS)
 
 torture: needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')
-	scripts/loopback-only $(GO) run ./torture $(TORTUREFLAGS)
+	scripts/loopback-only $(GO) run ./internal/testkit/torture $(TORTUREFLAGS)
 
 mutants: ## prove that the attack finds lockruns that are broken on purpose
-	scripts/loopback-only $(GO) run ./torture -mutants $(TORTUREFLAGS)
+	scripts/loopback-only $(GO) run ./internal/testkit/torture -mutants $(TORTUREFLAGS)
 
 mutate: ## list the clauses that no test needs (MUTATEFLAGS='-sample 20 -seed 7 holder guard')
 	scripts/loopback-only $(GO) run ./internal/testkit/mutate $(MUTATEFLAGS)

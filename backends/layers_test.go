@@ -38,7 +38,7 @@ func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")
-		if name == module+"/internal/testkit/sim" || name == module+"/internal/drivers" { // one runs all layers, the other lists the stores
+		if strings.HasPrefix(name, module+"/internal/testkit/") || name == module+"/internal/drivers" { // those test the stores, or list them
 			continue
 		}
 		for dep := range strings.SplitSeq(deps, ",") {

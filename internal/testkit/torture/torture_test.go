@@ -119,7 +119,7 @@ func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
 // Every mutant can still be made: its text is there, once.
 func TestMutantsAreUpToDate(t *testing.T) {
 	for _, m := range mutants {
-		if _, err := m.overlay("..", t.TempDir()); err != nil {
+		if _, err := m.overlay("../../..", t.TempDir()); err != nil {
 			t.Errorf("%s: %v", m.name, err)
 		}
 	}
@@ -131,7 +131,7 @@ func TestTorture(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds lockrun twice, which -short leaves out")
 	}
-	b := builder{source: "..", dir: t.TempDir()}
+	b := builder{source: "../../..", dir: t.TempDir()}
 	job, err := b.buildJob()
 	if err != nil {
 		t.Fatal(err)

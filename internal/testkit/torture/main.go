@@ -1,10 +1,10 @@
 // Command torture attacks lockrun on real stores, and proves by what its jobs saw that no promise was broken.
 //
-//	go run ./torture                                  # every store, 5,000 grants each; some minutes for each of them
-//	go run ./torture -on sqlite,redis -grants 500     # short
-//	go run ./torture -on mariadb -seed 7              # the schedule of an earlier run again
-//	go run ./torture -mixed                           # beside hosts that run earlier releases
-//	go run ./torture -mutants                         # broken lockruns, each of which has to be found out
+//	go run ./internal/testkit/torture                                  # every store, 5,000 grants each; some minutes for each of them
+//	go run ./internal/testkit/torture -on sqlite,redis -grants 500     # short
+//	go run ./internal/testkit/torture -on mariadb -seed 7              # the schedule of an earlier run again
+//	go run ./internal/testkit/torture -mixed                           # beside hosts that run earlier releases
+//	go run ./internal/testkit/torture -mutants                         # broken lockruns, each of which has to be found out
 //
 // Contenders are real lockrun processes. The jobs that they guard claim a file lock that the kernel gives to one at a time, write
 // a counter in a way that loses updates if two do it at once, and print their tokens. Meanwhile the processes are killed, stopped

@@ -102,7 +102,7 @@ func (h *host) powerOn(argv ...string) {
 	defer console.Close()
 
 	h.unshare = exec.Command("sh", append([]string{"-c", `echo 0 >"$0/cgroup.procs" && exec "$@"`, group,
-		"unshare", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--kill-child", repoDir + "/platforms/boot", hostBase, h.dir}, argv...)...)
+		"unshare", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--kill-child", repoDir + "/internal/testkit/platforms/boot", hostBase, h.dir}, argv...)...)
 	h.unshare.Stdout, h.unshare.Stderr = console, console
 	check(h.unshare.Start())
 	h.t.cleanups = append(h.t.cleanups, h.crash)

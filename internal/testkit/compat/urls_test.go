@@ -92,7 +92,7 @@ func TestURLs(t *testing.T) {
 	certs := testserver.NewCerts(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	check(t, os.WriteFile(secret, []byte("{}"), 0o600))
-	nats, err := filepath.Abs("../backends/nats/testdata/user.creds")
+	nats, err := filepath.Abs("../../../backends/nats/testdata/user.creds")
 	check(t, err)
 
 	files := strings.NewReplacer("SECRET", secret, "NATS", nats, "CRT", certs.File, "KEY", certs.KeyFile,

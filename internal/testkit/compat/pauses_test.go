@@ -3,7 +3,7 @@ package compat
 import (
 	"testing"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 // Release 388f6f7 drops the fields that it does not know when its job ends, here in the middle of the maintenance.

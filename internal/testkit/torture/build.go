@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 // wrongClock is the overlay that lets $WRONG_CLOCK shift lockrun's wall clock.
@@ -26,7 +26,7 @@ func (b *builder) buildLockrun(overlay string) (string, error) {
 // buildJob builds the job. It is a program of its own because it has to start quickly.
 func (b *builder) buildJob() (string, error) {
 	to := filepath.Join(b.dir, "job")
-	return to, b.run("go", "build", "-o", to, "./torture/job")
+	return to, b.run("go", "build", "-o", to, "./internal/testkit/torture/job")
 }
 
 // release is an earlier lockrun. The zero value stands for today's.

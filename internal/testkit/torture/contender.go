@@ -175,7 +175,7 @@ func (g *game) listen(r *run, from io.Reader, began chan<- int) {
 	r.gone = boottime.Now()
 }
 
-// hear takes in one line, see torture/job. It reports whether that was the first.
+// hear takes in one line, see the folder job. It reports whether that was the first.
 func (r *run) hear(line string) (first bool) {
 	kind, rest, _ := strings.Cut(line, " ")
 	if kind == "S" {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 var (
@@ -75,7 +75,7 @@ func TestNamesInOutput(t *testing.T) {
 			}
 
 			const rules = "examples/prometheus/lockrun.rules.yml"
-			keepsNames(t, rules, alertNames, read(t, source(t, r), rules), read(t, "..", rules))
+			keepsNames(t, rules, alertNames, read(t, source(t, r), rules), read(t, "../../..", rules))
 		})
 	}
 }

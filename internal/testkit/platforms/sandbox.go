@@ -36,7 +36,7 @@ type sandbox struct {
 
 // prepareSandbox downloads and builds what the platforms need.
 func prepareSandbox(ctx context.Context, cache string, chosen []platform) (box sandbox, err error) {
-	if _, err := os.Stat("platforms/enter"); err != nil {
+	if _, err := os.Stat("internal/testkit/platforms/enter"); err != nil {
 		return box, errors.New("run this at the top of the repository")
 	}
 	if os.Getuid() != 0 || runtime.GOOS+"/"+runtime.GOARCH != "linux/amd64" {
@@ -67,7 +67,7 @@ func (s sandbox) preparations(chosen []platform) (commands [][]string) {
 		parts = append(parts, p.parts...)
 	}
 	for _, part := range parts {
-		commands = append(commands, []string{"platforms/install", s.cache, part})
+		commands = append(commands, []string{"internal/testkit/platforms/install", s.cache, part})
 	}
 
 	programs := filepath.Join(s.dir, "programs")
@@ -105,7 +105,7 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	const joinGroups = `for group in $CGROUPS; do echo 0 >"$group/cgroup.procs"; done; exec "$@"`
 	cmd := visibly(ctx, "sh", "-ec", joinGroups, "sh",
 		"unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--kill-child",
-		"platforms/enter", s.dir, s.cache, s.repo, programsDir+"/platforms", "-inside", name, "-run", cases)
+		"internal/testkit/platforms/enter", s.dir, s.cache, s.repo, programsDir+"/platforms", "-inside", name, "-run", cases)
 	cmd.Env = append(os.Environ(), "CGROUPS="+strings.Join(groups, " "))
 
 	if err := cmd.Run(); err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/compat/releases"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 

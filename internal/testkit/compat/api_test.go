@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/objects"
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -79,16 +79,16 @@ func output(t *testing.T, dir, program string, args ...string) string {
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
 	testserver.Need(t, "go")
-	apidiff := output(t, "..", "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
+	apidiff := output(t, "../../..", "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
 	export := func(dir string) string {
 		file := filepath.Join(t.TempDir(), "api")
 		output(t, dir, apidiff, "-m", "-w", file, module)
 		return file
 	}
 
-	today := export("..")
+	today := export("../../..")
 	for _, r := range releases.All {
-		changes := output(t, "..", apidiff, "-m", "-incompatible", export(source(t, r)), today)
+		changes := output(t, "../../..", apidiff, "-m", "-incompatible", export(source(t, r)), today)
 		for change := range strings.Lines(changes) {
 			unusable := inPrograms.MatchString(change) || takesAnInternalType.MatchString(change)
 			listed := r == oldest && lostSinceOldest.MatchString(change)
@@ -120,5 +120,5 @@ func TestAProgramOfTheOldestRelease(t *testing.T) {
 
 	today.exits(69, "migrate -b "+server.URLFor("jobs", "secret")).says("CREATE, ALTER and DROP")
 	today.exits(0, "migrate")
-	prints("done\nran", "..", "1", "2")
+	prints("done\nran", "../../..", "1", "2")
 }

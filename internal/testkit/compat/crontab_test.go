@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 // bothWays runs a test with each release for fleets and today's lockrun on one store, and again with their roles swapped.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
 func main() {

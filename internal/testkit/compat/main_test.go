@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 
 var buildToday = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(binDir, "lockrun")
-	out, err := exec.Command("make", "-s", "-C", "..", "OUT="+path).CombinedOutput()
+	out, err := exec.Command("make", "-s", "-C", "../../..", "OUT="+path).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("make build: %w: %s", err, out)
 	}

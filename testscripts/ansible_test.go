@@ -34,7 +34,7 @@ func TestAnsibleExample(t *testing.T) {
 
 	h.bash(played[1]).wants(0)
 	h.bash(strings.ReplaceAll(older[1], "/srv/old", ".")).wants(76)
-	if ran := h.read(h.file("ran")); ran != "invoices send_invoices\n" {
+	if ran := h.read(h.file("ran")); ran != "shop/invoices send_invoices\n" {
 		t.Errorf("the jobs have noted %q", ran)
 	}
 }

@@ -48,12 +48,12 @@ const busyBoxShapes = `0 2 * * * /usr/local/bin/nightly
 0 2 * * * echo a >>marked # lockrun: --key marked
 `
 
-// cronAt moves the README's 02:00 to another time of day.
+// cronAt moves the manual's 02:00 to another time of day.
 func cronAt(when time.Time, text string) string {
 	return strings.ReplaceAll(text, "0 2 * * *", when.Format("4 15 * * *"))
 }
 
-// TestUnderCron runs the README's lines on fleets of three hosts, with Redis and a real cron. Only cron can show how it
+// TestUnderCron runs the README's recipe and the manual's line on fleets of three hosts, with Redis and a real cron. Only cron can show how it
 // reads a line, and what it mails. All fleets wait for the same minute.
 func TestUnderCron(t *testing.T) {
 	t.Parallel()
@@ -61,7 +61,7 @@ func TestUnderCron(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})
 
 	readme := &document{t: t, name: "README.md"}
-	line := readme.block("crontab")
+	line := (&document{t: t, name: "docs/cron.md"}).block("crontab")
 	command := strings.SplitN(line, " ", 6)[5]
 
 	// The recipe may list what it does, but must not warn.
@@ -84,7 +84,7 @@ func TestUnderCron(t *testing.T) {
 	original := add(1, "")
 	converted := add(3, "")
 	dying := add(3, "ttl = '10s'\n")
-	twoLines := add(1, "")
+	fromExample := add(2, "")
 	originalBusyBox := add(1, "").withBusyBox()
 	convertedBusyBox := add(2, "").withBusyBox()
 
@@ -106,7 +106,9 @@ func TestUnderCron(t *testing.T) {
 		healthy.install(cronAt(tick, line))
 		noConfig.install(cronAt(tick, line))
 		changedLine.install(cronAt(tick, "0 2 * * * ") + earlier)
-		twoLines.install(strings.ReplaceAll(readRepo(t, "examples/crontab"), "* * * * *", tick.Format("4 * * * *")))
+		fromExample.install(strings.NewReplacer("* * * * *", tick.Format("4 * * * *"), "0 2 * * *", "0 2 30 2 *", "30 3 * * *", "30 3 30 2 *").
+			Replace(readRepo(t, "examples/crontab")))
+		fromExample.byHand("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
 
 		// The line's time comes in Tokyo. The hosts in UTC had it fifteen hours ago.
 		inTokyo := tick.Add(9 * time.Hour)
@@ -186,6 +188,6 @@ func TestUnderCron(t *testing.T) {
 	})
 
 	t.Run("the example runs once", func(t *testing.T) {
-		twoLines.wants(t, 1, "")
+		fromExample.wants(t, 1, "")
 	})
 }

@@ -2,7 +2,9 @@ package testscripts
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -72,4 +74,23 @@ func (d *document) edit(diff string) {
 		d.t.Errorf("%s: this changes nothing:\n%s", d.name, diff)
 	}
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(edited), 0o644)
+}
+
+// TestOneRecipe wants the README's way to adopt a crontab wherever one is shown.
+func TestOneRecipe(t *testing.T) {
+	t.Parallel()
+
+	recipe := regexp.MustCompile(`lockrun crontab --adopt [^>]*[^ >]`).FindString(readRepo(t, "README.md"))
+	for _, name := range []string{"docs/cron.md", "examples/crontab", "examples/ansible/playbook.yml", "testdata/help.golden"} {
+		if recipe == "" || !strings.Contains(readRepo(t, name), recipe) {
+			t.Errorf("%s lacks %q", name, recipe)
+		}
+	}
+
+	defaults, _, _ := strings.Cut(example(t).bash("echo '@daily job' | "+recipe).wants(0).stdout(), "\n")
+	for _, name := range []string{"examples/crontab", "examples/ansible/jobs.cron"} {
+		if !strings.Contains(readRepo(t, name), "\n"+defaults+"\n") {
+			t.Errorf("%s lacks %q", name, defaults)
+		}
+	}
 }

@@ -250,8 +250,7 @@ func (d *document) readme() {
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
 	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
 
-	d.on("redis://redis.example:6379", redis, "/usr/local/bin/lockrun", "lockrun",
-		"/usr/local/bin/nightly", filepath.Join(d.dir, "work", "job"))
+	d.on("redis://redis.example:6379", redis)
 
 	if said := d.shell("crontab -l | lockrun crontab --check"); said != "" {
 		d.t.Errorf("the recipe's crontab gets %s", said)

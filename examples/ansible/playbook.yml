@@ -1,6 +1,7 @@
 # Installs jobs.cron on each host, with its jobs under locks. Each host needs lockrun, and [backends.prod] in its config file.
 #
-# Make jobs.cron once, with: lockrun crontab --adopt --system -b prod /etc/cron.d/shop
+# Make jobs.cron once, with:
+#     lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB --system /etc/cron.d/shop
 # The play stops before it changes a host if a job seems to change its key.
 #
 # Do not convert a crontab that Ansible's cron module writes: the next play would remove the locks.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -21,12 +22,40 @@ func Adopt(text string, o Options) (string, []Finding) {
 		return "", findings
 	}
 
+	bare := o
+	bare.Jobs.Flags, bare.Prefix = nil, ""
+
+	source, a := sourceOf(text, o)
+	plans := plansOf(source, bare) // with their new keys, for which a config file may have settings
+	if !a.converted {
+		o.Jobs.Flags = o.Jobs.Flags.Over(safeguards(plans))
+		source, _ = sourceOf(text, o)
+		plans = plansOf(source, bare)
+	}
+
+	converted, findings := Wrap(source, bare)
+	if converted == "" {
+		return "", findings
+	}
+	return source, append(a.sharedKeys(plans), findings...)
+}
+
+// plansOf returns the jobs of a crontab that have a lock, or get one.
+func plansOf(text string, o Options) []*plan {
+	f := &filter{Options: o}
+	_, jobs := f.parse(text)
+
+	return slices.DeleteFunc(f.plan(jobs), func(p *plan) bool { return p.mark.skip })
+}
+
+func sourceOf(text string, o Options) (string, *adoption) {
 	f := &filter{Options: o}
 	lines, jobs := f.parse(text)
 	plans := slices.DeleteFunc(f.plan(jobs), func(p *plan) bool { return p.mark.skip })
 
 	hasDefaults := slices.ContainsFunc(lines, isDefaults)
-	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}}
+	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}, numbers: map[string]int{}}
+	a.converted = slices.ContainsFunc(plans, func(p *plan) bool { return p.locked != nil && !p.byHand })
 	if !hasDefaults {
 		a.shared = sharedOptions(plans)
 	}
@@ -45,21 +74,54 @@ func Adopt(text string, o Options) (string, []Finding) {
 	if len(header) > 0 && !coversAll {
 		lines = slices.Insert(lines, 0, comment("defaults ", header), "")
 	}
-	source := strings.Join(append(lines, ""), "\n")
+	return strings.Join(append(lines, ""), "\n"), a
+}
 
-	o.Jobs.Flags, o.Prefix, o.adopted = nil, "", a.named
-	converted, findings := Wrap(source, o)
-	if converted == "" {
-		return "", findings
+// adoptedTTL lets a running job outlast a restart of the store, which plain cron would not even have noticed.
+const adoptedTTL = 10 * time.Minute
+
+// safeguards returns a TTL and a standby for the defaults, unless somebody has chosen them for more than one job's mark.
+func safeguards(plans []*plan) config.Flags {
+	plans = slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return p.locked != nil })
+	isOpen := func(option string) bool {
+		chosen := func(p *plan) bool { return p.settings.Given(option) && p.mark.flags[option] == nil }
+		return len(plans) > 0 && !slices.ContainsFunc(plans, chosen)
 	}
-	return source, findings
+
+	flags := config.Flags{}
+	var timeout, blocked time.Duration
+	if isOpen("ttl") {
+		flags["ttl"], blocked = []string{ui.Duration(adoptedTTL)}, adoptedTTL
+	}
+
+	for _, p := range plans {
+		timeout, blocked = max(timeout, p.settings.Timeout), max(blocked, p.blockedFor())
+	}
+	if isOpen("standby") && isOpen("replace") { // the two exclude each other
+		flags["standby"] = []string{ui.Duration(standbyFor(timeout, blocked))}
+	}
+	return flags
 }
 
 // adoption is what the jobs of one crontab have in common while they are adopted.
 type adoption struct {
-	shared config.Flags    // options of converted jobs that become defaults
-	taken  map[string]bool // keys
-	named  map[string]bool // those that the adoption has chosen
+	converted bool            // lockrun has put one of them under its lock before
+	shared    config.Flags    // options of converted jobs that become defaults
+	taken     map[string]bool // keys
+	named     map[string]bool // those that the adoption has chosen
+	numbers   map[string]int  // the last that a name with its prefix has got
+}
+
+// sharedKeys warns of new keys without a prefix. They are short, so another application is likely to get the same.
+func (a *adoption) sharedKeys(plans []*plan) []Finding {
+	i := slices.IndexFunc(plans, func(p *plan) bool { return p.prefix == "" && a.named[p.key()] })
+	if i < 0 {
+		return nil
+	}
+
+	text := fmt.Sprintf("keys like %q are shared with everything else in the store, and of two jobs with one key only one runs; "+
+		"name the application with --prefix NAME/", plans[i].key())
+	return []Finding{{Line: plans[i].line, Text: text, Doubt: true}}
 }
 
 // adopt returns a job's line without the lock, and above it the mark that it needs.
@@ -96,8 +158,8 @@ func (a *adoption) newKey(p *plan) string {
 	name := cmp.Or(readableName(p.script, p.vars), p.name)
 
 	key := name
-	for n := 2; a.taken[p.prefix+key]; n++ {
-		key = fmt.Sprintf("%s-%d", name, n)
+	for n := max(2, a.numbers[p.prefix+name]); a.taken[p.prefix+key]; n++ {
+		key, a.numbers[p.prefix+name] = fmt.Sprintf("%s-%d", name, n), n
 	}
 
 	a.taken[p.prefix+key], a.named[p.prefix+key] = true, true

@@ -33,8 +33,6 @@ type Options struct {
 	Prefix  string       // of each key
 
 	CheckStores func([]config.Store) error // finds a misspelt URL; may be nil
-
-	adopted map[string]bool // the keys that Adopt has just made from their commands
 }
 
 // Finding is something that is wrong with a line, or may be.

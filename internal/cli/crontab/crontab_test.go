@@ -53,7 +53,7 @@ func TestWrap(t *testing.T) {
 		"L=/usr/bin/lockrun -b prod\n@daily $L -k a -- x\n@daily runitor -- lockrun -k b -- x\n" +
 		"@daily bash -lc 'cd /srv && lockrun -k c -- x'\n"
 	const job = " 0  2 * * *\tbackup.sh 'a b' \\%F >out%in%put"
-	const want = " 0  2 * * *\t/opt/lockrun -b prod --key backup-4f526202 --about backup.sh --wait 30s --standby 30s " +
+	const want = " 0  2 * * *\t/opt/lockrun --key backup-4f526202 -b prod --about backup.sh --wait 30s --standby 30s " +
 		`--schedule 'CRON_TZ=Europe/Berlin 0 2 * * *' -c 'backup.sh '\''a b'\'' \%F >out'%in%put` + "\n"
 
 	for _, text := range []string{kept + job, kept + want, "\ufeff" + strings.ReplaceAll(kept+job+"\n", "\n", "\r\n")} {

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -44,7 +45,7 @@ var (
 
 // hiddenEnvironment finds a job that another account or stage would have with the same key, but not the same meaning.
 func hiddenEnvironment(p *plan, _ *others) string {
-	fromCommand := p.adopted[p.key()] || (!p.named() && strings.HasPrefix(p.key(), p.name))
+	fromCommand := !p.named() && strings.HasPrefix(p.key(), p.name)
 	if !fromCommand || p.prefix != "" {
 		return ""
 	}
@@ -151,15 +152,20 @@ func (p *plan) hasStandby() bool {
 
 // shortStandby finds hosts that would stop waiting while the job may still run.
 func shortStandby(p *plan, _ *others) string {
-	s := p.settings
-	blocked := max(s.TTL, s.LockDelay) // by a dead host
+	s, blocked := p.settings, p.blockedFor()
 	if !p.hasStandby() || s.Timeout == 0 || s.Standby > s.Timeout+blocked {
 		return ""
 	}
 
 	return fmt.Sprintf("--standby %s does not outlast --timeout %s and the lease of a dead host, so nobody takes over if the host dies late in a run; "+
-		"use --standby %s", ui.Duration(s.Standby), ui.Duration(s.Timeout), ui.Duration(max(2*s.Timeout, 3*blocked)))
+		"use --standby %s", ui.Duration(s.Standby), ui.Duration(s.Timeout), ui.Duration(standbyFor(s.Timeout, blocked)))
 }
+
+// blockedFor returns how long a dead host keeps the job's key.
+func (p *plan) blockedFor() time.Duration { return max(p.settings.TTL, p.settings.LockDelay) }
+
+// standbyFor returns a standby that is well above the sum of the two.
+func standbyFor(timeout, blocked time.Duration) time.Duration { return max(2*timeout, 3*blocked) }
 
 // standbyAtShutdown is about supercronic, which sends its jobs no signal. It waits for them to end.
 func standbyAtShutdown(p *plan, _ *others) string {

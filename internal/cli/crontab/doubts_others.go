@@ -107,11 +107,7 @@ func sharedLockFile(p *plan, o *others) string {
 		return ""
 	}
 
-	options := "--with NAME --wait 1h"
-	if !p.hasStandby() { // or the hosts that wait would each repeat a failure
-		options += " --standby 2h"
-	}
-	return fmt.Sprintf(`its lock file keeps out line %d only on the same host; give both jobs "# lockrun: %s"`, other.line, options)
+	return fmt.Sprintf(`its lock file keeps out line %d only on the same host; give both jobs "# lockrun: --with NAME --wait 1h"`, other.line)
 }
 
 // heldKeys returns the keys that the job has for itself while it runs.

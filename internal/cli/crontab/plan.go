@@ -140,7 +140,7 @@ func (p *plan) chosen() config.Flags {
 		case "wait":
 			return ownWait
 		case "standby":
-			return ownWait && ownStandby
+			return ownStandby
 		}
 		return name == "key" || name == "schedule" || len(values) == 0
 	})
@@ -150,15 +150,20 @@ func (p *plan) chosen() config.Flags {
 // waits returns the options that keep a late end from costing the next tick.
 //
 // With --wait alone, the other hosts would also wait for this tick, and each would repeat it after a failure. --standby
-// makes a failure final. Whoever has set one of these options, or --attempts, has decided that already.
-func (p *plan) waits() []string {
-	switch s := p.settings; {
-	case s.Given("wait"), s.Replace: // a wait would limit how long --replace lets the holder stop
+// makes a failure final. Whoever has set --attempts has decided that already.
+func (p *plan) waits() (words []string) {
+	s := p.settings
+	if s.Replace { // a wait would limit how long --replace lets the holder stop
 		return nil
-	case s.Given("standby"), s.Given("attempts"):
-		return []string{"--wait", shortWait}
 	}
-	return []string{"--wait", shortWait, "--standby", shortWait}
+
+	if !s.Given("wait") {
+		words = append(words, "--wait", shortWait)
+	}
+	if !s.Given("standby") && !s.Given("attempts") {
+		words = append(words, "--standby", shortWait)
+	}
+	return words
 }
 
 func (p *plan) mailIsOff() bool {
@@ -193,6 +198,8 @@ func (p *plan) quoted() (code, behind string) {
 }
 
 // text returns the line behind its head. The quotes never put a backslash in front of a % or of another backslash.
+//
+// The key comes first, because cron makes the line the subject of its mails.
 func (p *plan) text(extras []string, log string) string {
 	asked := maps.Clone(p.flags)
 	delete(asked, "key")
@@ -200,7 +207,7 @@ func (p *plan) text(extras []string, log string) string {
 
 	var text string
 	key, end := []string{"--key", p.key()}, []string{"--schedule", p.flags.Last("schedule"), "-c"}
-	for _, word := range slices.Concat([]string{p.Program}, asked.Words(), key, extras, end) {
+	for _, word := range slices.Concat([]string{p.Program}, key, asked.Words(), extras, end) {
 		text += escape(word) + " "
 	}
 

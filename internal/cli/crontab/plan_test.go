@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-// flagsOfLine returns what stands between the store and the schedule of the last line.
+// flagsOfLine returns what stands between lockrun and the schedule of the last line, but for the store.
 func flagsOfLine(t *testing.T, text string, o Options) string {
 	t.Helper()
 	out, findings := Wrap(text, o)
 
-	m := regexp.MustCompile(`lockrun (?:-b prod )?(.*) --schedule .*\n$`).FindStringSubmatch(out)
+	m := regexp.MustCompile(`/lockrun (.*) --schedule .*\n$`).FindStringSubmatch(out)
 	if m == nil {
 		t.Fatalf("%s gives %q, %v", text, out, findings)
 	}
-	return regexp.MustCompile(`( --about a|-[0-9a-f]{8})`).ReplaceAllString(m[1], "")
+	return regexp.MustCompile(`( -b prod| --about a|-[0-9a-f]{8})`).ReplaceAllString(m[1], "")
 }
 
 func TestWaits(t *testing.T) {
@@ -26,8 +26,8 @@ func TestWaits(t *testing.T) {
 		"":             "--wait 30s --standby 30s",
 		"--standby 1h": "--wait 30s --standby 1h",
 		"--attempts 3": "--wait 30s --attempts 3",
-		"--wait 10m":   "--wait 10m",
-		"--wait 0":     "--wait 0",
+		"--wait 10m":   "--wait 10m --standby 30s",
+		"--wait 0":     "--wait 0 --standby 30s",
 		"--replace":    "--replace",
 	} {
 		if got := flagsOfLine(t, "* * * * * a", given(t, strings.Fields(flags)...)); !sameWords(strings.Fields(got), strings.Fields(want+" --key a")) {
@@ -35,7 +35,7 @@ func TestWaits(t *testing.T) {
 		}
 	}
 
-	if got := flagsOfLine(t, "LOCKRUN_WAIT=5m\n* * * * * a", options); got != "--key a" {
+	if got := flagsOfLine(t, "LOCKRUN_WAIT=5m\n* * * * * a", options); got != "--key a --standby 30s" {
 		t.Errorf("a flag hides the variable: %s", got)
 	}
 }
@@ -68,7 +68,7 @@ func TestMarksSetOptions(t *testing.T) {
 	}
 
 	o.Prefix = "eu/"
-	if got := flagsOfLine(t, "@daily a # lockrun: --key b", o); !strings.HasSuffix(got, " --key eu/b") {
+	if got := flagsOfLine(t, "@daily a # lockrun: --key b", o); !strings.HasPrefix(got, "--key eu/b ") {
 		t.Errorf("with a prefix: %s", got)
 	}
 }

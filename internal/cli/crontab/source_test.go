@@ -80,7 +80,7 @@ func TestAdoptedKeys(t *testing.T) {
 		"curl https://me:hunter@shop.example/cron.php?k=hunter": "shop-example-cron",
 		"wget -qO- https://ping.example/hunter":                 "ping-example",
 	} {
-		if source, _ := Adopt("@daily "+command, bare()); source != "# lockrun: --key "+want+"\n@daily "+command+"\n" {
+		if source, _ := Adopt("@daily "+command, bare()); !strings.HasSuffix(source, "\n# lockrun: --key "+want+"\n@daily "+command+"\n") {
 			t.Errorf("got %q, want the key %s", source, want)
 		}
 	}
@@ -120,7 +120,7 @@ func TestAdopt(t *testing.T) {
 		},
 		"defaults that are there": {
 			options, "# lockrun: defaults -b test --ttl 5m\n@daily c",
-			"# lockrun: defaults -b prod --ttl 5m\n# lockrun: --key c\n@daily c\n",
+			"# lockrun: defaults -b prod --ttl 5m --standby 15m\n# lockrun: --key c\n@daily c\n",
 		},
 	} {
 		source, findings := Adopt(c.text, c.o)
@@ -144,9 +144,35 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-func TestAdoptionKeepsTheDoubtAboutAnotherStage(t *testing.T) {
-	if _, findings := Adopt("APP_ENV=staging\n@daily report", options); !strings.Contains(fmt.Sprint(findings), "{5 the key does not depend on APP_ENV") {
+func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
+	for _, c := range []struct{ options, text, want string }{
+		{"", "@daily a", "--ttl 10m --standby 30m"},
+		{"--timeout 1h", "@daily a", "--ttl 10m --timeout 1h --standby 2h"},
+		{"--timeout 1h", "@daily a\n@daily b # lockrun: --timeout 5h --ttl 1m", "--ttl 10m --timeout 1h --standby 10h"},
+		{"--timeout 1m --ttl 1h", "@daily a", "--ttl 1h --timeout 1m --standby 3h"},
+		{"--standby 3h", "@daily a", "--ttl 10m --standby 3h"},
+		{"--replace", "@daily a", "--ttl 10m --replace"},
+		{"", "LOCKRUN_TTL=2m\n@daily a", "--standby 6m"},
+		{"", mustWrap(t, "@daily a", options) + "@daily b", ""},
+	} {
+		o := given(t, strings.Fields(c.options)...)
+		o.Prefix = "shop/"
+
+		source, findings := Adopt(c.text, o)
+		if want := strings.TrimSpace("# lockrun: defaults --prefix shop/ -b prod "+c.want) + "\n"; !strings.HasPrefix(source, want) || len(findings) > 0 {
+			t.Errorf("%s with %q: got %v and\n%s", c.text, c.options, findings, source)
+		}
+	}
+}
+
+func TestAdoptionWarnsOfNewKeysWithoutAPrefix(t *testing.T) {
+	_, findings := Adopt("@daily /srv/shop/bin/backup.sh\n@daily report", options)
+	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: keys like "backup" are shared with everything else`) {
 		t.Errorf("got %v", findings)
+	}
+
+	if _, findings := Adopt(mustWrap(t, "@daily report", options), options); len(findings) > 0 {
+		t.Errorf("the key of a converted job has to stay, but it gets %v", findings)
 	}
 }
 

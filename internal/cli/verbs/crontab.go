@@ -23,8 +23,10 @@ var crontabRow = &config.Verb{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
 	Help: "put the jobs of a crontab under locks",
 	Long: "Make a source file once, keep it in git, and apply it on each host:\n" +
-		"    crontab -l | lockrun crontab --adopt -b prod >jobs.cron\n" +
+		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB >jobs.cron\n" +
 		"    lockrun crontab --apply jobs.cron\n" +
+		"Give each application its own --prefix, and choose a --timeout above your longest job. Unless you give them, " +
+		"--adopt adds --ttl 10m and a --standby that outlasts both.\n" +
 		"Without --apply it reads FILE or stdin, prints the result, and changes nothing. Each job gets a key, its schedule, and the " +
 		"options that you give. @reboot and lines that have a lock stay as they are. It warns of each job whose meaning the lock may change.\n" +
 		"In the file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. Above a job or at its end, " +

@@ -41,10 +41,10 @@ func cronCases(start cron) []testCase {
 
 func exampleCrontab(t *trial, start cron) {
 	var hosts []*host
-	for name, otherHolder := range map[string]string{"a": "web-2", "b": "web-1"} {
+	for _, name := range []string{"a", "b"} {
 		h := t.newHost(name)
 		h.put("/root/source", example("crontab"))
-		start(h, "grep -v "+otherHolder+" /root/source")
+		start(h, "lockrun crontab /root/source")
 		hosts = append(hosts, h)
 	}
 

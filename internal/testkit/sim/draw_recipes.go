@@ -21,17 +21,17 @@ type recipe struct {
 }
 
 var recipes = []recipe{
-	{source: "README.md", marks: []string{"lockrun -b prod --key nightly"},
-		line: Run{Schedule: nightlyAtTwo}},
+	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"},
+		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
 	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true,
-		line: Run{Wait: 30 * time.Second, Standby: 2 * time.Hour}},
+		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{converts: true, // without any option
 		line: Run{Wait: 30 * time.Second, Standby: 30 * time.Second}},
 	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true,
-		line: Run{Wait: 30 * time.Second, Standby: 2 * time.Hour, Attempts: 1}},
+		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour, Attempts: 1}},
 
-	{source: "examples/crontab", marks: []string{"lockrun -b prod"},
-		line: Run{Schedule: everyMinute, TTL: time.Minute}},
+	{source: "examples/crontab", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true,
+		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{source: "examples/primary/secondary.cron", marks: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
 		line: Run{Schedule: nightlyAtOne, Standby: 2 * time.Hour}},
 	{source: "examples/catch-up/crontab", marks: []string{"lockrun -b prod"}, atBoot: true,

@@ -15,7 +15,7 @@ import (
 )
 
 // withoutEffect are the options that do not change who runs a job. No drawn job is long enough for a --timeout.
-var withoutEffect = []string{"about", "exit-code", "holder", "keep-output", "key", "timeout"}
+var withoutEffect = []string{"about", "exit-code", "holder", "keep-output", "key", "prefix", "timeout"}
 
 // option finds a long option, and its value if it has one.
 var option = regexp.MustCompile(`--([a-z][a-z-]*)(?: +("[^"]*"|'[^']*'|[^-\s]\S*))?`)
@@ -69,7 +69,12 @@ func convert(t *testing.T, command string) string {
 		}
 	}
 
-	line, findings := crontab.Wrap("0 2 * * * job\n", crontab.Options{Zone: "UTC", Program: "lockrun", Jobs: config.Jobs{Flags: flags}})
+	source, o := "0 2 * * * job\n", crontab.Options{Zone: "UTC", Program: "lockrun", Jobs: config.Jobs{Flags: flags}}
+	if strings.Contains(command, "--adopt") {
+		source, _ = crontab.Adopt(source, o)
+	}
+
+	line, findings := crontab.Wrap(source, o)
 	if line == "" {
 		t.Fatalf("%s converts nothing: %v", command, findings)
 	}

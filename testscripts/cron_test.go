@@ -61,7 +61,8 @@ func TestUnderCron(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})
 
 	readme := &document{t: t, name: "README.md"}
-	line := (&document{t: t, name: "docs/cron.md"}).block("crontab")
+	manual := &document{t: t, name: "docs/cron.md"}
+	line := strings.Replace(manual.block("crontab"), "./job", "/usr/local/bin/nightly", 1)
 	command := strings.SplitN(line, " ", 6)[5]
 
 	// The recipe may list what it does, but must not warn.

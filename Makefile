@@ -20,11 +20,11 @@ ifeq ($(filter darwin Darwin,$(or $(GOOS),$(shell uname -s))),)
 TAGS := $(TAGS),netgo,osusergo
 endif
 # With -trimpath, what was compiled in one clone need not be compiled again in another.
-export GOFLAGS := -trimpath -tags=$(TAGS)
+RELEASE_FLAGS := -trimpath -tags=$(TAGS)
 # A packager may give the program another version than its own: make VERSION=1.0.0-2
 LDFLAGS := -s -w $(if $(VERSION),-X main.version=$(VERSION))
 
-# musl is made for static linking, and starts faster than glibc. It is looked for at each use, because make needs may install it.
+# musl is made for static linking, and starts faster than glibc. It is looked for at each use, because make ci-needs may install it.
 ifeq ($(origin CC),default)
 BUILD_CC = $(firstword $(shell command -v musl-gcc || command -v cc || command -v gcc))
 else
@@ -53,16 +53,21 @@ BENCHFLAGS ?=
 SIMFLAGS ?=
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
-# Tests send INT and HUP, which a shell's & and nohup would have them ignore.
-TEST := scripts/loopback-only $(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test
+# Tests send INT and HUP, which a shell's & and nohup would have them ignore. CANARY=true needs root.
+TEST := $(if $(CANARY),scripts/canary) scripts/loopback-only \
+	$(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test -vet=off
 
-# The race detector needs its own build of SQLite, which takes a minute with optimizing and a fifth of that without.
-QUICK_C := CGO_CFLAGS=-O0
+# make test and make check give go no flags, so that they reuse what go run . has compiled. These targets have the flags of a
+# release, and their tests start lockrun as make build makes it. So does make test AS_RELEASED=true.
+RELEASED := build static-pure ci ci-needs race releases examples seeds purego cross bench dist package-test platforms torture mutants
+$(RELEASED) $(if $(AS_RELEASED),test): export GOFLAGS := $(RELEASE_FLAGS)
+$(RELEASED): export AS_RELEASED := true
 
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-.PHONY: build static-pure install check test lint needs fmt vet staticcheck tidy actionlint programs vulncheck race seeds simulate mistakes purego cross bench dist package-test platforms torture mutants mutate clean help
+.PHONY: $(RELEASED) install check test lint needs installed-servers built-servers fmt vet staticcheck tidy actionlint vulncheck \
+	simulate mistakes mutate clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -78,32 +83,63 @@ install: ## the program, its manual page, completions and examples, into PREFIX 
 
 # internal/proc/supervise waits for real deadlines. Other packages wait a little too, so four run at once.
 check: fmt vet staticcheck ## the inner loop: the quick tests that need nothing but Go
-	$(TEST) -short -vet=off -p 4 $(TESTFLAGS) . ./lease/... ./backends ./backends/memory ./backends/quorum ./backends/internal/... $$($(GO) list ./internal/... | grep -v /supervise)
+	$(TEST) -short -p 4 $(TESTFLAGS) . ./lease/... ./backends ./backends/memory ./backends/quorum ./backends/internal/... $$($(GO) list ./internal/... | grep -v /supervise)
+
+# packages(patterns, but) lists packages, without those that match one of the regular expressions in but.
+packages = $$($(GO) list $(1) | grep -v $(foreach but,$(2),-e '/$(but)$$'))
+
+# These need the earlier releases.
+WITH_RELEASES := internal/testkit/compat internal/testkit/torture
+
+# These need what only make ci installs: the tools of the examples, musl, or a browser.
+WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestComponent
+WITH_TOOLS := $(WITH_TOOLS)|TestPrometheus|TestAlertsOnPrinted|TestDashboard|TestPushgatewayGets|TestCalendarsTickAsInSystemd
+WITH_TOOLS := $(WITH_TOOLS)|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
+WITH_TOOLS := $(WITH_TOOLS)|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
+
+# Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
+SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
+
+test: needs ## the command, and every store against its real server; installs those servers
+	$(TEST) -count=1 -p 3 -timeout 20m -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
+		$(call packages,./testscripts $(SLOWEST) ./...,$(WITH_RELEASES))
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
-	$(QUICK_C) $(TEST) -race -count=1 $(TESTFLAGS) ./backends/$*/...
+	$(TEST) -count=1 $(TESTFLAGS) ./backends/$*/...
 
-# The last three leave a processor idle, so they run side by side.
-test: needs lint race ## everything that has to pass
-	$(MAKE) -j3 -O -o programs seeds purego cross
+# Each group has parts that wait and parts that compute, so they run side by side.
+ci: ci-needs ## all that make test leaves out: linters, races, earlier releases, examples, seeds, other builds
+	$(MAKE) lint
+	$(MAKE) -j2 -O -o ci-needs race seeds cross
+	$(MAKE) -j2 -O -o ci-needs releases examples purego
 
 lint: fmt vet staticcheck tidy actionlint ## what needs no test run
 
-needs: # what the tests use beside Go: installed where that is allowed, else named
-	@scripts/install-test-needs
+DOWNLOAD = $(GO) run ./internal/testkit/testserver/download
+
+# What make test uses beside Go: installed where that is allowed, else named. One half waits for the network, and one compiles.
+needs:
 	@$(GO) mod download
+	@$(MAKE) -s -j2 installed-servers built-servers
+
+installed-servers:
+	@scripts/install-test-needs test
+	@$(DOWNLOAD) azblob dynamodb kafka mysql weed
+
+built-servers:
+	@$(DOWNLOAD) gs nats s3
+
+ci-needs: needs # the same for make ci
+	@scripts/install-test-needs ci
 	@$(GO) mod download -modfile=tools/go.mod
-	@$(GO) run ./internal/testkit/testserver/download
+	@$(DOWNLOAD) browser
 	@$(GO) run ./internal/testkit/compat/releases/download
 
 fmt:
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not gofmt'ed:"; echo "$$out"; exit 1; }
 
 # With -trimpath, vet would look for C code in the clone that it was first compiled in.
-vet staticcheck: export GOFLAGS := -tags=$(TAGS)
-
-# So the linters compile SQLite once more. They never run it, and optimizing takes most of the time.
-vet staticcheck: export CGO_CFLAGS := -O0
+vet staticcheck: export GOFLAGS :=
 
 vet:
 	$(GO) vet ./...
@@ -119,27 +155,30 @@ tidy:
 actionlint:
 	$(GO) tool -modfile=tools/go.mod actionlint -shellcheck= -pyflakes= .github/workflows/*.yml
 
-vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no part of make test
+vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no part of make ci
 	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
-# A cold and busy machine can spend ten minutes on SQLite alone, which would count against a package's time. After this, the
-# tests find the variants of lockrun in Go's cache, and only link them.
-programs:
-	$(MAKE) -s build OUT=/dev/null
-	$(MAKE) -s build OUT=/dev/null OVERLAY=testdata/wrongclock/overlay.json
-	$(MAKE) -s static-pure OUT=/dev/null
+# These have nothing for the race detector to find. The first three run lockrun as a program, and the last starts no goroutine.
+WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup
+
+# The race detector needs its own build of SQLite, which takes a minute with optimizing and a fifth of that without.
+race: ci-needs ## the tests again, with the race detector; also those of the browser
+	CGO_CFLAGS=-O0 $(TEST) -race -count=1 -p 3 -timeout 20m $(TESTFLAGS) \
+		$(call packages,./internal/testkit/sim ./internal/report/web ./lease $(SLOWEST) ./...,$(WITHOUT_RACE))
+
+# The tests' own calls of go use the compiler that the releases were built with, so they need not compile SQLite again.
+releases: ci-needs ## today's lockrun against the earlier releases, and a short torture beside them
 	$(GO) tool -modfile=tools/go.mod -n apidiff >/dev/null
+	$(TEST) -count=1 -timeout 20m -exec "env $(if $(BUILD_CC),'CC=$(BUILD_CC)')" $(TESTFLAGS) $(addprefix ./,$(WITH_RELEASES))
 
-# The tests' own calls of go use the compiler and the flags of make build, so they need not compile SQLite again.
-SAME_CC = -exec "env 'CGO_CFLAGS=$(CGO_CFLAGS)' $(if $(BUILD_CC),'CC=$(BUILD_CC)')"
-
-# Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
-race: programs # all tests. What they start is lockrun as make build makes it; data races are looked for in the tests' own processes
-	$(QUICK_C) $(TEST) -race -count=1 -vet=off -p 3 -timeout 20m $(SAME_CC) $(TESTFLAGS) ./testscripts ./internal/testkit/compat ./lease/... ./internal/testkit/torture ./internal/testkit/sim ./internal/report/web ./...
+# A cold and busy machine can spend minutes on SQLite in Go, which would count against the time of a test.
+examples: ci-needs ## the end-to-end tests that need cron, Ansible, Prometheus and the like
+	$(MAKE) -s static-pure OUT=/dev/null
+	$(TEST) -count=1 -timeout 20m -run '$(WITH_TOOLS)' $(TESTFLAGS) ./testscripts
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds
-	GOMAXPROCS=1 $(TEST) -count=1 -vet=off $(TESTFLAGS) ./internal/testkit/sim -run TestFixedSeeds -fixed 1000
+	GOMAXPROCS=1 $(TEST) -count=1 $(TESTFLAGS) ./internal/testkit/sim -run TestFixedSeeds -fixed 1000
 
 SEEDS ?= 10000
 simulate: ## play SEEDS seeds twice each, and print those that fail; SEED=7 prints one trace, and SHRINK=1 cuts it down
@@ -153,9 +192,10 @@ mistakes: ## prove that the fixed seeds find lockruns that are broken on purpose
 # The scripts in which lockrun is killed or frozen.
 GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_
 
-purego: programs # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
-	CGO_ENABLED=0 $(TEST) -count=1 -short -vet=off $(TESTFLAGS) ./backends/sqlite ./internal/proc/supervise
-	CGO_ENABLED=0 $(TEST) -count=1 -vet=off $(TESTFLAGS) -run 'TestScripts$$/($(GUARD_SCRIPTS))' ./testscripts
+purego: ci-needs # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
+	CGO_ENABLED=0 $(TEST) -count=1 -short $(TESTFLAGS) ./backends/sqlite ./internal/proc/supervise
+	CGO_ENABLED=0 $(TEST) -count=1 $(TESTFLAGS) -run 'TestScripts$$/($(GUARD_SCRIPTS))' ./testscripts
+	CGO_ENABLED=0 $(GO) vet -tags=$(TAGS),portable ./internal/proc/supervise
 	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/proc/supervise
 
 cross: # other systems compile; on Windows the library does, and the command is refused by name
@@ -179,7 +219,7 @@ package-test: ## packages of this commit: equal when built twice, installed into
 platforms: ## run the examples under a kubelet, systemd and three crons, and the smoke test on arm64; needs root
 	$(GO) run ./internal/testkit/platforms $(PLATFORMSFLAGS)
 
-torture: needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')
+torture: ci-needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')
 	scripts/loopback-only $(GO) run ./internal/testkit/torture $(TORTUREFLAGS)
 
 mutants: ## prove that the attack finds lockruns that are broken on purpose

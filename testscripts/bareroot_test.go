@@ -44,11 +44,11 @@ const (
 // environment.
 func TestBareRoot(t *testing.T) {
 	t.Parallel()
-	need(t, "root", "unshare", "musl-gcc")
+	need(t, "root", "unshare", "make", "musl-gcc")
 	words := strings.NewReplacer("JOB", "-- /lockrun version", "REDIS", testserver.StartRedis(t, testserver.RedisConfig{}).URL())
 	for _, how := range []string{"static-pure", "build"} {
 		root := t.TempDir()
-		check(t, build(root+"/lockrun", how))
+		check(t, runMake(root+"/lockrun", how))
 		for _, asPID1 := range []uintptr{0, syscall.CLONE_NEWPID} {
 			os.RemoveAll(root + "/var")
 			for _, s := range bareSteps {

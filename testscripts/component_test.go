@@ -69,7 +69,7 @@ func needKustomize(t *testing.T) {
 
 	version, _ := exec.Command("kubectl", "version", "--client").Output()
 	if !regexp.MustCompile(`Kustomize Version: v[5-9]`).Match(version) {
-		testserver.Missing(t, "kubectl 1.27 is missing here: run scripts/install-test-needs")
+		testserver.Missing(t, "kubectl 1.27 is missing here: run make needs")
 	}
 }
 
@@ -118,7 +118,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 		h.t.Errorf("the images are %s and %s", installer.Image, job.Image)
 	}
 
-	need(h.t, "root", "unshare", "musl-gcc")
+	need(h.t, "root", "unshare")
 	runIn := func(root string, c container, argv, env []string) string {
 		user := uint32(c.SecurityContext["runAsUser"].(float64))
 
@@ -137,7 +137,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 
 	// The first root is the image of the component's Dockerfile, with an emptyDir.
 	from, to := "installer"+installer.VolumeMounts[0].MountPath, "job"+job.VolumeMounts[0].MountPath
-	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, h.binary).wants(0)
+	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, released(h.t)).wants(0)
 	argv, env := p.start(installer, secret)
 	runIn("installer", installer, argv, env)
 	check(h.t, os.Rename(h.file(from), h.file(to)))

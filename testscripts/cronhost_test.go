@@ -46,7 +46,7 @@ type cronHost struct {
 // newCronHost returns a host whose jobs start in the folder home.
 func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h := &cronHost{host: newHost(t, "", ""), name: name}
-	h.bash(cronHostFiles, home, h.binary).wants(0)
+	h.bash(cronHostFiles, home, released(t)).wants(0)
 	write(t, h.file("etc/lockrun/config.toml"), []byte(config), 0o644)
 
 	h.program("sbin/sendmail", `sed '1,/^$/d' >>`+h.file("mail"))

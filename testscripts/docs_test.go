@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -91,6 +92,8 @@ func TestReadmeAndDocs(t *testing.T) {
 var (
 	fence = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")
 	ours  = regexp.MustCompile(`(?m)^ *(lockrun|make|go) .*`)
+
+	callsMake = regexp.MustCompile(`(?m)(^|sudo )make\b`)
 )
 
 // run runs all blocks. A command of lockrun must not stand where this does not find it.
@@ -134,6 +137,10 @@ func (d *document) run() {
 // shell returns what the block printed.
 func (d *document) shell(block string) string {
 	d.t.Helper()
+	if callsMake.MatchString(block) {
+		need(d.t, "make")
+	}
+
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", block)
 	cmd.Dir, cmd.Env = filepath.Join(d.dir, "work"), d.env
 	if strings.HasPrefix(block, "go ") || strings.HasPrefix(block, "make") {
@@ -226,8 +233,8 @@ func readmeEnv(t *testing.T, dir string) []string {
 	} {
 		write(t, filepath.Join(dir, file), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
 	}
-	return append(os.Environ(), "PATH="+shims+":"+binDir+":"+os.Getenv("PATH"), "HOME="+filepath.Join(dir, "home"),
-		"CI=", "XDG_CONFIG_HOME=", "XDG_STATE_HOME=", "LOCKRUN_BACKEND=sqlite://"+filepath.Join(dir, "lockrun.db"),
+	return append(os.Environ(), "PATH="+shims+":"+binDir+":"+sandbox.Path(), "HOME="+filepath.Join(dir, "home"),
+		"CI=", "GITHUB_ACTIONS=", "LOCKRUN_BACKEND=sqlite://"+filepath.Join(dir, "lockrun.db"),
 		"LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
 }
 

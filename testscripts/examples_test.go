@@ -2,6 +2,7 @@ package testscripts
 
 import (
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -24,10 +25,17 @@ func example(t *testing.T) *host {
 
 // drill runs examples/drill.sh, and returns all that it says.
 func (h *host) drill(parts ...string) (string, error) {
-	cmd := h.command(filepath.Join(repo, "examples/drill.sh"), parts...)
-	cmd.WaitDelay = 10 * time.Second // for what it leaves behind with its stdout
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	cmd, out := h.command(filepath.Join(repo, "examples/drill.sh"), parts...), h.stream()
+	cmd.Stdout, cmd.Stderr = out, out
+
+	p, err := startAdopted(cmd)
+	check(h.t, err)
+	<-p.done
+
+	if p.code != 0 {
+		err = fmt.Errorf("the drill ended with %d", p.code)
+	}
+	return h.read(out.Name()), err
 }
 
 // program puts a program into the host's folder, where scripts find it first.

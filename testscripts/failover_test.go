@@ -19,18 +19,15 @@ type victim struct {
 	key string
 }
 
-// doomed starts a victim. A second lockrun around it adopts its orphans, so that the guard does not take those of other tests
-// for strays.
+// doomed starts a victim.
 func (h *host) doomed(key, script string, options ...string) victim {
 	h.t.Helper()
 	if runtime.GOOS != "linux" {
 		h.t.Skip("only on Linux can the guard be sure")
 	}
 
-	args := []string{"-b", "sqlite://" + h.file("reaper.db"), "--key", key, "--descendants", "wait", "--", "sh", "-c", `"$@"; exit 0`, "sh"}
-	args = append(args, "env", "LOCKRUN_BACKEND="+h.backend, h.binary, "--key", key, "--ttl", "1h")
-	args = append(args, options...)
-	h.start(append(args, "--", "sh", "-c", "echo $PPID >$0.part; mv $0.part $0.pid; "+script, key)...)
+	args := append([]string{"--key", key, "--ttl", "1h"}, options...)
+	h.startWith(startAdopted, append(args, "--", "sh", "-c", "echo $PPID >$0.part; mv $0.part $0.pid; "+script, key)...)
 
 	h.await("the job of "+key+" runs", func() bool { _, err := os.Stat(h.file(key + ".pid")); return err == nil })
 	return victim{h, key}

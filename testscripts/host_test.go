@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
 // slack is added to each time limit, because an overloaded machine can take over a second to start a process. A run that waits
@@ -92,9 +94,15 @@ type run struct {
 // start starts lockrun in the background.
 func (h *host) start(args ...string) *run {
 	h.t.Helper()
+	return h.startWith(startProc, args...)
+}
+
+// startWith is start with a choice of startProc or startAdopted.
+func (h *host) startWith(start func(*exec.Cmd) (*proc, error), args ...string) *run {
+	h.t.Helper()
 	cmd, out, errs := h.command(h.binary, args...), h.stream(), h.stream()
 	cmd.Stdout, cmd.Stderr = out, errs
-	p, err := startProc(cmd)
+	p, err := start(cmd)
 	check(h.t, err)
 	h.t.Cleanup(p.kill)
 	return &run{p, h, filepath.Base(h.binary) + " " + strings.Join(args[:min(len(args), 3)], " "), out, errs}
@@ -104,7 +112,7 @@ func (h *host) start(args ...string) *run {
 func (h *host) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = h.dir
-	cmd.Env = append([]string{"PATH=" + h.dir + ":" + binDir + ":" + os.Getenv("PATH"), "HOME=" + h.dir, "LANG=C.UTF-8",
+	cmd.Env = append([]string{"PATH=" + h.dir + ":" + binDir + ":" + sandbox.Path(), "HOME=" + h.dir, "LANG=C.UTF-8",
 		"LOCKRUN_BACKEND=" + h.backend, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}, h.env...)
 	return cmd
 }

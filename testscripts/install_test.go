@@ -12,8 +12,9 @@ import (
 // sudo resets PATH, so make install must work without Go.
 func TestInstallNeedsNoGo(t *testing.T) {
 	t.Parallel()
+	need(t, "make")
 	root := filepath.Join(t.TempDir(), "a root")
-	check(t, build(filepath.Join(binDir, "lockrun"), "install", "GO=/no/go", "DESTDIR="+root, "PREFIX=/opt"))
+	check(t, runMake(filepath.Join(binDir, "lockrun"), "install", "GO=/no/go", "DESTDIR="+root, "PREFIX=/opt"))
 
 	check(t, exec.Command(root+"/opt/bin/lockrun", "version").Run())
 	for file, want := range map[string]string{

@@ -1,4 +1,4 @@
-// Package testscripts tests lockrun from outside: make builds the program once, and each script in scripts/ is one behaviour that a
+// Package testscripts tests lockrun from outside: it builds the program once, and each script in scripts/ is one behaviour that a
 // user may rely on.
 package testscripts
 
@@ -8,18 +8,26 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
 // binDir holds the program and the helpers that scripts find in PATH; repo is the module's folder.
 var binDir, repo string
 
 func TestMain(m *testing.M) {
+	if os.Args[0] == adopterName {
+		adopt(os.Args[1], os.Args[2:])
+		return
+	}
+
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
 		_ = p.Value.Set("8") // they wait most of the time, and the one with cron for up to a minute
 	}
-	code, err := withProgram(m.Run)
+	code, err := withProgram(func() int { return sandbox.Run(m.Run) })
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
@@ -38,11 +46,11 @@ func withProgram(run func() int) (int, error) {
 	if repo, err = filepath.Abs(".."); err != nil {
 		return 0, err
 	}
-	var how []string
 	if os.Getenv("GOCOVERDIR") != "" {
-		how = []string{"GOFLAGS=-trimpath -tags=$(TAGS) -cover"}
+		os.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -cover")
 	}
-	if err := build(filepath.Join(dir, "lockrun"), how...); err != nil {
+	// make mutate sets OVERLAY.
+	if err := sandbox.Build(repo, filepath.Join(dir, "lockrun"), os.Getenv("OVERLAY")); err != nil {
 		return 0, err
 	}
 	if err := os.Symlink(filepath.Join(repo, "testscripts", "probe.sh"), filepath.Join(dir, "probe.sh")); err != nil {
@@ -55,13 +63,23 @@ func withProgram(run func() int) (int, error) {
 	return run(), nil
 }
 
-// build makes the program as its users get it.
-func build(to string, how ...string) error {
-	out, err := exec.Command("make", append([]string{"-s", "-C", repo, "OUT=" + to}, how...)...).CombinedOutput()
+// runMake makes a target that writes or reads the program at this path.
+func runMake(program string, args ...string) error {
+	out, err := exec.Command("make", append([]string{"-s", "-C", repo, "OUT=" + program}, args...)...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("make build: %w: %s", err, out)
+		return fmt.Errorf("make %v: %w: %s", args, err, out)
 	}
 	return nil
+}
+
+var buildReleased = sync.OnceValue(func() error { return runMake(filepath.Join(binDir, "released", "lockrun"), "build") })
+
+// released returns lockrun exactly as make builds it. That one reads /etc/lockrun, so run it only with an /etc of its own.
+func released(t *testing.T) string {
+	t.Helper()
+	need(t, "make", "musl-gcc")
+	check(t, buildReleased())
+	return filepath.Join(binDir, "released", "lockrun")
 }
 
 // check ends the test if its setup has failed.

@@ -41,7 +41,7 @@ func startProc(cmd *exec.Cmd) (*proc, error) {
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait()
-		p.ended, p.code = time.Now(), shellCode(cmd.ProcessState)
+		p.ended, p.code = time.Now(), shellCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
 	}()
 	return p, nil
 }
@@ -119,12 +119,11 @@ func codeOf(ts *testscript.TestScript, err error) int {
 	case !errors.As(err, &exit):
 		ts.Fatalf("cannot run: %v", err)
 	}
-	return shellCode(exit.ProcessState)
+	return shellCode(exit.Sys().(syscall.WaitStatus))
 }
 
 // shellCode returns the exit code as a shell reports it.
-func shellCode(state *os.ProcessState) int {
-	ws := state.Sys().(syscall.WaitStatus)
+func shellCode(ws syscall.WaitStatus) int {
 	if ws.Signaled() {
 		return 128 + int(ws.Signal())
 	}
@@ -135,7 +134,7 @@ func cmdSpawn(ts *testscript.TestScript, args []string) {
 	name := args[0]
 	cmd := command(ts, environ(ts), args[1:])
 	cmd.Stdout, cmd.Stderr = create(ts, name+".out"), create(ts, name+".err")
-	p, err := startProc(cmd)
+	p, err := startAdopted(cmd)
 	ts.Check(err)
 	ts.Defer(p.kill)
 	procs(ts)[name] = p

@@ -12,13 +12,15 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// TestScripts runs each file of scripts/. Beside the standard commands they may use:
+// TestScripts runs each file of scripts/. Their PATH has only lockrun and the programs that package sandbox lists. Beside the
+// standard commands they may use:
 //
 //	exits CODE[,CODE...] CMD...   CMD must end with one of these codes
-//	spawn NAME CMD...             starts CMD in a session of its own; output goes to NAME.out and NAME.err, $NAME_pid is set
+//	spawn NAME CMD...             starts CMD as startAdopted does; output goes to NAME.out and NAME.err, $NAME_pid is set
 //	ended NAME CODE               waits for it, and checks its code (128+N for a signal)
 //	running NAME                  it has not ended
 //	signal NAME|FILE SIG          sends a signal to it, or to the process whose pid is in FILE
@@ -65,7 +67,7 @@ func setup(env *testscript.Env) error {
 
 	env.Vars = append(env.Vars,
 		"SILENT="+silent.Addr().String(),
-		"PATH="+binDir+":"+os.Getenv("PATH")+":/usr/sbin",
+		"PATH="+binDir+":"+sandbox.Path(),
 		"HOME="+home,
 		"XDG_CONFIG_HOME="+filepath.Join(home, "config"),
 		"XDG_STATE_HOME="+filepath.Join(home, "state"),
@@ -112,10 +114,15 @@ func condition(cond string) (bool, error) {
 	if !ok {
 		return false, fmt.Errorf("unknown condition %q", cond)
 	}
-	if !have(what) && os.Getenv("CI") == "true" {
+	if have(what) {
+		return true, nil
+	}
+
+	if os.Getenv("CI") == "true" {
 		return false, fmt.Errorf("%s is missing here", what)
 	}
-	return have(what), nil
+	testserver.AnnounceSkip(what + " is missing here")
+	return false, nil
 }
 
 // plain adapts a command that cannot be negated.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -90,7 +91,7 @@ var stores = map[string]func(t *testing.T) *store{
 func TestServers(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "lockrun")
-	check(t, build(program, "OVERLAY=testdata/wrongclock/overlay.json"))
+	check(t, sandbox.Build(repo, program, sandbox.WrongClock))
 	t.Run("sqlite", func(t *testing.T) { newHost(t, "sqlite://"+t.TempDir()+"/db", "").checkTick("tick") })
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {
@@ -99,7 +100,7 @@ func TestServers(t *testing.T) {
 			h := newHost(t, s.url, password).with(s.env...).with("LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
 			h.binary = program
 			h.lockrun(0, "init")
-			h.checkWrongClocks()
+			h.sub("wrong clocks", (*host).checkWrongClocks)
 			h.sub("failover", (*host).checkFailover)
 			h.checkSlowNetwork(s.proxy)
 			if !s.volatile {
@@ -118,6 +119,10 @@ func TestServers(t *testing.T) {
 
 // checkWrongClocks checks that a host which is ahead sees the lease of one that is behind, and that both name ticks alike.
 func (h *host) checkWrongClocks() {
+	if sandbox.WrongClock == "" {
+		testserver.Missing(h.t, "a C compiler is missing here")
+	}
+
 	ahead, behind := h.with("WRONG_CLOCK=13h"), h.with("WRONG_CLOCK=-13h")
 	c := behind.hold("clocks", 0)
 	ahead.lockrun(0, "status", "clocks")

@@ -25,6 +25,7 @@ func TestSmokeScript(t *testing.T) {
 // With the tag netgo, a store behind a VPN with split DNS is "no such host" on macOS.
 func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
 	t.Parallel()
+	need(t, "make")
 
 	var release struct {
 		Builds []struct{ Goos, Tags []string }

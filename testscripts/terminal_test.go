@@ -37,11 +37,11 @@ func (d *document) terminal(name string) *terminal {
 
 	cmd := exec.Command("script", "-qfc", "stty cols 66; bash "+commands, os.DevNull)
 	cmd.Dir, cmd.Env, cmd.Stdout = filepath.Join(d.dir, "work"), append(d.env, "NO_COLOR=1"), screen
-	check(d.t, cmd.Start())
+	p, err := startAdopted(cmd) // the tutorial kills a lockrun
+	check(d.t, err)
 	d.t.Cleanup(func() {
 		keys.Close()
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+		p.kill()
 	})
 
 	if d.terminals == nil {

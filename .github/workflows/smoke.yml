@@ -1,4 +1,4 @@
-# Starts the builds that make test can only compile.
+# Starts the builds that make ci can only compile.
 name: smoke
 on: [push, pull_request]
 permissions:

@@ -71,14 +71,15 @@ func output(t *testing.T, dir, program string, args ...string) string {
 
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%v: %v (did make needs run?)\n%v", cmd, err, cmd.Stderr)
+		t.Fatalf("%v: %v (did make ci-needs run?)\n%v", cmd, err, cmd.Stderr)
 	}
 	return strings.TrimSpace(string(out))
 }
 
 func TestGoAPI(t *testing.T) {
 	t.Parallel()
-	testserver.Need(t, "go")
+	built(t, releases.Latest()) // apidiff is downloaded with the releases
+
 	apidiff := output(t, "../../..", "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
 	export := func(dir string) string {
 		file := filepath.Join(t.TempDir(), "api")
@@ -102,6 +103,7 @@ func TestGoAPI(t *testing.T) {
 // The same source has to work with the oldest release and today, and find its data again after the migration.
 func TestAProgramOfTheOldestRelease(t *testing.T) {
 	t.Parallel()
+	built(t, oldest)
 	server := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
 	server.Exec("CREATE USER jobs IDENTIFIED BY 'secret'")
 	server.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON lockrun.* TO jobs")

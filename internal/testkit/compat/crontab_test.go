@@ -11,18 +11,22 @@ import (
 
 var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)
 
+// withUsers turns a user's crontab into the system's.
+func withUsers(jobs string) string {
+	return regexp.MustCompile(`(?m)^(@\w+|[\d*]\S*(\s+\S+){4})\s`).ReplaceAllString(jobs, "$0 root ")
+}
+
 // A host that converts its crontab again has to get the keys that the other hosts have. It can also undo their conversion.
 func TestKeysOfConvertedCrontabs(t *testing.T) {
 	t.Parallel()
 	jobs := read(t, "testdata/crontab")
-	withUsers := regexp.MustCompile(`(?m)^(@\w+|[\d*]\S*(\s+\S+){4})\s`).ReplaceAllString(jobs, "$0 root ")
 
 	for _, r := range releases.Fleets() {
 		old, today := hosts(t, r, sqliteURL(t))
 		for _, c := range []struct{ line, text string }{
 			{line: "crontab", text: jobs},
 			{line: "crontab --prefix team/ --standby 1h", text: jobs},
-			{line: "crontab --system", text: withUsers + "0 3 * * * www /usr/local/bin/backup.sh\n"},
+			{line: "crontab --system", text: withUsers(jobs) + "0 3 * * * www /usr/local/bin/backup.sh\n"},
 		} {
 			convert := func(h host, text string) (converted string, keys []string) {
 				h.write("jobs", text)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -34,18 +35,15 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	defer os.RemoveAll(binDir)
 
-	m.Run()
+	code := sandbox.Run(m.Run)
+	os.RemoveAll(binDir)
+	os.Exit(code)
 }
 
 var buildToday = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(binDir, "lockrun")
-	out, err := exec.Command("make", "-s", "-C", "../../..", "OUT="+path).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("make build: %w: %s", err, out)
-	}
-	return path, nil
+	return path, sandbox.Build("../../..", path, "")
 })
 
 func check(t *testing.T, err error) {
@@ -55,16 +53,24 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// source returns the folder of a release. A clone without it skips the test, except in CI.
-func source(t *testing.T, r releases.Release) string {
+// built returns a release that make ci-needs has built. Without it the test is skipped, except in CI.
+func built(t *testing.T, r releases.Release) releases.Built {
 	t.Helper()
-	testserver.Need(t, "git", "make")
+	if testing.Short() {
+		t.Skip("needs the earlier releases, which -short leaves out")
+	}
 
-	dir, err := r.Source()
+	b, err := r.Built()
 	if err != nil {
 		testserver.Missing(t, err.Error())
 	}
-	return dir
+	return b
+}
+
+// source returns the folder of a release.
+func source(t *testing.T, r releases.Release) string {
+	t.Helper()
+	return built(t, r).Source
 }
 
 // host runs one version of lockrun.
@@ -78,17 +84,14 @@ type host struct {
 // hosts returns a host with the release and one with today's lockrun. They share a store and a folder.
 func hosts(t *testing.T, r releases.Release, url string, env ...string) (old, today host) {
 	t.Helper()
-	source(t, r)
-
-	released, err := r.Binary()
-	check(t, err)
-	built, err := buildToday()
+	released := built(t, r).Program
+	program, err := buildToday()
 	check(t, err)
 
 	dir := t.TempDir()
-	env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "LOCKRUN_BACKEND=" + url, "LOCKRUN_BACKEND_TIMEOUT=1m"}, env...)
+	env = append([]string{"PATH=" + sandbox.Path(), "HOME=" + dir, "LOCKRUN_BACKEND=" + url, "LOCKRUN_BACKEND_TIMEOUT=1m"}, env...)
 	return host{t: t, name: r.Commit, binary: released, dir: dir, env: env},
-		host{t: t, name: "today", binary: built, dir: dir, env: env}
+		host{t: t, name: "today", binary: program, dir: dir, env: env}
 }
 
 func sqliteURL(t *testing.T) string { return "sqlite://" + filepath.Join(t.TempDir(), "lockrun.db") }

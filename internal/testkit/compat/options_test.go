@@ -39,6 +39,7 @@ var required = map[string][]string{
 	"release": {"--key k", "--token 1"}, "unlock": {"k"}, "pause": {"paused"}, "resume": {"paused"}, "logs": {"k"},
 	"check": {"--succeeded-within 1h", "k"}, "completion": {"bash"}, "serve": {"--listen TAKEN"},
 	"stop": {"k"}, "forget": {"unknown"}, "install": {"bin"},
+	"retry": {"in-no-crontab"}, // or it could run a line of this host's /etc/cron.d
 }
 
 // replaces has the required parts that an option stands in for.
@@ -54,7 +55,8 @@ var companions = map[string]string{
 	"status holder": "--mine k", "status mine": "k",
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
-	"pushgateway":       "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
+	"crontab print":     "--apply empty.cron", "crontab force": "--apply empty.cron", "crontab apply": "empty.cron",
+	"pushgateway": "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
 }
 
 // samples has values for options, by their names or by what the help calls their values.
@@ -63,7 +65,7 @@ var samples = map[string]string{
 	"FILE": "file.out", "SIZE": "1KB", "LIST": "failed,lost", "NAME=N": "lost=9", "EVENT=COMMAND": "started=true",
 	"URL": "http://TAKEN/", "URL|NAME": "sqlite://DIR/other.db", "ADDR": "TAKEN", "D|TIME": "1d|2026-01-01",
 	"ttl": "1m", "wait": "0|10ms", "timeout": "1m", "backend-timeout": "1m", "hook-timeout": "1m", "splay": "1ms",
-	"P": "team/", "LINE": "true", "config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
+	"KEY=N": "pool=2", "P": "team/", "LINE": "true", "config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
 }
 
 func (o option) values() []string {
@@ -91,6 +93,7 @@ func newTrial(t *testing.T, env ...string) trial {
 
 	for _, h := range append([]host{tr.today}, tr.olds...) {
 		h.write("empty.toml", "")
+		h.write("empty.cron", "")
 		h.exits(0, "-k k -- true")
 	}
 	return tr
@@ -272,7 +275,8 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// What the help does not list. One release at least took each of these.
+// What the help does not list. One release at least took each of these. After an option, the name of a command is a job, which is
+// not on the PATH of these tests.
 func TestOtherSpellings(t *testing.T) {
 	t.Parallel()
 	const run = "-k k -- true"
@@ -281,7 +285,7 @@ func TestOtherSpellings(t *testing.T) {
 		{line: "-k k --heartbeat 5ms -- true"}, {line: "-k k --ttl auto -- true"}, {line: "acquire -k auto --ttl auto"},
 		{line: "-k k check"}, {line: "-k k logs"}, {line: "-k k serve"}, {line: "-k k migrate"},
 		{line: "-k k stop"}, {line: "-k k forget"}, {line: "-k k prune"}, {line: "-k k crontab"}, {line: "check"},
-		{line: "-k k hosts"}, {line: "-k k install"},
+		{line: "-k k hosts"}, {line: "-k k install"}, {line: "-k k retry"},
 		{line: "-k k --ttl PT25M --timeout 30min --backend-timeout 2w -- true"},
 		{line: run, variable: "LOCKRUN_SCHEDULE=0 0 3 L * ?"}, {line: run, variable: "LOCKRUN_SCHEDULE=0 3 15W * *"},
 		{line: run, variable: "LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 3 * * MON#2"},

@@ -88,6 +88,7 @@ func spaceOf(r releases.Release) string { return "r" + r.Commit }
 // TestStores starts each server once, for all releases that know it.
 func TestStores(t *testing.T) {
 	t.Parallel()
+	built(t, releases.Latest())
 	for _, kind := range stores {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
@@ -121,6 +122,10 @@ func testSharing(t *testing.T, s store, r releases.Release) {
 	if r.Ledger {
 		old.exits(0, "pause --host drained --reason kernel")
 		today.exits(75, "-v -k unknown --holder drained -- true").says("kernel")
+	}
+	if r.Keys {
+		old.leaveDelayAndStreak()
+		today.obeysDelayAndStreak()
 	}
 
 	// A release between these two talks to the servers as one of them does. fleet_test.go runs it beside today's on one store.

@@ -3,7 +3,9 @@ package testserver
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
+	"sync"
 )
 
 // download is a program that Debian does not have.
@@ -24,16 +26,35 @@ var downloads = map[string]download{
 	"weed":     condaForge("seaweedfs=4.18"),
 }
 
-// Download installs all programs that are not in the cache yet, so that the tests need no network.
-func Download() error {
-	var failures []error
-	for name, d := range downloads {
-		if _, err := cached(d.folder, d.install); err != nil {
-			failures = append(failures, fmt.Errorf("cannot install %s: %w", name, err))
-		}
+// Download installs those of the programs that are not in the cache yet, so that the tests need no network. Some wait for the
+// network and some for the compiler, so all are installed at once.
+func Download(names ...string) error {
+	failures := make([]error, len(names))
+
+	var all sync.WaitGroup
+	for i, name := range names {
+		all.Go(func() {
+			if err := downloadOne(name); err != nil {
+				failures[i] = fmt.Errorf("cannot install %s: %w", name, err)
+			}
+		})
 	}
+	all.Wait()
 
 	return errors.Join(failures...)
+}
+
+func downloadOne(name string) error {
+	d, known := downloads[name]
+	if !known {
+		return errors.New("downloads.go does not list it")
+	}
+
+	_, err := cached(d.folder, func(dir string) error {
+		fmt.Printf("installing for the tests: %s, into %s\n", d.folder, filepath.Dir(dir))
+		return d.install(dir)
+	})
+	return err
 }
 
 // fetched returns the folder of one of the downloads.
@@ -41,7 +62,7 @@ func fetched(t TB, name string) string {
 	t.Helper()
 	notShort(t, name)
 
-	dir, err := cached(downloads[name].folder, func(string) error { return errors.New("run make needs") })
+	dir, err := cached(downloads[name].folder, func(string) error { return errors.New("run make ci-needs") })
 	if err != nil {
 		Missing(t, name+" is missing here: "+err.Error())
 	}
@@ -60,13 +81,19 @@ func npm(packages ...string) download {
 // goInstall builds a Go program.
 func goInstall(version string) download {
 	return download{strings.ReplaceAll(version, "/", "-"), func(dir string) error {
-		return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", version)
+		return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", "-ldflags=-s -w", version)
 	}}
 }
+
+// micromamba runs once at a time, because all its runs share one cache.
+var micromamba sync.Mutex
 
 // condaForge installs a package into the subfolder env.
 func condaForge(spec string) download {
 	return download{strings.ReplaceAll(spec, "=", "-"), func(dir string) error {
+		micromamba.Lock()
+		defer micromamba.Unlock()
+
 		return runAs("", "micromamba", "create", "-qy", "-p", dir+"/env", "--override-channels", "-c", "conda-forge", spec)
 	}}
 }

@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"syscall"
 )
@@ -55,6 +57,13 @@ func newFolder(t TB) string {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
+}
+
+// withHome returns this process's environment for a program that is to keep its settings and caches in dir, and not in the
+// user's home.
+func withHome(dir string) []string {
+	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "XDG_") })
+	return append(env, "HOME="+dir)
 }
 
 // sweep removes the folders of killed test processes, since each can hold tens of megabytes.

@@ -98,7 +98,10 @@ func (k *Kubernetes) Kubectl(args ...string) string {
 }
 
 func (k *Kubernetes) kubectl(args ...string) (string, error) {
-	out, err := exec.Command(find("kubectl"), append([]string{"--kubeconfig", k.Admin()}, args...)...).CombinedOutput()
+	cmd := exec.Command(find("kubectl"), append([]string{"--kubeconfig", k.Admin()}, args...)...)
+	cmd.Env = withHome(k.dir)
+
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("kubectl %q: %w: %s", args, err, out)
 	}

@@ -19,7 +19,7 @@ func Need(t TB, programs ...string) {
 	notShort(t, strings.Join(programs, ", "))
 	for _, p := range programs {
 		if find(p) == "" {
-			Missing(t, p+" is missing here: run scripts/install-test-needs")
+			Missing(t, p+" is missing here: run make ci-needs")
 		}
 	}
 }
@@ -31,6 +31,7 @@ func Missing(t TB, why string) {
 	if os.Getenv("CI") == "true" && !strings.HasPrefix(why, "cloud-firestore-emulator.jar") {
 		t.Fatalf("%s", why)
 	}
+	AnnounceSkip(why)
 	t.Skipf("%s", why)
 }
 

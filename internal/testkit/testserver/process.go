@@ -100,7 +100,7 @@ func (p *Process) start() error {
 	}
 	defer log.Close()
 	cmd, ended := exec.Command(p.argv[0], p.argv[1:]...), make(chan struct{})
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), p.env...), log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(withHome(p.dir), p.env...), log, log
 	if err := startAs(p.user, cmd); err != nil {
 		return err
 	}

@@ -6,10 +6,8 @@ import (
 	"path/filepath"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
-
-// wrongClock is the overlay that lets $WRONG_CLOCK shift lockrun's wall clock.
-const wrongClock = "testdata/wrongclock/overlay.json"
 
 // builder makes the programs that take part.
 type builder struct {
@@ -17,10 +15,10 @@ type builder struct {
 	dir    string // where programs go
 }
 
-// buildLockrun builds the program as its users get it, except for the files of the overlay.
+// buildLockrun builds lockrun with the files of the overlay.
 func (b *builder) buildLockrun(overlay string) (string, error) {
 	to := filepath.Join(b.dir, "lockrun")
-	return to, b.run("make", "build", "OUT="+to, "OVERLAY="+overlay)
+	return to, sandbox.Build(b.source, to, overlay)
 }
 
 // buildJob builds the job. It is a program of its own because it has to start quickly.
@@ -35,14 +33,14 @@ type release struct {
 	basic   bool // it lacks the features for a fleet
 }
 
-// buildReleases builds those that can share a store with today's lockrun.
-func buildReleases() (all []release, err error) {
+// earlierReleases returns those that can share a store with today's lockrun.
+func earlierReleases() (all []release, err error) {
 	for _, r := range releases.Sharing() {
-		program, err := r.Binary()
+		built, err := r.Built()
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, release{program: program, basic: !r.Fleet})
+		all = append(all, release{program: built.Program, basic: !r.Fleet})
 	}
 	return all, nil
 }

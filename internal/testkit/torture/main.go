@@ -23,6 +23,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -71,11 +72,11 @@ func (o *options) run() (code int, err error) {
 	if o.mutants {
 		return o.findMutants()
 	}
-	if o.lockrun, err = o.buildLockrun(wrongClock); err != nil {
+	if o.lockrun, err = o.buildLockrun(sandbox.WrongClock); err != nil {
 		return 2, err
 	}
 	if o.mixed {
-		if o.older, err = buildReleases(); err != nil {
+		if o.older, err = earlierReleases(); err != nil {
 			return 2, err
 		}
 	}

@@ -98,7 +98,7 @@ func (m *mutant) overlay(source, dir string) (string, error) {
 		}
 		changed[file] = strings.Replace(text, e.from, e.to, 1)
 	}
-	replace := map[string]string{"wrongclock.go": filepath.Join(filepath.Dir(wrongClock), "clock.go")}
+	replace := map[string]string{"wrongclock.go": "testdata/wrongclock/clock.go"}
 	for file, text := range changed {
 		to := filepath.Join(dir, fmt.Sprint(len(replace))+filepath.Ext(file))
 		if err := os.WriteFile(to, []byte(text), 0o644); err != nil {

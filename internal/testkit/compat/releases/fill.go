@@ -14,7 +14,7 @@ var fillSource []byte
 // FillLayout0 writes a history with the oldest release's code, faster than its program could. The keys are job-0 and so
 // on. Each of their run ids, from 0 on, succeeds once and is refused once.
 func FillLayout0(url string, keys, runs int) error {
-	source, err := All[0].Source()
+	source, err := All[0].source()
 	if err != nil {
 		return err
 	}

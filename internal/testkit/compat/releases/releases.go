@@ -5,12 +5,15 @@ package releases
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
 // Release is a commit that people use.
@@ -19,14 +22,23 @@ type Release struct {
 	Layout int  // of what it stores; hosts can share a store if theirs is the same
 	Fleet  bool // it has the queue, ranges of ticks, stop, --standby and crontab
 	Ledger bool // it has the ledger of ticks, shared pauses and hosts
+	Keys   bool // it has --with, --lock-delay, --pause-after, late reports and crontab --adopt
+
+	systemFile string // the variable with the path of the host's config file
 }
+
+const (
+	inConfig = "github.com/lockrun/lockrun/internal/config.SystemFile"
+	inCLI    = "github.com/lockrun/lockrun/internal/cli/config.SystemFile"
+)
 
 // All has the releases, oldest first. Add each new one here.
 var All = []Release{
-	{Commit: "73b7790", Layout: 0},
-	{Commit: "388f6f7", Layout: 1},
-	{Commit: "ee1233c", Layout: 1, Fleet: true},
-	{Commit: "217808a", Layout: 1, Fleet: true, Ledger: true},
+	{Commit: "73b7790", Layout: 0, systemFile: "main.systemConfig"},
+	{Commit: "388f6f7", Layout: 1, systemFile: inConfig},
+	{Commit: "ee1233c", Layout: 1, Fleet: true, systemFile: inConfig},
+	{Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
+	{Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
 }
 
 // Latest returns the newest release.
@@ -47,8 +59,52 @@ func Ledgers() []Release {
 	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Ledger })
 }
 
-// Source returns a folder with the release's files.
-func (r Release) Source() (string, error) {
+// WithKeys returns the releases that can hold several keys, and have the other features of 1.1.0.
+func WithKeys() []Release {
+	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Keys })
+}
+
+// Built is a release that is ready to run.
+type Built struct {
+	Source  string // a folder with its files
+	Program string // as its own Makefile builds it, except that it does not read the host's config file
+}
+
+// programName changes with the way in which the programs are built.
+const programName = "lockrun-sandboxed"
+
+// Built returns what Build has left in the cache.
+func (r Release) Built() (Built, error) {
+	program, err := r.cached(programName, func(string) error {
+		return errors.New("the earlier releases are missing here: run make ci-needs")
+	})
+	return Built{Source: filepath.Join(filepath.Dir(program), "source"), Program: program}, err
+}
+
+// Build downloads the release's modules, and builds it. Nothing else here uses the network.
+func (r Release) Build() error {
+	source, err := r.source()
+	if err != nil {
+		return err
+	}
+	if _, err := run(source, "go", "mod", "download"); err != nil {
+		return err
+	}
+
+	_, err = r.cached(programName, func(to string) error {
+		fmt.Println("building for the tests: release", r.Commit)
+
+		flags := fmt.Sprintf("LDFLAGS=-s -w -X main.version=%s -X %s=%s", r.Commit, r.systemFile, sandbox.NoSystemFile)
+		if _, err := run(source, "env", "MAKEFLAGS=", "make", "build", "OUT=lockrun", flags); err != nil {
+			return fmt.Errorf("cannot build release %s: %w", r.Commit, err)
+		}
+		return os.Rename(filepath.Join(source, "lockrun"), to)
+	})
+	return err
+}
+
+// source returns a folder with the release's files.
+func (r Release) source() (string, error) {
 	return r.cached("source", func(to string) error {
 		top, err := run("", "git", "rev-parse", "--show-toplevel")
 		if err == nil {
@@ -70,33 +126,6 @@ func (r Release) Source() (string, error) {
 		}
 		_, err = run(to, "tar", "-xf", archive)
 		return err
-	})
-}
-
-// Download fetches the modules that the release needs. Nothing else here uses the network.
-func (r Release) Download() error {
-	source, err := r.Source()
-	if err != nil {
-		return err
-	}
-
-	_, err = run(source, "go", "mod", "download")
-	return err
-}
-
-// Binary returns the path of the release's program, as its own Makefile builds it.
-func (r Release) Binary() (string, error) {
-	source, err := r.Source()
-	if err != nil {
-		return "", err
-	}
-
-	return r.cached("lockrun", func(to string) error {
-		_, err := run(source, "env", "GOPROXY=off", "MAKEFLAGS=", "make", "build", "OUT=lockrun", "VERSION="+r.Commit)
-		if err != nil {
-			return fmt.Errorf("cannot build release %s; make needs downloads its modules: %w", r.Commit, err)
-		}
-		return os.Rename(filepath.Join(source, "lockrun"), to)
 	})
 }
 

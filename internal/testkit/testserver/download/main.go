@@ -1,4 +1,4 @@
-// Download installs the servers that the tests need and Debian does not have.
+// Download installs programs that the tests need and Debian does not have. Its arguments are their names in downloads.go.
 package main
 
 import (
@@ -9,7 +9,7 @@ import (
 )
 
 func main() {
-	if err := testserver.Download(); err != nil {
+	if err := testserver.Download(os.Args[1:]...); err != nil {
 		fmt.Fprintf(os.Stderr, "%v\ntests that lack a program are skipped, or fail in CI\n", err)
 	}
 }

@@ -10,11 +10,7 @@ import (
 
 func main() {
 	for _, r := range releases.All {
-		err := r.Download()
-		if err == nil {
-			_, err = r.Binary()
-		}
-		if err != nil {
+		if err := r.Build(); err != nil {
 			fmt.Fprintf(os.Stderr, "%v\ntests that need this release are skipped, or fail in CI\n", err)
 		}
 	}

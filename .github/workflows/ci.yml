@@ -1,0 +1,33 @@
+# Runs .ci/run as it expects: on Debian, as root, and with the right to make namespaces.
+name: ci
+on: [push, pull_request]
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0} # the earlier releases are built from the history
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      # It installs the servers that Debian lacks.
+      - uses: mamba-org/setup-micromamba@v2
+        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/.cache/lockrun-releases
+            ~/.cache/lockrun-testserver
+            /go/pkg/mod
+          key: ci-${{ hashFiles('go.sum', 'tools/go.sum', 'internal/testkit/testserver/downloads.go') }}
+          restore-keys: ci-
+
+      - run: .ci/run

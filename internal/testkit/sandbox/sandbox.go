@@ -1,0 +1,78 @@
+// Package sandbox keeps tests that start lockrun away from what belongs to the person who runs them.
+//
+// lockrun obeys variables and config files, and starts whatever it is told to. So such a test gets a lockrun that does not
+// read the host's config file ([Build]), a PATH with only the programs that tests mean to start ([Path]), and none of
+// the caller's settings ([Run]). The test itself must still give lockrun a home and a store: root's default store is the
+// host's own, whatever HOME says.
+//
+// In CI, scripts/canary fails any test that gets past this.
+package sandbox
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// programs are all that a job or a script of a test finds on its PATH. Add no program that changes the host or the user's
+// account by itself, like crontab, sendmail or systemctl: a test that needs one writes a stand-in.
+const programs = `
+	[ awk base64 basename cat chgrp chmod chown chroot cksum cmp comm cp cut date dd diff dirname du echo env expr false
+	find getconf getent grep gzip head hostname id install kill ln ls md5sum mkdir mkfifo mktemp mv nice nohup od paste
+	printenv printf pwd readlink realpath rm rmdir sed seq sha256sum sleep sort stat stty tac tail tar tee test timeout
+	touch tr true truncate tty uname uniq wc whoami xargs yes
+
+	bash busybox dash fish sh zsh
+
+	flock ionice mount nsenter pgrep prlimit ps script setpriv setsid strace umount unshare
+
+	act ansible-playbook curl git kubectl logger make node perl promtool python3 redis-cli redis-server socat sqlite3
+	systemd-analyze systemd-notify`
+
+// folder has the programs of Path.
+var folder string
+
+// settings matches the variables that would change what lockrun does, or where it writes.
+var settings = regexp.MustCompile(`^(LOCKRUN_|XDG_(CONFIG|STATE|DATA)_HOME$|OTEL_|TRACEPARENT$|PG[A-Z]+$|MYSQL_|SENDMAIL$)`)
+
+// Run runs the tests of a package without the caller's settings and cloud logins. Call it from TestMain with m.Run.
+func Run(tests func() int) (code int) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); settings.MatchString(name) {
+			os.Unsetenv(name)
+		}
+	}
+
+	err := linkPrograms()
+	defer os.RemoveAll(folder)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "cannot make the PATH of the tests:", err)
+		return 1
+	}
+
+	return testserver.WithoutClouds(tests)
+}
+
+// Path returns the PATH for lockrun and its jobs. It is valid during [Run].
+func Path() string { return folder }
+
+func linkPrograms() (err error) {
+	folder, err = os.MkdirTemp("", "lockrun-path")
+	if err != nil {
+		return err
+	}
+
+	failures := []error{os.Chmod(folder, 0o755)} // tests also become other users
+	for name := range strings.FieldsSeq(programs) {
+		if path, err := exec.LookPath(name); err == nil {
+			failures = append(failures, os.Symlink(path, filepath.Join(folder, name)))
+		}
+	}
+	return errors.Join(failures...)
+}

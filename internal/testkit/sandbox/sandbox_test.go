@@ -1,0 +1,49 @@
+package sandbox_test
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+func TestMain(m *testing.M) {
+	os.Setenv("LOCKRUN_PING", "http://127.0.0.1:9/of-the-user")
+	os.Exit(sandbox.Run(m.Run))
+}
+
+func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
+	job := exec.Command("sh", "-c", `for name in sleep crontab go; do command -v $name; done; printenv LOCKRUN_PING`)
+	job.Env = append(os.Environ(), "PATH="+sandbox.Path())
+
+	if found, _ := job.Output(); string(found) != sandbox.Path()+"/sleep\n" {
+		t.Errorf("the job finds %q", found)
+	}
+}
+
+// Each misdeed would be harmless even if the canary did not contain it.
+func TestTheCanaryNotices(t *testing.T) {
+	testserver.Need(t, "bash", "unshare")
+	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
+		testserver.Missing(t, "the right to mount is missing here")
+	}
+
+	for misdeed, want := range map[string]string{
+		"true":                      "",
+		"logs now; true":            "a test has started logs now",
+		"mkdir ~/.kube":             "/.kube",
+		"rm ~/.config/lockrun/*":    "/.config/lockrun/config.toml",
+		"cat /etc/lockrun/*; false": "a test has read the config file of the host",
+	} {
+		canary := exec.Command("../../../scripts/canary", "sh", "-c", misdeed)
+		canary.Env = append(os.Environ(), "HOME="+t.TempDir(), "GOTOOLCHAIN=local")
+
+		said, err := canary.CombinedOutput()
+		if failed := err != nil; failed != (want != "") || !strings.Contains(string(said), want) {
+			t.Errorf("after %s, want %q, but got %v: %s", misdeed, want, err, said)
+		}
+	}
+}

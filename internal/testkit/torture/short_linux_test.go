@@ -1,0 +1,94 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// TestTorture is the short form of the attack, on a file and on a server, and finds out one broken lockrun. Only here whole lockruns are
+// killed while others want their lease. make torture and make mutants are the long forms.
+func TestTorture(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds lockrun twice, which -short leaves out")
+	}
+	older, err := earlierReleases()
+	if err != nil {
+		testserver.Missing(t, err.Error())
+	}
+	if os.Getenv(adopted) == "" {
+		runAdopted(t)
+		return
+	}
+
+	b := builder{source: "../../..", dir: t.TempDir()}
+	job, err := b.buildJob()
+	if err != nil {
+		t.Fatal(err)
+	}
+	program, err := b.buildLockrun(sandbox.WrongClock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// With a shorter TTL a guard that a busy machine runs 30 ms late has two holders.
+	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
+		older: older, ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, leisure: time.Second}
+
+	for _, s := range stores[:2] {
+		t.Run(s.name, func(t *testing.T) {
+			t.Parallel()
+			r := play(t, c, s)
+			if t.Log(r); len(r.violations) > 0 || r.granted == 0 {
+				t.Fail()
+			}
+		})
+	}
+	t.Run("mutant", func(t *testing.T) {
+		t.Parallel()
+		c := c
+		c.older = nil
+		c.grants, c.workers, c.slack = 10_000, 6, time.Second
+		if err := mutants[0].found(mutants[0].play(t, c, b)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// adopted is set in the process that runAdopted starts.
+const adopted = "TORTURE_ADOPTED"
+
+// runAdopted runs the test again in a child, and adopts its orphans. If init adopted them, a daemon that any other test detaches
+// would look like a stray of a killed job, and its guard would rightly not end the lease.
+func runAdopted(t *testing.T) {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		t.Fatal(err)
+	}
+
+	child := exec.Command(os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	child.Env, child.Stdout, child.Stderr = append(os.Environ(), adopted+"=true"), os.Stdout, os.Stderr
+	if err := testserver.StartCommand(child); err != nil {
+		t.Fatal(err)
+	}
+
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, 0, nil)
+		if err != nil && err != syscall.EINTR {
+			t.Fatal(err)
+		}
+
+		if pid == child.Process.Pid {
+			if status != 0 {
+				t.Fail()
+			}
+			return
+		}
+	}
+}

@@ -21,13 +21,15 @@ func Quoted(s string) string {
 	return strconv.Quote(s)
 }
 
-// ShellWord returns s as one word for sh, in quotes if it needs them.
+// ShellWord returns s as one word for sh, zsh and fish, in quotes if it needs them.
+//
+// A backslash stands outside the quotes. Inside, fish would let it escape the closing one.
 func ShellWord(s string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@"
 	if s != "" && s[0] != '=' && strings.Trim(s, plain) == "" { // zsh expands =word
 		return s
 	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`).Replace(s) + "'"
 }
 
 // Duration formats d with at most two units: 44m12s, 1d3h, 250ms.

@@ -2,6 +2,9 @@ package ui
 
 import (
 	"encoding/json"
+	"os"
+	"os/exec"
+	"strings"
 	"testing"
 	"time"
 	"unicode"
@@ -35,5 +38,31 @@ func TestPlainJSON(t *testing.T) {
 		if err := json.Unmarshal(b, &back); err != nil || back["text"] != text {
 			t.Errorf("%q became %q, %v", text, back["text"], err)
 		}
+	}
+}
+
+// Anybody who can write to the store chooses the keys that advice has.
+func TestAShellWordIsTextInEachShell(t *testing.T) {
+	words := []string{`\';touch ran;#`, `a\`, `\\`, `it's`, `''`, `$(id) (id) {a,b} *`, "`id` !! ~ %self", "=ls", "a\nb", ""}
+
+	line := `printf '<%s>'`
+	for _, word := range words {
+		line += " " + ShellWord(word)
+	}
+
+	for _, shell := range []string{"bash", "dash", "zsh", "fish"} {
+		t.Run(shell, func(t *testing.T) {
+			if _, err := exec.LookPath(shell); err != nil && os.Getenv("CI") == "" {
+				t.Skip(err)
+			}
+
+			cmd := exec.Command(shell, "-c", line)
+			cmd.Dir = t.TempDir()
+			cmd.Env = []string{"HOME=" + cmd.Dir, "PATH=" + os.Getenv("PATH")}
+
+			if got, err := cmd.Output(); string(got) != "<"+strings.Join(words, "><")+">" {
+				t.Errorf("%s gives %q, %v", line, got, err)
+			}
+		})
 	}
 }

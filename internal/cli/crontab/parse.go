@@ -322,3 +322,11 @@ func escape(word string) string {
 	}
 	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `\''`, `%`, `'\%'`).Replace(word) + "'"
 }
+
+// inQuotes returns a command as one word for the shell. Its backslashes keep their neighbours, since they may be for cron.
+func inQuotes(command string) string {
+	if ui.ShellWord(command) == command {
+		return command
+	}
+	return "'" + strings.ReplaceAll(command, "'", `'\''`) + "'"
+}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // shortWait lets a run wait for the last one, if that ends a moment late. It is shorter than any interval of cron, and
@@ -212,7 +211,7 @@ func (p *plan) text(extras []string, log string) string {
 	}
 
 	code, behind := p.quoted()
-	text += ui.ShellWord(code)
+	text += inQuotes(code)
 	if log != "" {
 		text += " 2>>" + log
 	}

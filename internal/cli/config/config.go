@@ -105,7 +105,7 @@ type Config struct {
 	backendNames             []string // URLs or names, as written
 	recordName, fallbackName string
 	fromName                 string
-	withKeys, withSlots      []string // as written
+	withKeys, withSlots      []string // as written at all levels; resolveFurtherKeys picks from them
 	shellLine                string
 }
 

@@ -55,6 +55,7 @@ func (f Flags) Last(name string) string {
 }
 
 // Over returns base with the options of f in place of its own, as a flag takes the place of a variable.
+// Hooks, exit codes and further keys add up.
 func (f Flags) Over(base Flags) Flags {
 	merged := Flags{}
 	maps.Copy(merged, base)
@@ -68,7 +69,12 @@ func (f Flags) Over(base Flags) Flags {
 	if policy := f.Last("on-unavailable"); policy != "" && policy != "fallback" {
 		delete(merged, "fallback")
 	}
+
+	for _, option := range FurtherKeys {
+		delete(merged, option)
+	}
 	maps.Copy(merged, f)
+	merged.addFurtherKeys(base)
 
 	for _, name := range []string{"hook", "exit-code"} {
 		for _, pair := range base[name] {

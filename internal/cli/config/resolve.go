@@ -27,6 +27,7 @@ type setting struct {
 	values []string
 	from   string
 	level  level
+	rank   int // of its source: 0 for a flag, 1 for a variable, and then the tables of the files
 }
 
 // layer holds the settings from one source, by Option.Name.
@@ -101,17 +102,19 @@ func (s *resolver) written(name string) string {
 // settings returns all settings of an option, highest level first. An empty string in a file hides the levels below it.
 func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
-		all = append(all, setting{v, o.Flag(), fromFlag})
+		all = append(all, setting{values: v, from: o.Flag(), level: fromFlag})
 	}
 	if lists(s.verb.FlagsOnly, o.Name) {
 		return all
 	}
 
 	if set := s.variables[o.Name]; len(set.values) > 0 {
+		set.rank = 1
 		all = append(all, set)
 	}
-	for _, f := range s.files {
-		for _, set := range []setting{f.jobs[s.job][o.Name], f.top[o.Name]} {
+	for i, f := range s.files {
+		for table, set := range []setting{f.jobs[s.job][o.Name], f.top[o.Name]} {
+			set.rank = 2 + 2*i + table
 			if slices.Equal(set.values, []string{""}) {
 				return all
 			}
@@ -123,7 +126,7 @@ func (s *resolver) settings(o *Option) (all []setting) {
 	return all
 }
 
-// resolveOption applies the highest setting of an option. NAME=VALUE pairs are merged across all levels.
+// resolveOption applies the highest setting of an option. NAME=VALUE pairs and further keys are merged across all levels.
 func (s *resolver) resolveOption(o *Option) {
 	found := s.settings(o)
 	if len(found) == 0 {
@@ -136,7 +139,8 @@ func (s *resolver) resolveOption(o *Option) {
 	if o.Name == "command" && len(found[0].values) > 1 {
 		s.reject(exitUsage, "-c is given twice, but a run has one line; join them, like -c 'first && second'")
 	}
-	if _, list := o.at(s.cfg).(*[]string); list || !o.Many {
+	_, isList := o.at(s.cfg).(*[]string)
+	if addsUp := o.Many && (!isList || slices.Contains(FurtherKeys, o.Name)); !addsUp {
 		found = found[:1]
 	}
 	for _, set := range slices.Backward(found) {

@@ -43,7 +43,7 @@ func variableSettings(env []string) layer {
 			continue
 		}
 		values := strings.FieldsFunc(value, func(r rune) bool { return r == '\n' && o.Many })
-		found[o.Name] = setting{values, variable, fromVariable}
+		found[o.Name] = setting{values: values, from: variable, level: fromVariable}
 	}
 	return found
 }

@@ -2,10 +2,14 @@ package config
 
 import (
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // parseSlotKey reads a value of --with-slot. A key may have equals signs itself, so the last one counts.
@@ -24,19 +28,98 @@ func checkSlotKey(text string) error {
 	return err
 }
 
-// resolveFurtherKeys joins --with and --with-slot, and rejects keys that a run cannot hold together.
+// FurtherKeys are the options that add up, wherever they are given. For one key, the setting that overrides the others counts.
+var FurtherKeys = []string{"with", "with-slot"}
+
+// furtherKey returns the key in a value of one of those options.
+func furtherKey(option, value string) string {
+	if i := strings.LastIndexByte(value, '='); i >= 0 && option == "with-slot" {
+		return value[:i]
+	}
+	return value
+}
+
+// namesFurtherKey reports whether one of those options has the key.
+func (f Flags) namesFurtherKey(key string) bool {
+	return slices.ContainsFunc(FurtherKeys, func(option string) bool {
+		return slices.ContainsFunc(f[option], func(value string) bool { return furtherKey(option, value) == key })
+	})
+}
+
+// addFurtherKeys adds the further keys of base that are not among those of f.
+func (f Flags) addFurtherKeys(base Flags) {
+	own := maps.Clone(f)
+
+	for _, option := range FurtherKeys {
+		for _, value := range base[option] {
+			if !own.namesFurtherKey(furtherKey(option, value)) {
+				f[option] = append(slices.Clip(f[option]), value)
+			}
+		}
+	}
+}
+
+// resolveFurtherKeys joins --with and --with-slot of all levels, and rejects keys that a run cannot hold together.
 func (s *resolver) resolveFurtherKeys() {
 	c := s.cfg
 
-	for _, name := range c.withKeys {
+	all := Flags{}
+	for _, flags := range s.furtherKeysBySource() {
+		all.addFurtherKeys(flags)
+	}
+
+	for _, name := range all["with"] {
 		c.With = append(c.With, holder.Key{Name: name, Slots: 1})
 	}
-	for _, text := range c.withSlots {
+	for _, text := range all["with-slot"] {
 		key, _ := parseSlotKey(text) // the option's check has passed it
 		c.With = append(c.With, key)
 	}
 
 	if err := holder.CheckKeys(c.Key, c.With); err != nil {
-		s.conflict("%v", []string{"with", "with-slot"}, err)
+		s.conflict("%v", FurtherKeys, err)
 	}
+	if slip := SlipInFurtherKeys(all); slip != "" && s.verb.RunOptions != WrapsRuns { // a crontab's warning names the line
+		s.caution("%s", slip)
+	}
+}
+
+// furtherKeysBySource returns the further keys of the flags, the variables and each table of the files, in this order.
+// A variable or a file may name a key for all jobs, so there the run's own key is left out.
+func (s *resolver) furtherKeysBySource() []Flags {
+	bySource := make([]Flags, 2+2*len(s.files))
+	for i := range bySource {
+		bySource[i] = Flags{}
+	}
+
+	for _, option := range FurtherKeys {
+		o := findOption(s.verb, option)
+		if o == nil {
+			continue
+		}
+
+		for _, set := range s.settings(o) {
+			isOwn := func(value string) bool { return set.level != fromFlag && furtherKey(option, value) == s.cfg.Key }
+			bySource[set.rank][option] = slices.DeleteFunc(slices.Clone(set.values), isOwn)
+		}
+	}
+	return bySource
+}
+
+// SlipInFurtherKeys describes a key that was probably meant as something else, and so would keep nobody out. Or it returns "".
+func SlipInFurtherKeys(f Flags) string {
+	for _, option := range FurtherKeys {
+		for _, value := range f[option] {
+			key := furtherKey(option, value)
+
+			switch {
+			case strings.Contains(key, ","):
+				return fmt.Sprintf("--%s takes %s for a single key; to hold several, repeat the option", option, ui.Quoted(key))
+			case option == "with" && checkSlotKey(key) == nil:
+				return fmt.Sprintf("--with takes %s for the name of a key; for one of several slots, write --with-slot %s",
+					ui.Quoted(key), ui.ShellWord(key))
+			}
+		}
+	}
+	return ""
 }

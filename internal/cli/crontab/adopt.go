@@ -177,7 +177,7 @@ func (p *plan) restorable() bool {
 		return false
 	}
 	for name, values := range p.mark.flags { // somebody may have edited the line or the mark
-		edited := !among("key prefix hook exit-code", name) && !slices.Equal(values, p.flags[name])
+		edited := !among("key prefix hook exit-code with with-slot", name) && !slices.Equal(values, p.flags[name])
 		if edited || (name == "key" && p.key() != p.prefix+p.mark.flags.Last("key")) {
 			return false
 		}

@@ -23,7 +23,8 @@ type Roster struct {
 type Attendance struct {
 	Holder  string      `json:"holder"`
 	Member  bool        `json:"member,omitempty"` // it takes part in the job
-	Asked   time.Time   `json:"asked,omitzero"`   // when it last did
+	Joined  time.Time   `json:"joined,omitzero"`  // since when; zero if an earlier release has noted that
+	Asked   time.Time   `json:"asked,omitzero"`   // when it last asked
 	Ticks   []time.Time `json:"ticks,omitempty"`  // the last few that it asked for, oldest first
 	Retired time.Time   `json:"retired,omitzero"` // what it asked before does not count
 }

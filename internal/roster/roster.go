@@ -134,7 +134,9 @@ func (b *book) add(a ask) {
 	}
 
 	h = united(h, backends.Attendance{Holder: a.holder, Asked: a.at, Ticks: []time.Time{a.tick}})
-	h.Member = h.Member || len(h.Ticks) == streak && inARow(h.Ticks, a.schedule, a.zone)
+	if !h.Member && len(h.Ticks) == streak && inARow(h.Ticks, a.schedule, a.zone) {
+		h.Member, h.Joined = true, a.at
+	}
 	b.hosts[a.holder] = h
 }
 
@@ -181,7 +183,12 @@ func (b *book) roster() *backends.Roster {
 }
 
 func united(a, b backends.Attendance) backends.Attendance {
-	return backends.Attendance{Holder: b.Holder, Member: a.Member || b.Member, Asked: schedule.Latest(a.Asked, b.Asked),
+	joined := a.Joined
+	if !a.Member || (b.Member && b.Joined.Before(joined)) {
+		joined = b.Joined
+	}
+
+	return backends.Attendance{Holder: b.Holder, Member: a.Member || b.Member, Joined: joined, Asked: schedule.Latest(a.Asked, b.Asked),
 		Ticks: newestTicks(a.Ticks, b.Ticks), Retired: a.Retired}
 }
 

@@ -35,6 +35,9 @@ func habitsOf(e *backends.Entry) (h habits) {
 	}
 
 	runs = slices.Concat(runningOf(e), runs)
+	if len(runs) == 0 {
+		return habitsWithoutRuns(e)
+	}
 
 	i := slices.IndexFunc(runs, func(r backends.Record) bool { return r.Schedule != "" })
 	if i >= 0 && i <= runsByHand {
@@ -58,6 +61,17 @@ func habitsOf(e *backends.Entry) (h habits) {
 		}
 	}
 
+	return h
+}
+
+// habitsWithoutRuns expects a job that has never started at the first tick that it has let pass, if there is one.
+func habitsWithoutRuns(e *backends.Entry) (h habits) {
+	for _, s := range e.Ticks {
+		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > h.slack() // the store waits only for a missed tick
+		if s.Fate == backends.TickMissed || stillBlocked {
+			return habits{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
+		}
+	}
 	return h
 }
 

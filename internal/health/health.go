@@ -22,7 +22,7 @@ const (
 	Late    Health = "late"    // it should have started, or each next tick replaces it
 	Slow    Health = "slow"    // it has been running for much longer than usual
 	Paused  Health = "paused"  // an operator already knows
-	Unknown Health = "unknown" // no run of it has ever started
+	Unknown Health = "unknown" // no run of it has ever started, and no tick has gone by
 )
 
 // Good reports whether the job needs no look.
@@ -77,6 +77,8 @@ func Judge(e *backends.Entry) Verdict {
 	case v.NeverFinishes():
 		v.Health, v.Since = Late, e.Recent[v.Replaced-1].EndedAt
 	case len(running) > 0:
+	case v.Last == nil && !h.due.IsZero():
+		v.Health, v.Since = Late, h.due
 	case v.Last == nil:
 		v.Health = Unknown
 	case !h.due.IsZero() && e.At.Sub(h.due) > h.slack():

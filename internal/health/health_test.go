@@ -91,6 +91,16 @@ func TestJudge(t *testing.T) {
 	}
 
 	want("never ran", Unknown, 0)
+	unstarted := func(fate backends.Fate, age time.Duration) fact {
+		return func(e *backends.Entry) {
+			e.Ticks = []backends.Stretch{{Fate: fate, Schedule: "0 3 * * *", Zone: "UTC", First: noon.Add(-age), Last: noon.Add(-age)}}
+		}
+	}
+	want("never got its further key", Late, 15*hour, unstarted(backends.TickMissed, 9*hour))
+	want("never got its own key", Late, 15*hour, unstarted(backends.TickSkipped, 9*hour))
+	want("may still get its own key", Unknown, 0, unstarted(backends.TickSkipped, minute))
+	want("was paused at its first tick", Unknown, 0, unstarted(backends.TickPaused, 9*hour))
+	want("runs after a missed first tick", OK, 0, unstarted(backends.TickMissed, 9*hour), running(minute))
 	want("runs for the first time", OK, 0, running(9*day))
 	want("ran once, long ago", OK, 0, ran(ok, 500*day))
 	want("runs now and then", OK, 0, ran(ok, 9*day, 9*day+hour, 11*day))

@@ -81,3 +81,6 @@ func IsFor(reason, job string) bool { return strings.HasPrefix(reason, For(job))
 func Needs(key, obstacle string) string {
 	return fmt.Sprintf("it needs %q, which is %s", key, obstacle)
 }
+
+// IsNeeds reports whether a reason is that of [Needs].
+func IsNeeds(reason string) bool { return strings.HasPrefix(reason, `it needs "`) }

@@ -17,7 +17,7 @@ import (
 
 // Checked is what Check has found.
 type Checked struct {
-	Jobs, Troubled int // a key that has never run is no job
+	Jobs, Troubled int // a key that has neither run nor let a tick pass is no job
 
 	SilentHosts []string // not looked for with --succeeded-within
 }
@@ -45,7 +45,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 		}
 
 		v := health.Judge(e)
-		if v.Last != nil || len(health.OwnRuns(e)) > 0 {
+		if v.Last != nil || v.Health == health.Late || len(health.OwnRuns(e)) > 0 {
 			found.Jobs++
 		}
 
@@ -87,13 +87,18 @@ func byKey(key, about, complaint string) []string {
 func KnownByAbout(key, about string) bool { return about != "" && crontab.IsDefaultKey(key) }
 
 // failureAndHosts reads the records that tell which hosts have asked lately. It also reads the runs back to the one that
-// has failed, because only Entry.Records have the output.
+// has failed, because only Entry.Records have the output. For a late job it reads the skips.
 func failureAndHosts(e *backends.Entry, keys int) backends.Depth {
 	depth := roster.Unsummed(e, keys)
 
 	v := health.Judge(e)
 	if v.Health == health.Failed && (depth.Runs == nil || depth.Runs.After(v.Last.EndedAt)) {
 		depth.Runs = &v.Last.EndedAt
+	}
+
+	since := v.Since.Add(-earlyHost)
+	if v.Health == health.Late && (depth.Refusals == nil || depth.Refusals.After(since)) {
+		depth.Refusals = &since
 	}
 	return depth
 }

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // indent sets off what a job printed, and the lines to paste.
@@ -28,13 +30,45 @@ func facts(e *backends.Entry, v health.Verdict, advise Adviser, room bool) (all 
 	case v.Health == health.Late && v.NeverFinishes():
 		all = append(all, "give it a longer interval, or leave out --replace")
 	case v.Health == health.Late:
-		all = append(all, "it last ran on "+v.Last.Holder)
-		all = append(all, howToRun("to run it now", advise, e.Key, v.Schedule, "")...)
-		all = append(all, "if the job is retired, or has another key now:", indent+advise.Forget(e.Key))
+		all = append(all, lateFacts(e, v, advise)...)
 	}
 
 	return all
 }
+
+// lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
+func lateFacts(e *backends.Entry, v health.Verdict, advise Adviser) []string {
+	all := []string{"it has never run"}
+	if v.Last != nil {
+		all[0] = "it last ran on " + v.Last.Holder
+	}
+	runNow := howToRun("to run it now", advise, e.Key, v.Schedule, "")
+
+	if skip := latestSkip(e, v.Since); skip != nil {
+		why := wrapped(fmt.Sprintf("%s has skipped its latest tick: %s", skip.Holder, skip.Reason))
+		return slices.Concat(all, why, []string{"give it a longer --wait, or other times"}, runNow)
+	}
+	return slices.Concat(all, runNow, []string{"if the job is retired, or has another key now:", indent + advise.Forget(e.Key)})
+}
+
+// latestSkip returns the run that found a key busy at the latest tick of a job that is late since then, or nil.
+func latestSkip(e *backends.Entry, since time.Time) *backends.Record {
+	for _, s := range e.Ticks {
+		since = schedule.Latest(since, s.Last)
+	}
+
+	for i, r := range e.Records {
+		obstacle := reason.Obstacle(r.Reason)
+		wasBusy := r.Outcome == backends.Skipped && (reason.IsNeeds(obstacle) || reason.IsHeld(obstacle))
+		if wasBusy && r.EndedAt.After(since.Add(-earlyHost)) {
+			return &e.Records[i]
+		}
+	}
+	return nil
+}
+
+// earlyHost is how long before a tick, by the store's clock, a host may ask for it.
+const earlyHost = 5 * time.Second
 
 func howToRun(title string, advise Adviser, key, schedule, runID string) []string {
 	if schedule == "" {

@@ -280,7 +280,10 @@ func (j *Job) late(now time.Time) {
 	}
 
 	j.Summary = "Has not started, expected " + moment(j.Since, now)
-	j.Detail = "Last ran " + moment(j.Last.StartedAt, now) + " on " + j.Last.Holder
+	j.Detail = "It has never run"
+	if j.Last != nil {
+		j.Detail = "Last ran " + moment(j.Last.StartedAt, now) + " on " + j.Last.Holder
+	}
 
 	for _, p := range j.Pauses {
 		if !p.From.After(j.Since) && p.To.After(j.Since) {

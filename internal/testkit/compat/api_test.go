@@ -2,10 +2,13 @@ package compat
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +22,10 @@ import (
 const module = "github.com/lockrun/lockrun"
 
 // inPrograms matches changes in main packages, which nobody can import.
-var inPrograms = regexp.MustCompile(`^- ([A-Z(]|\./(bench|platforms|torture)[./]|package \S+/(bench|platforms|torture)/)`)
+var inPrograms = regexp.MustCompile(`^- ([A-Z(]|\./(bench|platforms|torture)[./]|package \S+/(bench|platforms|torture)[/:])`)
+
+// inHarness matches the packages of these very tests, which work only inside a clone of lockrun.
+var inHarness = regexp.MustCompile(`^- package \S+/compat[/:]`)
 
 // lostSinceOldest are the changes that CHANGELOG.md lists.
 var lostSinceOldest = regexp.MustCompile(strings.Join([]string{
@@ -81,17 +87,21 @@ func TestGoAPI(t *testing.T) {
 	built(t, releases.Latest()) // apidiff is downloaded with the releases
 
 	apidiff := output(t, "../../..", "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
-	export := func(dir string) string {
-		file := filepath.Join(t.TempDir(), "api")
-		output(t, dir, apidiff, "-m", "-w", file, module)
-		return file
-	}
+	today := filepath.Join(t.TempDir(), "api")
+	output(t, "../../..", apidiff, "-m", "-w", today, module)
 
-	today := export("../../..")
 	for _, r := range releases.All {
-		changes := output(t, "../../..", apidiff, "-m", "-incompatible", export(source(t, r)), today)
+		// The format of the file depends on Go and on apidiff.
+		version := sha256.Sum256([]byte(runtime.Version() + read(t, "../../../tools/go.mod")))
+		released, err := r.Cached(fmt.Sprintf("api-%.4x", version), func(file string) error {
+			output(t, source(t, r), apidiff, "-m", "-w", file, module)
+			return nil
+		})
+		check(t, err)
+
+		changes := output(t, "../../..", apidiff, "-m", "-incompatible", released, today)
 		for change := range strings.Lines(changes) {
-			unusable := inPrograms.MatchString(change) || takesAnInternalType.MatchString(change)
+			unusable := inPrograms.MatchString(change) || inHarness.MatchString(change) || takesAnInternalType.MatchString(change)
 			listed := r == oldest && lostSinceOldest.MatchString(change)
 			if !unusable && !listed && strings.TrimSpace(change) != nowAnAlias {
 				t.Errorf("since %s: %s", r.Commit, change)

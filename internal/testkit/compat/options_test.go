@@ -22,13 +22,26 @@ import (
 var (
 	verbList   = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
 	optionLine = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
+
+	// Since 1.1.0, a command that takes the options of a run only names them.
+	optionsOfARun = regexp.MustCompile(`(?m)^.* lockrun help run explains:\n(    .*\n)+`)
 )
 
 type option struct{ short, name, argument string }
 
 func (h host) options(verb string) (all []option) {
-	for _, m := range optionLine.FindAllStringSubmatch(h.exits(0, "help "+verb).stdout, -1) {
+	help := h.exits(0, "help "+verb).stdout + "\n"
+	for _, m := range optionLine.FindAllStringSubmatch(optionsOfARun.ReplaceAllString(help, ""), -1) {
 		all = append(all, option{short: m[1], name: m[2], argument: m[3]})
+	}
+
+	if list := optionsOfARun.FindString(help); list != "" {
+		named := strings.Fields(strings.ReplaceAll(list, ",", ""))
+		for _, o := range h.options("run") {
+			if slices.Contains(named, "--"+o.name) {
+				all = append(all, o)
+			}
+		}
 	}
 	return all
 }

@@ -75,7 +75,7 @@ const programName = "lockrun-sandboxed"
 
 // Built returns what Build has left in the cache.
 func (r Release) Built() (Built, error) {
-	program, err := r.cached(programName, func(string) error {
+	program, err := r.Cached(programName, func(string) error {
 		return errors.New("the earlier releases are missing here: run make ci-needs")
 	})
 	return Built{Source: filepath.Join(filepath.Dir(program), "source"), Program: program}, err
@@ -91,7 +91,7 @@ func (r Release) Build() error {
 		return err
 	}
 
-	_, err = r.cached(programName, func(to string) error {
+	_, err = r.Cached(programName, func(to string) error {
 		fmt.Println("building for the tests: release", r.Commit)
 
 		flags := fmt.Sprintf("LDFLAGS=-s -w -X main.version=%s -X %s=%s", r.Commit, r.systemFile, sandbox.NoSystemFile)
@@ -105,7 +105,7 @@ func (r Release) Build() error {
 
 // source returns a folder with the release's files.
 func (r Release) source() (string, error) {
-	return r.cached("source", func(to string) error {
+	return r.Cached("source", func(to string) error {
 		top, err := run("", "git", "rev-parse", "--show-toplevel")
 		if err == nil {
 			_, err = run("", "git", "cat-file", "-e", r.Commit+"^{commit}")
@@ -129,8 +129,8 @@ func (r Release) source() (string, error) {
 	})
 }
 
-// cached returns the path of a file or folder. If it is missing, one process at a time calls create.
-func (r Release) cached(name string, create func(path string) error) (string, error) {
+// Cached returns the path of a file or folder that belongs to the release. If it is missing, one process at a time calls create.
+func (r Release) Cached(name string, create func(path string) error) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err

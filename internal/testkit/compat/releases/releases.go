@@ -70,15 +70,21 @@ type Built struct {
 	Program string // as its own Makefile builds it, except that it does not read the host's config file
 }
 
-// programName changes with the way in which the programs are built.
-const programName = "lockrun-sandboxed"
+// programPath has a folder that changes with the way in which the programs are built. The file must be called lockrun, or the
+// lines that it converts would not be recognised.
+const programPath = "sandboxed/lockrun"
 
 // Built returns what Build has left in the cache.
 func (r Release) Built() (Built, error) {
-	program, err := r.Cached(programName, func(string) error {
+	program, err := r.Cached(programPath, func(string) error {
 		return errors.New("the earlier releases are missing here: run make ci-needs")
 	})
-	return Built{Source: filepath.Join(filepath.Dir(program), "source"), Program: program}, err
+	if err != nil {
+		return Built{}, err
+	}
+
+	source, err := r.source()
+	return Built{Source: source, Program: program}, err
 }
 
 // Build downloads the release's modules, and builds it. Nothing else here uses the network.
@@ -91,7 +97,7 @@ func (r Release) Build() error {
 		return err
 	}
 
-	_, err = r.Cached(programName, func(to string) error {
+	_, err = r.Cached(programPath, func(to string) error {
 		fmt.Println("building for the tests: release", r.Commit)
 
 		flags := fmt.Sprintf("LDFLAGS=-s -w -X main.version=%s -X %s=%s", r.Commit, r.systemFile, sandbox.NoSystemFile)

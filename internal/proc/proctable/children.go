@@ -3,6 +3,7 @@
 package proctable
 
 import (
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -65,5 +66,5 @@ func listedChildren(pid int) (children []int, ok bool) {
 			children = append(children, number(child))
 		}
 	}
-	return children, true
+	return slices.DeleteFunc(children, isThread), true // gVisor lists each thread of a child
 }

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -68,6 +69,23 @@ func TestChildrenWithAndWithoutTheKernelsList(t *testing.T) {
 		if len(got) != 2 || !slices.Contains(got, living.PID) || !slices.Contains(got, dead.PID) {
 			t.Errorf("with the file %q: %v, want %d and %d", childrenFile, got, living.PID, dead.PID)
 		}
+	}
+}
+
+// gVisor lists each thread of a child. A file with our own threads stands in for its list.
+func TestThreadsAreNoChildren(t *testing.T) {
+	threads := readDir("/proc/self/task")
+	list := filepath.Join(t.TempDir(), "children")
+	if err := os.WriteFile(list, []byte(strings.Join(threads, " ")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	defer func(name string) { childrenFile = name }(childrenFile)
+	childrenFile = "root" + list
+
+	got, exact := ExactChildren(startChild(t).PID)
+	if !exact || !slices.Equal(got, []int{os.Getpid()}) {
+		t.Errorf("of the threads %v, these count as processes: %v; exact: %v", threads, got, exact)
 	}
 }
 

@@ -1,0 +1,5 @@
+//go:build unix && !linux
+
+package proctable
+
+func isThread(int) bool { return false }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
 // Never is the deadline of a job that has none.
@@ -34,6 +35,8 @@ type Assignment struct {
 	Owner   string // the job's LOCKRUN_OWNER; may be empty
 	Keep    []int  // files to hold open until the job is dead
 
+	Daemons proctable.Groups // of what earlier jobs of this lockrun have left running
+
 	Adopts   bool          // lockrun inherits the job's orphans
 	Surveyed time.Duration // on the boot clock; each process of the job that is older is known to the guard
 }
@@ -46,11 +49,16 @@ func (s Socket) Assign(a Assignment) error {
 	}
 
 	body := appendNumbers(nil, int64(a.Lockrun), int64(a.LockrunGroup), int64(a.Command), adopts, int64(a.Surveyed))
-	return s.sendOrders(orders, appendText(body, a.Owner), a.Keep)
+	body = appendText(body, a.Owner)
+	for _, group := range a.Daemons {
+		body = appendNumbers(body, int64(group))
+	}
+
+	return s.sendOrders(orders, body, a.Keep)
 }
 
 func decodeAssignment(d decoder, files []int) Assignment {
-	return Assignment{
+	a := Assignment{
 		Lockrun:      int(d.number()),
 		LockrunGroup: int(d.number()),
 		Command:      int(d.number()),
@@ -59,6 +67,11 @@ func decodeAssignment(d decoder, files []int) Assignment {
 		Owner:        d.text(),
 		Keep:         files,
 	}
+
+	for len(d) > 0 {
+		a.Daemons = append(a.Daemons, int(d.number()))
+	}
+	return a
 }
 
 // watcher is the state of the guard.

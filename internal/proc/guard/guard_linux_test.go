@@ -37,7 +37,7 @@ func TestTheAssignmentArrivesWhole(t *testing.T) {
 	lockrun, guard := connect(t)
 
 	for _, adopts := range []bool{false, true} {
-		sent := Assignment{Lockrun: 10, LockrunGroup: 9, Command: 11, Owner: "owner", Adopts: adopts, Surveyed: time.Hour}
+		sent := Assignment{Lockrun: 10, LockrunGroup: 9, Command: 11, Owner: "owner", Adopts: adopts, Surveyed: time.Hour, Daemons: []int{7, 8}}
 		if err := lockrun.Assign(sent); err != nil {
 			t.Fatal(err)
 		}

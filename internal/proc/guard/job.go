@@ -48,6 +48,8 @@ func (j *job) seesAll() bool { return j.Adopts && SeesAll() }
 // scan finds the members by group and by ancestry. Those of the last scan stay members, even if their parents have died.
 // While lockrun lives, all of them descend from it, and the other processes of the host need not be read.
 func (j *job) scan() {
+	j.Daemons.DropUnused()
+
 	if j.orphaned || !j.seesAll() {
 		j.scanHost("")
 		return
@@ -78,7 +80,7 @@ func (j *job) scanHost(variable string) {
 // isRoot reports whether a process is the job's, whatever its ancestors are.
 func (j *job) isRoot(p proctable.Process) bool {
 	inGroup := j.Command != 0 && (p.PID == j.Command || p.Group == j.Command)
-	adopted := !j.orphaned && p.Parent == j.Lockrun && p.Group != j.LockrunGroup
+	adopted := !j.orphaned && p.Parent == j.Lockrun && p.Group != j.LockrunGroup && !j.Daemons.Has(p.Group)
 
 	return (inGroup || adopted) && !j.spares(p)
 }

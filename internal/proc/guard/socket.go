@@ -33,7 +33,7 @@ const (
 )
 
 // Version must rise when the protocol changes: an upgrade may replace the program's file while lockrun waits.
-const Version = 3
+const Version = 4
 
 const (
 	numberSize  = 8

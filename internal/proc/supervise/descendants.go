@@ -31,7 +31,7 @@ func (t *Tree) descendants() []proctable.Process {
 func (t *Tree) isRoot(p proctable.Process) bool {
 	// Children in lockrun's own group were started by lockrun, or before it; they are not part of the job.
 	if p.Parent == t.self {
-		return p.Group != t.ownGroup && p.PID != t.guard.pid
+		return p.Group != t.ownGroup && !t.daemons.Has(p.Group) && p.PID != t.guard.pid
 	}
 	return t.pid != 0 && p.Group == t.pid && t.signalsWholeGroup() // init may be in group 0
 }

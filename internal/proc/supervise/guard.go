@@ -16,6 +16,7 @@ const maxGuardDeaths = 10
 // assign makes g the guard of this tree.
 func (t *Tree) assign(g helper) {
 	a := guard.Assignment{Lockrun: t.self, LockrunGroup: t.ownGroup, Owner: t.job.Owner, Adopts: adopts(), Surveyed: t.startedAt}
+	a.Daemons = t.daemons
 	if t.signalsWholeGroup() {
 		a.Command = t.pid
 	}

@@ -50,7 +50,7 @@ func (t *Tree) reapCommand() {
 	}
 }
 
-// orphans reaps the dead orphans that we have inherited, and returns the living. It skips children in lockrun's own group,
+// orphans reaps the dead orphans that we have inherited, and returns the job's living ones. It skips children in lockrun's own group,
 // which are not part of the job.
 func (t *Tree) orphans() []int {
 	if !t.seesProcesses {
@@ -65,12 +65,15 @@ func (t *Tree) orphans() []int {
 			if isCommand || pid == t.guard.pid {
 				continue
 			}
-			if group, err := unix.Getpgid(pid); err != nil || group == t.ownGroup {
+
+			group, err := unix.Getpgid(pid)
+			if err != nil || group == t.ownGroup {
 				continue
 			}
+
 			if got, _ := wait4(pid, nil, unix.WNOHANG); got == pid {
 				buried = true
-			} else {
+			} else if !t.daemons.Has(group) {
 				living = append(living, pid)
 			}
 		}

@@ -58,6 +58,7 @@ func (s *Starter) Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 // with its first instruction.
 func (t *Tree) spawn() error {
 	h, err := t.starter.take()
+	t.findDaemons(h.guard.pid, h.gate.pid)
 	if err != nil {
 		t.warnUnguarded(err)
 		return t.spawnUnguarded()

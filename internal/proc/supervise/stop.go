@@ -134,6 +134,7 @@ func reportsKill(status syscall.WaitStatus) bool {
 
 func (t *Tree) leaveDescendants() {
 	t.gone = true
+	leftDaemons.Store(true)
 
 	say := t.job.Notice // starting a daemon on purpose should not cause mail from cron
 	if t.self == 1 {

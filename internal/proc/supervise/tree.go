@@ -56,10 +56,11 @@ type Tree struct {
 	gone    bool
 
 	family     proctable.Family
-	startedAt  time.Duration // no descendant is older, except for the gate
-	lingering  bool          // processes have outlived the command
-	groupEnded bool          // the command's group was seen empty
-	numberFree bool          // the guard was told that the group's number may be reused
+	daemons    proctable.Groups // of what earlier jobs have left running
+	startedAt  time.Duration    // no descendant is older, except for the gate
+	lingering  bool             // processes have outlived the command
+	groupEnded bool             // the command's group was seen empty
+	numberFree bool             // the guard was told that the group's number may be reused
 
 	cause     Cause
 	signal    syscall.Signal // the first forwarded signal that asks for a stop
@@ -96,6 +97,7 @@ func (t *Tree) Wait() Result {
 	var received syscall.Signal
 	for {
 		t.reap()
+		t.daemons.DropUnused()
 
 		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may
 		// have suspended lockrun for any length of time.

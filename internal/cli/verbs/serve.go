@@ -65,7 +65,8 @@ func serve(ctx context.Context, c *Call, page web.Options) error {
 
 	s := &http.Server{
 		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
-		ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
+		ReadTimeout:  5 * time.Second, // for the request only, so it does not end a stream of events
+		WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	return s.Serve(l)

@@ -8,7 +8,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/report/show"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var hostsRow = &config.Verb{
@@ -70,11 +69,10 @@ func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	c.recordAct(ctx, set, backends.WasPaused)
 	warnIfShortened()
 
-	until := pauseEnd(c, "lockrun resume --host "+ui.ShellWord(host))
 	if seen {
-		c.UI.Announce("drained: host %q starts no job %s; other hosts go on", host, until)
-	} else {
-		c.UI.Warn("drained host %q %s, but %s has no recent run with this holder; see lockrun hosts for the names", host, until, set.Name())
+		c.UI.Announce("drained: host %q starts no job %s; other hosts go on", host, pauseEnd(c, resumeHostLine(host)))
+	} else if err := doubtHost(ctx, c, set); err != nil {
+		return err
 	}
 
 	if c.Cfg.Wait == 0 {

@@ -38,7 +38,7 @@ var postgresSettings = []setting{{
 	check:  "durability",
 	query:  "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
 	remedy: notDurable,
-}, {
+}, postgresReplicas, {
 	check: "version",
 	query: "SELECT current_setting('server_version'), true",
 }, {
@@ -67,6 +67,9 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	found = append(found, s.checkWrites(ctx)...)
 	for _, one := range s.settings {
 		found = append(found, s.checkSetting(ctx, one))
+	}
+	if !s.isPostgres() {
+		found = append(found, s.checkMySQLReplicas(ctx))
 	}
 
 	if s.portHint != "" {

@@ -1,6 +1,7 @@
 package testserver
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 )
@@ -33,6 +34,11 @@ func StartMySQL(t TB, config MariaDBConfig) *MariaDB {
 		t.Fatalf("preparing the data of MySQL: %v", err)
 	}
 	m := newDatabase(t, config, "", data, argv)
+
+	// Without that file, the server draws a UUID of its own. Replication needs that.
+	copyData := m.fill
+	m.fill = func() error { return errors.Join(copyData(), os.Remove(filepath.Join(m.data(), "auto.cnf"))) }
+
 	run(m.Process)
 	return m
 }

@@ -16,7 +16,7 @@ const (
 	Unavailable Outcome = "unavailable" // the backend could not answer for certain
 	NotStarted  Outcome = "not-started" // COMMAND could not be executed
 	Unlocked    Outcome = "unlocked"    // an operator broke the lease
-	Crashed     Outcome = "crashed"     // the lease ran out, or its holder died, without a release
+	Crashed     Outcome = "crashed"     // nobody reported the end: the holder died, or could not reach the store
 	Stopped     Outcome = "stopped"     // lockrun stop, or a run with --replace, ended COMMAND
 )
 
@@ -69,7 +69,7 @@ var outcomeTable = []Traits{
 	{Outcome: Unlocked, Kind: KindCutOff, Phrase: "was unlocked",
 		Explanation: "Somebody broke the lease, so the command was stopped."},
 	{Outcome: Crashed, Kind: KindCutOff, Phrase: "crashed",
-		Explanation: "Nothing was heard from this run after it had started: its host or lockrun itself died. " +
+		Explanation: "Nobody reported the end of this run: its host or lockrun died, or could not reach the store. " +
 			"The job was free again when the lease ran out."},
 	{Outcome: Stopped, Kind: KindStop, Released: true, Conclusive: true, Phrase: "was stopped",
 		Explanation: "lockrun stop or a run with --replace ended the command. The lease was kept until it was gone."},

@@ -190,7 +190,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: a run vanished without giving its lease back'
-              description: 'Its host died, or lockrun was killed. lockrun history --outcome crashed k tells where.'
+              description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed k tells where.'
       - {eval_time: 40m, alertname: LockrunCrashed, exp_alerts: []}
 
   - name: "LockrunCrashed: in the very first that is known of the key"
@@ -205,7 +205,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: a run vanished without giving its lease back'
-              description: 'Its host died, or lockrun was killed. lockrun history --outcome crashed k tells where.'
+              description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed k tells where.'
       - {eval_time: 45m, alertname: LockrunCrashed, exp_alerts: []}
 
   - name: "LockrunCrashed: many, long ago"
@@ -759,7 +759,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: no host has started 2 of its ticks'
-              description: 'lockrun history --outcome missed k tells which. --run-id TIME runs one of them.'
+              description: 'lockrun history --outcome missed k tells which. lockrun retry KEY --run-id TIME runs one of them.'
       - {eval_time: 75m, alertname: LockrunMissedTicks, exp_alerts: []}
       - {eval_time: 30m, alertname: LockrunFewerHosts, exp_alerts: []}
       - eval_time: 45m

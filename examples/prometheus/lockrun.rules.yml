@@ -81,7 +81,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: no host has started {{ $value }} of its ticks'
-          description: 'lockrun history --outcome missed {{ $labels.key }} tells which. --run-id TIME runs one of them.'
+          description: 'lockrun history --outcome missed {{ $labels.key }} tells which. lockrun retry KEY --run-id TIME runs one of them.'
 
       - alert: LockrunContention
         # Hosts that start the same run at the same time do not count. --metrics-file cannot tell, so there all skips do.
@@ -133,7 +133,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: a run vanished without giving its lease back'
-          description: 'Its host died, or lockrun was killed. lockrun history --outcome crashed {{ $labels.key }} tells where.'
+          description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed {{ $labels.key }} tells where.'
 
       - alert: LockrunTakeover
         # In a metrics file, a count that begins above 0 is news. Beside lockrun_held it is the history, which serve has just read.

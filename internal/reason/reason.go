@@ -70,6 +70,9 @@ func IsCaution(reason string) bool {
 // IsEmpty reports whether a refusal's reason begins with [Empty].
 func IsEmpty(reason string) bool { return strings.HasPrefix(reason, Empty) }
 
+// IsOutOfAttempts reports whether a run was refused because its run id has had all the starts that --attempts allows.
+func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, "no attempt left") }
+
 // For is the reason why a further key is held: the job with this key has it beside its own.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }
 

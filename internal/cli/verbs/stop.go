@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -69,28 +70,26 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 		c.UI.Notice("stopped %q on %s", job.Key, job.Holder)
 		return true
 	case storeset.Crashed:
-		c.UI.Warn("%q on %s has crashed instead of stopping, so a standby may start it again; see lockrun status", job.Key, job.Holder)
+		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a standby may start it again, see lockrun status",
+			job.Key, job.Holder, show.WhyCrashed)
 		return true
 	case storeset.Unstoppable:
-		c.UI.Err("%s", Unstoppable(job.Key, job.Holder, job.Token))
+		c.UI.Err(unstoppable, job.Key, job.Holder, show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token))
 	case storeset.Unlocked:
 		c.UI.Err("the lease of %q was %s meanwhile, so the job may still run; look on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
 		c.UI.Err("the lease of %q has vanished without a record, so the job may still run; look on %s", job.Key, job.Holder)
 	default:
 		c.UI.Err("%q on %s has not stopped within %s, and the request stands; if that host is gone: %s",
-			job.Key, job.Holder, ui.Duration(c.Cfg.Wait), unlockLine(job.Key, job.Token))
+			job.Key, job.Holder, ui.Duration(c.Cfg.Wait), show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token))
 	}
 
 	return false
 }
 
+const unstoppable = "%q is held on %s by a script, or by a lockrun too old to obey a stop; end it there, or break its lock: %s"
+
 // Unstoppable explains a holder that does not look for requests to stop.
 func Unstoppable(key, holder string, token int64) string {
-	return fmt.Sprintf("%q is held on %s by a script, or by a lockrun too old to obey a stop; end it there, or break its lock: %s",
-		key, holder, unlockLine(key, token))
-}
-
-func unlockLine(key string, token int64) string {
-	return fmt.Sprintf("lockrun unlock %s --token %d", ui.ShellWord(key), token)
+	return fmt.Sprintf(unstoppable, key, holder, show.Adviser{}.Unlock(key, token))
 }

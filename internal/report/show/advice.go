@@ -14,7 +14,8 @@ import (
 
 // Adviser writes the shell lines that reports advise.
 //
-// Such a line may be pasted hours later, when another host or person has long done the work. So none has --rerun.
+// Such a line may be pasted hours later, when another host or person has long done the work. So none has --rerun, and
+// --attempts allows just the next start.
 type Adviser struct {
 	stores []string // the options that choose them
 }
@@ -44,29 +45,51 @@ func AdviserOf(namesOrURLs []string) (a Adviser) {
 }
 
 // Retry returns the line that runs this tick of a job in a crontab, or for "" the latest.
-func (a Adviser) Retry(key, tick string) string {
-	if tick == "" {
-		return a.line("retry", key)
-	}
-	return a.line("retry", key, "--run-id", tick)
+func (a Adviser) Retry(key, tick string, attempts int) string {
+	return a.line("retry", key, runOptions(tick, attempts)...)
 }
 
 // Run returns the line that runs a job without a schedule. The store does not know the command.
-func (a Adviser) Run(key, runID string) string {
-	words := slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key})
-	if runID != "" {
-		words = append(words, "--run-id", runID)
-	}
+func (a Adviser) Run(key, runID string, attempts int) string {
+	words := slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key}, runOptions(runID, attempts))
 	return shellLine(words) + " -- COMMAND"
+}
+
+// OwnLine returns what to add to a job's own line, so that it runs this tick at once.
+func OwnLine(tick string, attempts int) string {
+	return "--standby 0 " + shellLine(runOptions(tick, attempts))
+}
+
+// runOptions leaves out an option whose value is "" or 0.
+func runOptions(runID string, attempts int) (options []string) {
+	if runID != "" {
+		options = append(options, "--run-id", runID)
+	}
+	if attempts > 0 {
+		options = append(options, "--attempts", fmt.Sprint(attempts))
+	}
+	return options
 }
 
 // Stop returns the line that ends the run with this lease, and no later one.
 func (a Adviser) Stop(l backends.State) string {
-	verb := "stop"
 	if !l.Stoppable {
-		verb = "unlock"
+		return a.Unlock(l.Key, l.Token)
 	}
-	return a.line(verb, l.Key, "--token", fmt.Sprint(l.Token))
+	return a.line("stop", l.Key, "--token", fmt.Sprint(l.Token))
+}
+
+// StopRisk says what may come of the line of [Adviser.Stop].
+func StopRisk(l backends.State) string {
+	if !l.Stoppable {
+		return "lockrun cannot stop it, so end it there first, or another run may start beside it"
+	}
+	return "its work may then be half done"
+}
+
+// Unlock returns the line that breaks this lease, and no later one.
+func (a Adviser) Unlock(key string, token int64) string {
+	return a.line("unlock", key, "--token", fmt.Sprint(token))
 }
 
 // Forget returns the line that removes a retired job.

@@ -87,18 +87,24 @@ func byKey(key, about, complaint string) []string {
 func KnownByAbout(key, about string) bool { return about != "" && crontab.IsDefaultKey(key) }
 
 // failureAndHosts reads the records that tell which hosts have asked lately. It also reads the runs back to the one that
-// has failed, because only Entry.Records have the output. For a late job it reads the skips.
+// has failed, because only Entry.Records have the output. The skips show if that run has no attempt left, or why a job is late.
 func failureAndHosts(e *backends.Entry, keys int) backends.Depth {
 	depth := roster.Unsummed(e, keys)
 
-	v := health.Judge(e)
-	if v.Health == health.Failed && (depth.Runs == nil || depth.Runs.After(v.Last.EndedAt)) {
-		depth.Runs = &v.Last.EndedAt
+	switch v := health.Judge(e); v.Health {
+	case health.Failed:
+		depth.Runs = backTo(v.Last.EndedAt, depth.Runs)
+		depth.Refusals = backTo(v.Last.StartedAt, depth.Refusals)
+	case health.Late:
+		depth.Refusals = backTo(v.Since.Add(-earlyHost), depth.Refusals)
 	}
+	return depth
+}
 
-	since := v.Since.Add(-earlyHost)
-	if v.Health == health.Late && (depth.Refusals == nil || depth.Refusals.After(since)) {
-		depth.Refusals = &since
+// backTo returns a depth that reaches at least to this time.
+func backTo(since time.Time, depth *time.Time) *time.Time {
+	if depth == nil || depth.After(since) {
+		return &since
 	}
 	return depth
 }

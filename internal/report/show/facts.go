@@ -23,10 +23,10 @@ func facts(e *backends.Entry, v health.Verdict, advise Adviser, room bool) (all 
 		if v.PausedItself {
 			all = append(all, "--pause-after has paused it; to let it run again:", indent+advise.Resume(e.Key))
 		}
-		all = append(all, howToRun("to run it again", advise, e.Key, v.Last.Schedule, v.Last.RunID)...)
+		all = append(all, howToRepeat(e, v.Last, advise)...)
 	case v.Health == health.Slow:
 		l := health.Oldest(health.OwnRuns(e))
-		all = append(all, fmt.Sprintf("it runs on %s as process %d; to end it:", l.Holder, l.PID), indent+advise.Stop(l))
+		all = append(all, fmt.Sprintf("it runs on %s as process %d; to end it (%s):", l.Holder, l.PID, StopRisk(l)), indent+advise.Stop(l))
 	case v.Health == health.Late && v.NeverFinishes():
 		all = append(all, "give it a longer interval, or leave out --replace")
 	case v.Health == health.Late:
@@ -42,7 +42,7 @@ func lateFacts(e *backends.Entry, v health.Verdict, advise Adviser) []string {
 	if v.Last != nil {
 		all[0] = "it last ran on " + v.Last.Holder
 	}
-	runNow := howToRun("to run it now", advise, e.Key, v.Schedule, "")
+	runNow := howToRun("to run it now", advise, e.Key, v.Schedule, "", 0)
 
 	if skip := latestSkip(e, v.Since); skip != nil {
 		why := wrapped(fmt.Sprintf("%s has skipped its latest tick: %s", skip.Holder, skip.Reason))
@@ -70,11 +70,29 @@ func latestSkip(e *backends.Entry, since time.Time) *backends.Record {
 // earlyHost is how long before a tick, by the store's clock, a host may ask for it.
 const earlyHost = 5 * time.Second
 
-func howToRun(title string, advise Adviser, key, schedule, runID string) []string {
-	if schedule == "" {
-		return []string{title + ", with its command and its other options:", indent + advise.Run(key, runID)}
+func howToRepeat(e *backends.Entry, run *backends.Record, advise Adviser) (all []string) {
+	repeat := Repeat{Run: run}
+	repeat.NoteLeases(e.States)
+	for i := range e.Records {
+		repeat.NoteRecord(&e.Records[i])
 	}
-	return []string{title + ", on a host that has its crontab:", indent + advise.Retry(key, runID)}
+
+	if repeat.RunningOn != "" {
+		return []string{"it is running again on " + repeat.RunningOn}
+	}
+
+	title := "to run it again"
+	if caution := repeat.Caution(); caution != "" {
+		all, title = wrapped(caution), "if it is safe to start it from the beginning"
+	}
+	return append(all, howToRun(title, advise, e.Key, run.Schedule, run.RunID, repeat.Attempts())...)
+}
+
+func howToRun(title string, advise Adviser, key, schedule, runID string, attempts int) []string {
+	if schedule == "" {
+		return []string{title + ", with its command and its other options:", indent + advise.Run(key, runID, attempts)}
+	}
+	return []string{title + ", on a host that has its crontab:", indent + advise.Retry(key, runID, attempts)}
 }
 
 // withOutput returns the copy of a run that has its output, if there is one.
@@ -90,7 +108,7 @@ func failureFacts(r *backends.Record, room bool) (all []string) {
 	if r.Failures > 1 {
 		all = append(all, fmt.Sprintf("%d runs in a row have not succeeded", r.Failures))
 	}
-	if why, _, _ := reason.CutNoOutput(r.Reason); why != "" {
+	if why, _, _ := reason.CutNoOutput(Reason(r)); why != "" {
 		all = append(all, wrapped("reason: "+why)...)
 	}
 

@@ -87,7 +87,7 @@ func newHistoryTable(cfg *config.Config, p *Page) *historyTable {
 }
 
 func (t *historyTable) cells(r backends.Record) []string {
-	exit, took, waited, reason := "", "", "", r.Reason
+	exit, took, waited, reason := "", "", "", t.reasonOf(&r, t.page)
 	if r.ExitCode != nil {
 		exit = strconv.Itoa(*r.ExitCode)
 	}

@@ -31,7 +31,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 			continue
 		}
 		for _, l := range lines {
-			t.row(l.cells(p, e.At)...)
+			t.row(l.cells(t, p, e.At)...)
 		}
 	}
 
@@ -73,7 +73,7 @@ func statusTable() *table {
 	return t
 }
 
-func (l StatusLine) cells(p *Page, now time.Time) []string {
+func (l StatusLine) cells(t *table, p *Page, now time.Time) []string {
 	s, v := l.state, l.verdict
 	key, age, left, next, failed := shownKey(s.Key), "", "", "", ""
 
@@ -93,11 +93,16 @@ func (l StatusLine) cells(p *Page, now time.Time) []string {
 		failed = fmt.Sprintf("%d/%d", v.Bad, v.Of)
 	}
 
+	why := s.Reason
+	if why == "" && v.Health == health.Failed && v.Last.Outcome == backends.Crashed {
+		why = t.reasonOf(v.Last, p)
+	}
+
 	lead, about := p.namesOf(s.Key, v.About)
 	return slices.Concat(
 		[]string{lead, key, s.State, s.Holder, age, left, nonZero(s.Attempt), nonZero(len(s.Queue)), nonZero(s.Token), string(v.Health)},
 		lastRunCells(v.Last, now),
-		[]string{failed, next, s.RunID, s.Reason, about})
+		[]string{failed, next, s.RunID, why, about})
 }
 
 // lastRunCells says how, when and where a run ended.

@@ -19,6 +19,7 @@ type table struct {
 	least    []int    // the width that each of those keeps while there are columns to hide; nil: 8
 	optional []int    // columns to hide if they are empty or truncating is not enough, in this order
 	colored  []int    // columns with a state or an outcome
+	footnote string   // a line below the rows, or ""
 }
 
 // leadHeading is that of the column for the lead of namesOf. Most tables do without it.
@@ -58,6 +59,10 @@ func (t *table) print(p *Page) {
 	fmt.Fprintln(p, t.line(p, widths, t.head, true))
 	for _, row := range t.rows {
 		fmt.Fprintln(p, t.line(p, widths, strings.Split(row, "\n"), false))
+	}
+
+	if t.footnote != "" {
+		fmt.Fprintln(p, t.footnote)
 	}
 }
 

@@ -29,7 +29,8 @@ type holder struct {
 	name    string
 	member  *roster.Member // nil if it takes part in no job
 	runs    []*backends.Record
-	running []string // keys
+	slow    []*backends.Record // those of them that still run, and take too long
+	running []string           // keys
 }
 
 // hostRows returns the rows by host. Unless each is wanted, the least active holders share the last one.
@@ -74,7 +75,7 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 			if byName[r.Holder] == nil {
 				byName[r.Holder] = &holder{name: r.Holder}
 			}
-			byName[r.Holder].add(r)
+			byName[r.Holder].add(r, slices.Contains(j.slow, r))
 			runs++
 		}
 	}
@@ -82,9 +83,14 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 	return slices.Collect(maps.Values(byName)), runs
 }
 
-func (h *holder) add(r *backends.Record) {
+func (h *holder) add(r *backends.Record, slow bool) {
 	h.runs = append(h.runs, r)
-	if r.Outcome == running {
+
+	switch {
+	case slow:
+		h.slow = append(h.slow, r)
+		h.running = append(h.running, nameOf(r)+" (slow)")
+	case r.Outcome == running:
 		h.running = append(h.running, nameOf(r))
 	}
 }
@@ -105,7 +111,7 @@ func mostActive(a, b *holder) int {
 }
 
 func (h *holder) row(w Window) HostRow {
-	row := HostRow{Name: h.name, Lane: hostLane(w, h.runs)}
+	row := HostRow{Name: h.name, Lane: hostLane(w, h.runs, h.slow)}
 	if h.member != nil {
 		row.State = string(h.member.State)
 		row.Absence, row.Detail = describeHost(h.member, w.Now)
@@ -124,7 +130,7 @@ func foldedRow(holders []*holder, w Window) HostRow {
 	together := &holder{name: plural(len(holders), "other holder")}
 	for _, h := range holders {
 		for _, r := range h.runs {
-			together.add(r)
+			together.add(r, slices.Contains(h.slow, r))
 		}
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
@@ -26,6 +27,7 @@ type Job struct {
 	Skips  []*backends.Record // skipped, or done already
 	Gaps   []*backends.Record // missed ticks
 	Held   []*backends.Record // running now
+	slow   []*backends.Record // those of them that take too long
 	Pause  *backends.State
 	Pauses []backends.PastPause
 	Hosts  []roster.Host // that take part
@@ -103,6 +105,10 @@ func (j *Job) addRunning(e *backends.Entry) {
 		held := &backends.Record{Key: s.Key, About: s.About, Holder: s.Holder, Outcome: running, StartedAt: *s.AcquiredAt, EndedAt: e.At}
 		if s.Job != "" {
 			held.Reason = reason.For(s.Job)
+		}
+
+		if j.Health == health.Slow && s.Job == "" && health.TooLong(e, held.StartedAt) {
+			j.slow = append(j.slow, held)
 		}
 
 		j.Held = append(j.Held, held)
@@ -206,12 +212,15 @@ func (j *Job) failing(now time.Time) {
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)
 	}
 
-	why, log, _ := reason.CutNoOutput(last.Reason)
+	why, log, _ := reason.CutNoOutput(show.Reason(last))
 	if log != "" {
 		j.Detail += ", with its output in " + log
 	}
 	if j.Output == "" && why != "" {
 		j.Detail += ": " + why
+	}
+	if holder := j.repeatOf(last).RunningOn; holder != "" {
+		j.Detail += ". Running again on " + holder
 	}
 	if j.PausedItself {
 		j.Summary += ", and paused until it is resumed"
@@ -253,11 +262,23 @@ func (j *Job) heldFor() string {
 	return "Held " + strings.Join(jobs, ", ")
 }
 
-func (j *Job) waiting() string {
-	if len(j.Queue) == 0 {
-		return ""
+// waiting counts the queue. A run that waits for the tick which is running is no backlog: it only stands by.
+func (j *Job) waiting() (text string) {
+	standbys := 0
+	for _, q := range j.Queue {
+		runs := func(s backends.State) bool { return s.State == backends.Held && s.RunID == q.RunID }
+		if q.RunID != "" && slices.ContainsFunc(j.states, runs) {
+			standbys++
+		}
 	}
-	return ", " + plural(len(j.Queue), "run") + " waiting"
+
+	if standbys > 0 {
+		text = fmt.Sprintf(", %d standing by", standbys)
+	}
+	if others := len(j.Queue) - standbys; others > 0 {
+		text += ", " + plural(others, "run") + " waiting"
+	}
+	return text
 }
 
 func (j *Job) paused(now time.Time) {

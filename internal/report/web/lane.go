@@ -58,6 +58,7 @@ type lane struct {
 	rows   int     // runs that overlap share the height
 	height float64 // of a row
 	byHost bool
+	slow   []*backends.Record // in the lane of a job, its row has the colour
 	drawn  map[spot]bool
 }
 
@@ -131,9 +132,9 @@ func jobLane(w Window, j *Job) template.HTML {
 }
 
 // hostLane draws the runs of one host.
-func hostLane(w Window, runs []*backends.Record) template.HTML {
+func hostLane(w Window, runs, slow []*backends.Record) template.HTML {
 	l := newLane(w, runs, 40)
-	l.byHost = true
+	l.byHost, l.slow = true, slow
 	return l.draw()
 }
 
@@ -285,8 +286,14 @@ func (l *lane) drawBlock(x block) {
 	if x.class == "none" {
 		y, height = -7, 14
 	}
+
+	class := x.class
+	if slices.Contains(l.slow, x.Record) {
+		class += " slow"
+	}
+
 	begin, end := x.link(l.w)
-	fmt.Fprintf(l, `%s<rect class="%s" x="%s" y="%g" width="%s" height="%g"/>`, begin, x.class, percent(from), y, percent(width), height)
+	fmt.Fprintf(l, `%s<rect class="%s" x="%s" y="%g" width="%s" height="%g"/>`, begin, class, percent(from), y, percent(width), height)
 	if x.bad() && height > 3 {
 		fmt.Fprintf(l, `<svg x="%s" y="%g" class="o"><use href="#m-%s"/></svg>`, percent(min(99.4, from+width)), min(-18, l.top(0)-8), x.class)
 	}

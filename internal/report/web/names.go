@@ -25,6 +25,9 @@ func name(key, about string) string {
 
 // aside returns the rest of the key and the description.
 func aside(key, about string) string {
+	if about == key {
+		return ""
+	}
 	if !show.KnownByAbout(key, about) {
 		return about
 	}

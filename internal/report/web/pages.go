@@ -51,7 +51,7 @@ func functions() template.FuncMap {
 	return template.FuncMap{
 		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
-		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "runAgain": runAgain, "lastLines": lastLines,
+		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
 		"whereOutputIs": show.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"full": func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 		"row": func(w Window, j *Job) any {
@@ -188,20 +188,26 @@ func (p *Page) run() {
 		}
 	}
 	if beside != nil {
-		p.Beside = hostLane(p.W, beside)
+		p.Beside = hostLane(p.W, beside, nil)
 	}
 }
 
 // runGlyph returns the symbol and CSS class of a run.
 func runGlyph(r *backends.Record) string {
-	if health.AskedToEnd(r) {
+	switch {
+	case isHandover(r):
 		return "stop"
+	case health.AskedToEnd(r):
+		return "cut"
 	}
 	return glyph(r.Outcome)
 }
 
+// isHandover reports whether a run has ended as a service does. A tick or run id that a signal has ended is unfinished work.
+func isHandover(r *backends.Record) bool { return health.AskedToEnd(r) && r.RunID == "" }
+
 // red reports whether a single run is shown as trouble.
-func red(r *backends.Record) bool { return r.Outcome.Bad() && !health.AskedToEnd(r) }
+func red(r *backends.Record) bool { return r.Outcome.Bad() && !isHandover(r) }
 
 // glyph returns the symbol and CSS class of a state or an outcome.
 func glyph(name any) string {

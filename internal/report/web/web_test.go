@@ -74,7 +74,7 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 		"backup Dumps the database to S3 Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 25 min On jobs-7d9f4-x2klp since 06:15, 1 run waiting",
 		"product-images 3 running, of at most 4", "settlement Running for 14 min on worker-2", "price-import Paused by maria until 10:00 Since 06:52: supplier moves",
 		"tax-export Succeeded 6 h 19 min ago 15 1 * * *", "Missed 4 ticks, the last at 05:20")
-	wants(t, "the queue", text(get(t, h, "/job?key=search-index").Body.String()), "Waiting web-2 since 08:04")
+	wants(t, "the queue", text(get(t, h, "/job?key=search-index").Body.String()), "Waiting or standing by web-2 since 08:04")
 	wants(t, "the next run", text(get(t, h, "/job?key=backup").Body.String()), "Next run tomorrow at 03:00.")
 	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job has "nosuch" in its name`)
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 func upper(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
@@ -33,7 +34,7 @@ func lastLines(s string) string {
 
 // said returns one line about a run for a table.
 func said(r *backends.Record) string {
-	text := cmp.Or(lastLine(r.Output), r.Reason)
+	text := cmp.Or(lastLine(r.Output), show.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
 		return upper(verb(r))
 	}

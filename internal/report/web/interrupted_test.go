@@ -1,0 +1,78 @@
+package web
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
+)
+
+// rebooted returns a tick that a shutdown has ended.
+func rebooted() []*backends.Record {
+	runs := scheduled(ago(backends.Failed, 5*hour+13*time.Minute))
+	runs[0].Signal, runs[0].Attempt = "TERM", 1
+	return runs
+}
+
+// holding returns a job with these runs, and with a lease that began so long ago.
+func holding(runs []*backends.Record, lease backends.State, age time.Duration) *Job {
+	lease.Key, lease.State, lease.Slot, lease.AcquiredAt = "k", backends.Held, new(0), new(morning.Add(-age))
+
+	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{lease}}
+	for _, r := range runs {
+		e.Recent = append(e.Recent, *r)
+	}
+
+	j := newJob(e, health.Judge(e))
+	j.addRecords(runs)
+	j.describe(morning)
+	return j
+}
+
+func TestAnInterruptedTickIsRed(t *testing.T) {
+	j := assessed(rebooted())
+
+	wants(t, "the lane", string(jobLane(newWindow("24h", morning), j)), `<rect class="cut"`)
+	wants(t, "the advice", j.Advice().Caution, "may be half done; look before you run it again")
+}
+
+func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
+	run, refusal := rebooted(), scheduled(ago(backends.Skipped, 5*hour))
+	refusal[0].Reason = `run "` + run[0].RunID + `" has no attempt left (1 of 1 used)`
+
+	j := assessed(run)
+	j.addRecords(refusal)
+
+	wants(t, "the advice", j.Advice().Caution+j.Advice().Line, "look before you allow another attempt", "--attempts 2")
+}
+
+func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
+	crash := scheduled(ago(backends.Crashed, 5*hour+13*time.Minute))
+	j := holding(crash, backends.State{Holder: "web-3", RunID: crash[0].RunID, Token: 2}, time.Minute)
+
+	wants(t, "the detail", j.Detail, "died, or could not reach the store", "Running again on web-3")
+	if j.Advice() != nil {
+		t.Errorf("the advice is %+v", j.Advice())
+	}
+}
+
+func TestStandbysAreNoBacklog(t *testing.T) {
+	queue := []backends.Queued{{RunID: "monday"}, {RunID: "monday"}, {RunID: "tuesday"}}
+	j := holding(nil, backends.State{Holder: "h", RunID: "monday", Queue: queue}, time.Second)
+
+	wants(t, "the summary", j.Summary, ", 2 standing by, 1 run waiting")
+}
+
+func TestAHungJobShowsOnItsHost(t *testing.T) {
+	j := holding(ago(backends.Succeeded, 3*hour, 4*hour, 5*hour, 6*hour, 7*hour), backends.State{Holder: "h"}, 2*hour)
+	row := hostRows(&View{At: morning, Jobs: []*Job{j}}, newWindow("24h", morning), true)[0]
+
+	wants(t, "the row", row.Running+string(row.Lane), "Running k (slow)", `<rect class="run slow"`)
+}
+
+func TestANameIsShownOnce(t *testing.T) {
+	if below := aside("backup", "backup"); below != "" {
+		t.Errorf("below the name stands %q", below)
+	}
+}

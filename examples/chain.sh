@@ -11,7 +11,7 @@ export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.pro
 already_done=76
 
 for step in extract transform load; do
-	lockrun --key "warehouse/$step" --run-id "$day" --wait 6h --attempts 3 -- "$step" "$day" || {
+	lockrun --key "warehouse/$step" --run-id "$day" --ttl 10m --wait 6h --attempts 3 -- "$step" "$day" || {
 		code=$?
 		[ "$code" -eq "$already_done" ] || exit "$code"
 	}

@@ -12,7 +12,7 @@ key=deploy-production
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
 # --while-pid: a background process renews the lease until this script exits, for any reason.
-token=$(lockrun acquire --key "$key" --ttl 5m --wait 20m --while-pid $$)
+token=$(lockrun acquire --key "$key" --ttl 10m --wait 20m --while-pid $$)
 
 # --status records the script's exit code. Without it, a failed deployment would count as a success.
 trap 'lockrun release --key "$key" --token "$token" --status $? || exit $?' EXIT

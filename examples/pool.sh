@@ -9,6 +9,6 @@ set -eu
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 export POOL="amber birch cedar"
 
-exec lockrun --key test-environments --slots $(($(echo "$POOL" | wc -w))) --wait 1h -- sh -c '
+exec lockrun --key test-environments --slots $(($(echo "$POOL" | wc -w))) --ttl 10m --wait 1h -- sh -c '
 	export ENVIRONMENT="$(echo "$POOL" | cut -d " " -f $((LOCKRUN_SLOT + 1)))"
 	exec "$@"' pool.sh "$@"

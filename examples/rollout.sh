@@ -11,4 +11,4 @@ version=$1
 shift
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
-exec lockrun --key rollout --run-id "$version/${LOCKRUN_HOLDER:-$(uname -n)}" --wait 1h --pause-after 1 -- "$@"
+exec lockrun --key rollout --run-id "$version/${LOCKRUN_HOLDER:-$(uname -n)}" --ttl 10m --wait 1h --pause-after 1 -- "$@"

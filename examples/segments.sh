@@ -16,7 +16,7 @@ pids=
 n=0
 while [ "$n" -lt "$segments" ]; do
 	# It waits while all slots are busy, or while another host has this segment.
-	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 2m -- "$@" "$n" &
+	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 10m -- "$@" "$n" &
 	pids="$pids $!"
 	n=$((n + 1))
 done

@@ -17,7 +17,7 @@ jobs:
         with:
           key: staging
           backend: ${{ secrets.LOCKRUN_BACKEND }}
-          ttl: 5m
+          ttl: 10m
           slots: 3
           wait: 20m
       - run: ./migrate staging-${{ steps.lock.outputs.slot }} --token ${{ steps.lock.outputs.token }}

@@ -25,7 +25,7 @@ jobs:
         with:
           key: deploy-production
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379
-          ttl: 5m
+          ttl: 10m
           wait: 20m
           timeout: 30m
           run: ./newest.sh main && ./deploy

@@ -11,6 +11,6 @@ deploy:
   script:
     - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
     - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue
-    - lockrun --key deploy-production --wait 20m --ttl 5m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
+    - lockrun --key deploy-production --wait 20m --ttl 10m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH

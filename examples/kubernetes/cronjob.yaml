@@ -45,7 +45,7 @@ spec:
               # --schedule uses UTC here. If you change timeZone, also prefix the expression, as in CRON_TZ=Europe/Berlin.
               # Once a tick succeeds, later runs exit 0. Failures are retried up to backoffLimit. Keep --wait longer than
               # --ttl, so a new pod can wait for a crashed pod's lease to expire.
-              args: ["--key", "order-reconcile", "--schedule", "30 2 * * *", "--ttl", "5m", "--wait", "10m", "--grace", "30s",
+              args: ["--key", "order-reconcile", "--schedule", "30 2 * * *", "--ttl", "10m", "--wait", "15m", "--grace", "30s",
                 "--timeout", "2h", "--exit-code", "done=0", "--", "/usr/local/bin/order-reconcile"]
               env:
                 - name: NAMESPACE

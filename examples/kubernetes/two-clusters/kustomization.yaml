@@ -24,6 +24,9 @@ patches:
                     env:
                       - name: LOCKRUN_TIMEOUT
                         value: 1h
+                      # The job outlasts a restart of the store. If its cluster dies, the other waits this long.
+                      - name: LOCKRUN_TTL
+                        value: 10m
                       # The other cluster's pod waits. It takes over after a failure or a crash, and exits 0 after a success.
                       - name: LOCKRUN_WAIT
                         value: 3h

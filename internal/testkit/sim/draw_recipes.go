@@ -33,15 +33,15 @@ var recipes = []recipe{
 	{source: "examples/crontab", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{source: "examples/primary/secondary.cron", marks: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
-		line: Run{Schedule: nightlyAtOne, Standby: 2 * time.Hour}},
+		line: Run{Schedule: nightlyAtOne, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
 	{source: "examples/catch-up/crontab", marks: []string{"lockrun -b prod"}, atBoot: true,
-		line: Run{Schedule: nightlyAtOne, CatchUp: 7 * day, Wait: 10 * time.Minute}},
+		line: Run{Schedule: nightlyAtOne, CatchUp: 7 * day, TTL: 10 * time.Minute, Wait: 15 * time.Minute}},
 	{source: "examples/systemd/order-reconcile.service", marks: []string{"lockrun -b prod"},
 		line: Run{Schedule: everyFiveMinutes, TTL: 3 * time.Minute, Grace: 20 * time.Second}},
 	{source: "examples/kubernetes/cronjob.yaml", marks: []string{"args: ["},
-		line: Run{Schedule: nightlyAtHalfPastTwo, TTL: 5 * time.Minute, Wait: 10 * time.Minute, Grace: 30 * time.Second}},
+		line: Run{Schedule: nightlyAtHalfPastTwo, TTL: 10 * time.Minute, Wait: 15 * time.Minute, Grace: 30 * time.Second}},
 	{source: "examples/chain.sh", marks: []string{"lockrun --key"},
-		line: Run{RunID: "day", Wait: 6 * time.Hour, Attempts: 3}},
+		line: Run{RunID: "day", TTL: 10 * time.Minute, Wait: 6 * time.Hour, Attempts: 3}},
 }
 
 // outagesAtTheEnd are shorter than a lease, longer than a lease, longer than two minutes, and an hour.

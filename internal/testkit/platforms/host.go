@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // hostBase is the Debian root that all hosts of this sandbox start from.
@@ -66,8 +67,20 @@ func (h *host) file(path string) string { return filepath.Join(h.dir, "upper", p
 
 func (h *host) put(path, text string) { write(h.file(path), text) }
 
+// copying guards the copies of programs that all hosts link to. A copy for each host would take gigabytes of memory.
+var copying sync.Mutex
+
 func (h *host) install(program, name string) {
-	try("install", "-D", program, h.file("/usr/local/bin/"+name)).must()
+	copying.Lock()
+	defer copying.Unlock()
+
+	shared := filepath.Join(scratchDir, "copies", program)
+	if _, err := os.Stat(shared); err != nil {
+		try("install", "-D", program, shared).must()
+	}
+
+	check(os.MkdirAll(h.file("/usr/local/bin"), 0o755))
+	try("ln", "-f", shared, h.file("/usr/local/bin/"+name)).must()
 }
 
 func (h *host) link(target, path string) {

@@ -33,6 +33,8 @@ type platform struct {
 	parts []string // what the script install has to download for it, besides the sandbox's root
 	start func()   // inside the sandbox, before the first case
 	cases []testCase
+
+	summary func() string // printed after the last case; may be nil
 }
 
 type testCase struct {
@@ -47,6 +49,8 @@ var platforms = []platform{
 	{name: "cron", start: hostsFrom("bookworm"), cases: cronCases(debianCron)},
 	{name: "cronie", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: cronCases(cronie)},
 	{name: "supercronic", parts: []string{supercronicPart}, start: hostsFrom("bookworm"), cases: cronCases(supercronic)},
+	{name: "events", start: hostsFrom("bookworm"), cases: eventCases(), summary: eventTable},
+	{name: "gvisor", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: gvisorCases},
 	{name: "arm64", parts: []string{"arm64"}, start: func() {}, cases: arm64Cases},
 }
 

@@ -79,6 +79,9 @@ func runCases(p platform) (passed bool, err error) {
 	}
 	running.Wait()
 
+	if p.summary != nil {
+		fmt.Print(p.summary())
+	}
 	return errors.Join(failures...) == nil, nil
 }
 

@@ -1,0 +1,74 @@
+package main
+
+import "strings"
+
+// gVisor is the kernel of many sandboxes. Unlike that of Linux, its /proc lists threads as children.
+var gvisorCases = []testCase{
+	{"scripts/smoke passes", smokeUnderGVisor},
+	{"after kill -9, the guard kills the job's children, and ends", shellUnderGVisor(killedUnderGVisor)},
+	{"after kill -9, the key stays held beside a stray", shellUnderGVisor(strayUnderGVisor)},
+	{"--descendants wait ends with the job", shellUnderGVisor(waitUnderGVisor)},
+	{"--timeout and --descendants kill do not take the whole grace", shellUnderGVisor(graceUnderGVisor)},
+	{"as process 1, a success prints nothing", silenceUnderGVisor},
+}
+
+// shellHelpers come before each script. A wait fails after a minute.
+const shellHelpers = `set -e
+cd /tmp
+export LOCKRUN_BACKEND=sqlite:///tmp/lockrun.db LOCKRUN_BACKEND_TIMEOUT=1m
+await() { n=0; until "$@"; do test $((n += 1)) -lt 120 || { echo "never came true: $*"; exit 1; }; sleep 0.5; done; }
+dead() { ! grep -qs '^State:.[^Z]' "/proc/$(cat "$1")/status"; }
+guardless() { ! pgrep -r R,S,D,T -f '^job-guard' >/dev/null; }
+`
+
+const killedUnderGVisor = `
+lockrun --key k --ttl 10m -c 'setsid sleep 1000 & echo $! >child; wait' &
+await test -s child
+sleep 2
+if guardless; then exit 1; fi
+
+kill -9 $!
+await dead child
+await guardless`
+
+// The stray is newer than the guard's last scan, has left the job's group, and has no variable of the job.
+const strayUnderGVisor = `
+lockrun --key k --ttl 10m -c 'sleep 3; (env -i setsid sh -c "echo \$\$ >stray; exec sleep 1000" &); until test -s stray; do :; done; kill -9 $PPID' || true
+sleep 10
+dead stray || lockrun status k`
+
+const waitUnderGVisor = `
+timeout -s KILL 60 lockrun --key k --descendants wait -- true`
+
+const graceUnderGVisor = `
+export LOCKRUN_TTL=10m LOCKRUN_GRACE=2m
+timeout -s KILL 60 lockrun --key k --descendants kill -c 'sleep 1000 &'
+timeout -s KILL 60 lockrun --key k --timeout 1s -- sleep 1000 || test $? = 124`
+
+// underGVisor runs a command as process 1 of a sandbox of gVisor, on a new host.
+func underGVisor(t *trial, command string, files map[string]string) result {
+	h := t.newHost("a")
+	for path, text := range files {
+		h.put(path, text)
+	}
+	h.powerOn("sleep", "infinity")
+
+	return h.sh("runsc --network=none --ignore-cgroups do " + command)
+}
+
+func shellUnderGVisor(script string) func(*trial) {
+	return func(t *trial) {
+		underGVisor(t, "sh /root/script", map[string]string{"/root/script": shellHelpers + script}).must()
+	}
+}
+
+func smokeUnderGVisor(t *trial) {
+	smoke := map[string]string{"/root/smoke": read(repoDir + "/scripts/smoke")}
+	wantText(underGVisor(t, "sh /root/smoke /usr/local/bin/lockrun", smoke).must(), "smoke: ok")
+}
+
+func silenceUnderGVisor(t *trial) {
+	if output := underGVisor(t, "lockrun -b sqlite:///tmp/lockrun.db --backend-timeout 1m --key k -- true", nil).must(); strings.Contains(output, "lockrun:") {
+		fail("lockrun has printed:\n%s", output)
+	}
+}

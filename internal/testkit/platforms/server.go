@@ -1,0 +1,128 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+)
+
+// server is a store that belongs to one trial, so that the trial may break it. It keeps its data across a restart.
+type server struct {
+	url string // without the password
+
+	argv    []string
+	dir     string
+	answers func() bool
+	process *exec.Cmd
+
+	refuseWrites, takeWrites func()
+	setPassword              func(password string) // it also ends the connections that have the old one
+}
+
+const firstPassword = "first"
+
+// lastPort gives each server a port of its own. The hosts share the sandbox's loopback.
+var lastPort atomic.Int32
+
+func (t *trial) newServer() (s *server, port string) {
+	s = &server{dir: filepath.Join(scratchDir, t.id+"-server")}
+	t.cleanups = append(t.cleanups, s.stop)
+
+	return s, fmt.Sprint(6400 + lastPort.Add(1))
+}
+
+func (s *server) start() {
+	log, err := os.OpenFile(s.dir+".out", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	check(err)
+	defer log.Close()
+
+	s.process = exec.Command(s.argv[0], s.argv[1:]...)
+	s.process.Stdout, s.process.Stderr = log, log
+	check(s.process.Start())
+
+	await(s.url+" answers", s.answers)
+}
+
+// stop sends INT, because after TERM PostgreSQL would wait for its clients.
+func (s *server) stop() {
+	_ = s.process.Process.Signal(syscall.SIGINT) // it may be stopped already
+	_ = s.process.Wait()
+}
+
+// startOwnRedis has the settings that the manual asks for.
+func startOwnRedis(t *trial) *server {
+	s, port := t.newServer()
+	check(os.Mkdir(s.dir, 0o755))
+
+	admin := func(command ...string) result {
+		return try(append([]string{"redis-cli", "-e", "-p", port}, command...)...)
+	}
+
+	s.url = "redis://lockrun@127.0.0.1:" + port
+	s.argv = []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", s.dir, "--save", "", "--appendonly", "yes",
+		"--maxmemory-policy", "noeviction", "--user", "lockrun", "on", ">" + firstPassword, "~*", "&*", "+@all"}
+	s.answers = func() bool { return admin("ping").output == "PONG\n" }
+
+	s.refuseWrites = func() { admin("config", "set", "maxmemory", "1").must() }
+	s.takeWrites = func() { admin("config", "set", "maxmemory", "0").must() }
+	s.setPassword = func(password string) {
+		admin("acl", "setuser", "lockrun", "resetpass", ">"+password).must()
+		admin("client", "kill", "user", "lockrun").must()
+	}
+
+	s.start()
+	return s
+}
+
+func asPostgres(program string, args ...string) []string {
+	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // the pattern is valid
+	if len(programs) == 0 {
+		fail("the cache has no PostgreSQL; delete its folder bookworm")
+	}
+
+	return append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "env", "-C", "/", programs[0]}, args...)
+}
+
+// emptyPostgres is a data folder to copy, because initdb takes seconds.
+var emptyPostgres = sync.OnceValue(func() string {
+	dir := filepath.Join(scratchDir, "empty-postgres")
+	try("install", "-d", "-o", "postgres", dir).must()
+	try(asPostgres("initdb", "--no-sync", "--auth-local=trust", "--auth-host=scram-sha-256", dir)...).must()
+
+	return dir
+})
+
+// fullDisk fails each write with the error of a full disk. A disk that is really full would soon stop the server.
+const fullDisk = `
+CREATE FUNCTION full_disk() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+CREATE TRIGGER full_disk BEFORE INSERT OR UPDATE ON locks FOR EACH ROW EXECUTE FUNCTION full_disk()`
+
+func startOwnPostgres(t *trial) *server {
+	s, port := t.newServer()
+	try("cp", "-a", emptyPostgres(), s.dir).must()
+
+	admin := func(statements string) result {
+		return try(asPostgres("psql", "-h", s.dir, "-p", port, "-c", statements)...)
+	}
+
+	s.url = "postgres://lockrun@127.0.0.1:" + port + "/postgres?table=locks"
+	s.argv = asPostgres("postgres", "-D", s.dir, "-k", s.dir, "-h", "127.0.0.1", "-p", port,
+		"-c", "shared_buffers=16MB", "-c", "dynamic_shared_memory_type=mmap")
+	s.answers = func() bool { return admin("SELECT 1").code == 0 }
+
+	s.refuseWrites = func() { admin(fullDisk).must() }
+	s.takeWrites = func() { admin("DROP FUNCTION full_disk CASCADE").must() }
+	s.setPassword = func(password string) {
+		admin("ALTER ROLE lockrun PASSWORD '" + password + "'").must()
+		admin("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'lockrun'").must()
+	}
+
+	s.start()
+	admin("CREATE ROLE lockrun LOGIN PASSWORD '" + firstPassword + "'; GRANT CREATE ON SCHEMA public TO lockrun").must()
+
+	return s
+}

@@ -18,13 +18,16 @@ func TestAnsibleExample(t *testing.T) {
 
 	// Ansible would poll a thousand times a second, and write into the account's real home.
 	write(t, h.file("ansible.cfg"), []byte("[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n"), 0o644)
-	h.bash(`ansible-playbook -i localhost, -c local -e "app_folder=$PWD cron_file=$PWD/shop" \
-		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`, repo).slow().wants(0)
+	const play = `ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/shop" \
+		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`
+	if said := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(said, "shop/invoices") || !strings.Contains(said, "changed=1") {
+		t.Errorf("the play says:\n%s", said)
+	}
 	if said := h.lockrun(0, "crontab", "--system", "--check", "shop").stderr(); said != "" {
 		t.Errorf("the check says %s", said)
 	}
 
-	played := regexp.MustCompile(`(?m)^0 2 \* \* \* shop (.*)\n`).FindStringSubmatch(h.read(h.file("shop")))
+	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("shop")))
 	edited := strings.NewReplacer("{{ app_user }}", "shop", "{{ app_folder }}", "/srv/old").Replace(readRepo(t, "examples/ansible/jobs.cron"))
 	write(t, h.file("edited"), []byte(edited), 0o644)
 	older := regexp.MustCompile(`(?m)^0 2 \* \* \* shop (.*)\n`).FindStringSubmatch(h.lockrun(0, "crontab", "--system", "edited").stdout())

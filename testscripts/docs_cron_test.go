@@ -26,7 +26,9 @@ func (d *document) cron() {
 	_, installed, _ := strings.Cut(d.block("console"), "$ crontab -l\n")
 	write(d.t, d.home("installed"), []byte(installed), 0o600)
 
-	d.on("* /usr/local/bin/lockrun", "* lockrun", "/home/shop", d.home(""), "new /etc/cron.d/shop", "new shop")
+	write(d.t, d.home("wiki"), []byte("0 4 * * * root /srv/wiki/bin/backup.sh\n"), 0o644)
+
+	d.on("* /usr/local/bin/lockrun", "* lockrun", "/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"))
 
 	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + d.block("text mended") + "END"); said != "" {
 		d.t.Errorf("the mended line gets %s", said)
@@ -42,7 +44,7 @@ func (d *document) changingJobs() {
 	atHome := []string{"MAILTO=ops@example.org", "HOME=" + d.home("")}
 	source := strings.NewReplacer(atHome...).Replace(d.block("text jobs.cron"))
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(source), 0o644)
-	d.shell("lockrun crontab jobs.cron >~/installed; lockrun retry clearsessions; ! lockrun retry send_invoices")
+	d.shell("lockrun crontab jobs.cron >~/installed; lockrun retry shop/clearsessions; ! lockrun retry shop/send_invoices")
 
 	tick, err := schedule.Parse("0 2 * * *")
 	check(d.t, err)

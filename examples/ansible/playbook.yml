@@ -2,7 +2,8 @@
 #
 # Make jobs.cron once, with:
 #     lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB --system /etc/cron.d/shop
-# The play stops before it changes a host if a job seems to change its key.
+# The play stops before it changes a host if a job seems to change its key, or gets a warning.
+# lockrun keeps a copy of each file that it replaces.
 #
 # Do not convert a crontab that Ansible's cron module writes: the next play would remove the locks.
 - name: Run each job on one host
@@ -15,19 +16,22 @@
     cron_file: /etc/cron.d/shop
 
   tasks:
-    - name: Put the jobs under locks
+    - name: Compare the jobs with the installed ones
       ansible.builtin.command:
-        cmd: lockrun crontab --apply --system -
+        argv: [lockrun, crontab, --apply, --print, --system, "-", --to, "{{ cron_file }}"]
         stdin: "{{ lookup('ansible.builtin.template', 'jobs.cron') }}"
-      register: locked
+      register: compared
       changed_when: false
       check_mode: false
-      failed_when: "locked.rc != 0 or 'lockrun: warning:' in locked.stderr" # answer each warning in jobs.cron
+      failed_when: "compared.rc != 0 or 'lockrun: warning:' in compared.stderr" # answer each warning in jobs.cron
+
+    - name: List what changes
+      ansible.builtin.debug:
+        var: compared.stdout_lines
 
     - name: Install them
-      ansible.builtin.copy:
-        dest: "{{ cron_file }}"
-        content: |
-          # Ansible managed
-          {{ locked.stdout }}
-        mode: "0644"
+      ansible.builtin.command:
+        argv: [lockrun, crontab, --apply, --system, "-", --to, "{{ cron_file }}"]
+        stdin: "{{ lookup('ansible.builtin.template', 'jobs.cron') }}"
+      when: compared.stdout != 'nothing changes'
+      changed_when: true

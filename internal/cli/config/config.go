@@ -89,6 +89,7 @@ type Config struct {
 	Check     bool          // crontab
 	Adopt     bool          // crontab
 	Apply     bool          // crontab
+	To        string        // crontab
 	Undo      bool          // crontab
 	Jobs      Jobs          // crontab
 	Conflicts []Problem     // doctor: why a run would reject these settings

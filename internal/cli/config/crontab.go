@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -154,4 +155,23 @@ func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 		return in, errors.New(s.problems[0].Text)
 	}
 	return in, nil
+}
+
+// StoresOf returns the stores of a run with these flags and variables, which may be another user's. It reads the config
+// files that such a run would, but no password.
+func StoresOf(flags Flags, env []string) ([]Store, error) {
+	s := &resolver{
+		commandLine: commandLine{verb: wrappedRun, options: flags},
+		env:         env, variables: variableSettings(env), chosen: layer{}, cfg: defaults(),
+	}
+
+	s.readFiles()
+	s.job = cmp.Or(flags.Last("key"), Variable(env, "LOCKRUN_KEY"))
+	s.resolveOption(findOption(wrappedRun, "backend"))
+	s.resolveStores()
+
+	if len(s.problems) > 0 {
+		return nil, errors.New(s.problems[0].Text)
+	}
+	return s.cfg.Backends, nil
 }

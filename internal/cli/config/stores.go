@@ -180,6 +180,15 @@ func (s *resolver) readPassword(b namedBackend) string {
 	return text
 }
 
+// WithPassword returns a store of a crontab with its password, which a conversion does not read, if this user can read it.
+func (st Store) WithPassword() Store {
+	if st.PasswordFile != "" {
+		text, _ := readWithin(st.PasswordFile, time.Second) // the store will refuse the login
+		st.Password = backends.TrimPassword(text)
+	}
+	return st
+}
+
 // readWithin gives up on a pipe without a writer, or a file system that hangs. Neither can be interrupted, so the
 // reader stays behind until lockrun exits.
 func readWithin(path string, timeout time.Duration) (string, error) {

@@ -93,3 +93,14 @@ func withoutPasswords(value string) string {
 
 // isURL reports whether text is meant as a URL, valid or not, rather than the name of a [backends.NAME] table.
 func isURL(text string) bool { return strings.ContainsAny(text, ":/") }
+
+// IsVariable reports whether a variable of this name sets an option.
+func IsVariable(name string) bool {
+	key, ours := strings.CutPrefix(name, "LOCKRUN_")
+	if !ours {
+		return false
+	}
+
+	o := optionByKey(strings.ToLower(key))
+	return o != nil && o.variable() == name
+}

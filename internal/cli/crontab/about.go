@@ -31,7 +31,7 @@ var (
 
 // about says what a job is, for people who see only its key. The store keeps that text, and any argument may be a
 // password. So it has only programs, and words whose place and form show that they are something else.
-func about(s script, vars map[string]string) string {
+func about(s script, vars *variables) string {
 	var parts []string
 	for _, c := range s.commands {
 		if part := describe(c, vars); part != "" && !slices.Contains(parts, part) {
@@ -69,7 +69,7 @@ func OutputFile(line string) string {
 }
 
 // describe returns "" for a command that does not say what the job is.
-func describe(c command, vars map[string]string) string {
+func describe(c command, vars *variables) string {
 	name := c.name()
 	if c.substituted || slices.Contains(harmless, name) || slices.Contains(launchers, name) || !programName().MatchString(name) {
 		return ""
@@ -84,7 +84,7 @@ func describe(c command, vars map[string]string) string {
 	last := name // the program whose first argument comes next, if any
 	for _, arg := range c.args() {
 		shown := showable(arg, last)
-		if shown != "" && !fromVariable(arg, vars) && len(strings.Join(kept, " ")+shown) < maxAbout {
+		if shown != "" && !vars.givesAway(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
 			kept = append(kept, shown)
 		}
 
@@ -123,13 +123,4 @@ func showable(arg, last string) string {
 
 func isDispatcher(name string) bool {
 	return among(dispatchers, strings.TrimSuffix(name, path.Ext(name)))
-}
-
-func fromVariable(arg string, vars map[string]string) bool {
-	for name, value := range vars {
-		if value != "" && (value == arg || secretName().MatchString(name) && strings.Contains(arg, value)) {
-			return true
-		}
-	}
-	return false
 }

@@ -55,7 +55,7 @@ func sourceOf(text string, o Options) (string, *adoption) {
 
 	hasDefaults := slices.ContainsFunc(lines, isDefaults)
 	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}, numbers: map[string]int{}}
-	a.converted = slices.ContainsFunc(plans, func(p *plan) bool { return p.locked != nil && !p.byHand })
+	a.converted = slices.ContainsFunc(plans, (*plan).isConverted)
 	if !hasDefaults {
 		a.shared = sharedOptions(plans)
 	}
@@ -183,7 +183,7 @@ func (p *plan) restorable() bool {
 		}
 	}
 
-	zone := cmp.Or(strings.TrimPrefix(p.vars["TZ"], ":"), p.Zone)
+	zone := cmp.Or(strings.TrimPrefix(p.vars.get("TZ"), ":"), p.Zone)
 	had, err := schedule.ParseIn(p.flags.Last("schedule"), zone)
 	sameZone := err == nil && schedule.SameZone(had.Zone(), p.cronZone())
 

@@ -79,7 +79,7 @@ func bashCommand(call *syntax.CallExpr) string {
 // otherDialect finds a line that was written for bash, and that this host's shell reads differently.
 func otherDialect(p *plan, _ *others) string {
 	for _, b := range p.script.bashisms {
-		shell := path.Base(cmp.Or(b.shell, p.vars["SHELL"], "sh"))
+		shell := path.Base(cmp.Or(b.shell, p.vars.get("SHELL"), "sh"))
 		if shell == "sh" {
 			shell = p.Host.Sh
 		}

@@ -2,6 +2,8 @@ package crontab
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
@@ -28,6 +30,7 @@ type Change struct {
 
 	Key, About string        // "" for a line without a lock
 	NewKey     bool          // the installed crontab does not have it
+	Retired    bool          // it goes, and is not under another prefix, where it may be another application's
 	Backends   []string      // as the line names them
 	Store      *config.Store // the main one, if it is known
 }
@@ -38,50 +41,60 @@ type entry struct {
 	text                      string
 	key, user, times, command string // command is without the lock
 	about                     string // made from the command
+	variables                 uint64 // a digest of those above it
 	plan                      *plan  // nil for @reboot and bad lines
 }
 
 // Compare returns what changes if the converted crontab next is installed in place of old. Its findings are about jobs that
-// would run twice while some hosts have the one and some the other. Fatal ones are changes of a key.
+// would run twice. Risky ones are changes of a key, and locks that go by accident.
 func Compare(old, next string, o Options) ([]Change, []Finding) {
 	before, varsBefore := entriesOf(old, o)
 	after, varsAfter := entriesOf(next, o)
 
-	f := &filter{Options: o}
-	pairs, gone := pairUp(before, after)
+	variables := changedVariables(varsBefore, varsAfter)
+	r := newRollout(before, after, o)
 
 	var changes []Change
 	for _, e := range after {
-		was := pairs[e]
-		if was == nil || was.text != e.text {
+		was := r.replaced[e]
+		switch {
+		case was == nil || was.text != e.text:
 			changes = append(changes, e.replacing(was))
+		case variables == nil && was.variables != e.variables:
+			changes = append(changes, e.change(Changes, "the variables above it"))
 		}
-
-		f.checkKey(e, before, pairs, gone)
-		f.checkStore(was, e)
+		r.check(e)
 	}
 
-	for _, e := range gone {
-		changes = append(changes, e.change(Goes, e.when()))
+	prefixes := map[string]bool{}
+	for _, e := range after {
+		if e.key != "" {
+			prefixes[e.plan.common.Last("prefix")] = true
+		}
 	}
-	return append(changes, changedVariables(varsBefore, varsAfter)...), f.sorted()
+
+	for _, e := range r.gone {
+		c := e.change(Goes, e.when())
+		c.Retired = e.key != "" && e.isUnder(prefixes)
+		changes = append(changes, c)
+	}
+	return append(changes, variables...), r.sorted()
 }
 
-// Likeness returns how much two converted crontabs have in common. A key counts more than a command.
-func Likeness(a, b string, o Options) (n int) {
-	first, _ := entriesOf(a, o)
-	second, _ := entriesOf(b, o)
+// isUnder reports whether a job has one of the prefixes of a crontab, if that has any job with a key.
+func (e *entry) isUnder(prefixes map[string]bool) bool {
+	return len(prefixes) == 0 || prefixes[e.plan.common.Last("prefix")] && strings.HasPrefix(e.key, e.plan.prefix)
+}
 
-	for _, e := range second {
-		switch {
-		case e.key == "":
-		case slices.ContainsFunc(first, func(other *entry) bool { return other.key == e.key }):
-			n += len(second) + 1
-		case slices.ContainsFunc(first, func(other *entry) bool { return other.key != "" && other.user == e.user && seemsEdited(other, e) }):
-			n++
+// HasJobs reports whether a crontab has a line that starts a command.
+func HasJobs(text string) bool {
+	for line := range strings.Lines(forUnix(text)) {
+		content := strings.Trim(line, blanks+"\n")
+		if _, _, isSet := cutAssignment(content); content != "" && content[0] != '#' && !isSet {
+			return true
 		}
 	}
-	return n
+	return false
 }
 
 // entriesOf returns the commands of a crontab, and the values that each variable gets.
@@ -95,15 +108,29 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 	}
 
 	vars = map[string][]string{}
+	var digest uint64
 	for i, line := range lines {
 		content := strings.Trim(line, blanks)
-		if name, value, isSet := cutAssignment(content); isSet {
+
+		switch name, value, isSet := cutAssignment(content); {
+		case isSet:
+			if earlier := vars[name]; earlier != nil {
+				digest -= digestOf(name, earlier[len(earlier)-1])
+			}
+			digest += digestOf(name, value)
 			vars[name] = append(vars[name], value)
-		} else if content != "" && content[0] != '#' {
-			all = append(all, f.entryOf(i+1, content, plans[i+1]))
+		case content != "" && content[0] != '#':
+			e := f.entryOf(i+1, content, plans[i+1])
+			e.variables = digest
+			all = append(all, e)
 		}
 	}
 	return all, vars
+}
+
+func digestOf(name, value string) uint64 {
+	sum := sha256.Sum256([]byte(name + "=" + value))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 func (f *filter) entryOf(line int, text string, p *plan) *entry {
@@ -130,28 +157,6 @@ func (f *filter) entryOf(line int, text string, p *plan) *entry {
 		e.about = about(readScript(unescape(code), nil), nil)
 	}
 	return e
-}
-
-// pairUp finds for each entry of after the one of before that it replaces. It also returns those that nothing replaces.
-func pairUp(before, after []*entry) (pairs map[*entry]*entry, gone []*entry) {
-	pairs, gone = map[*entry]*entry{}, slices.Clone(before)
-
-	for _, same := range []func(was, e *entry) bool{
-		func(was, e *entry) bool { return was.text == e.text },
-		func(was, e *entry) bool { return was.key != "" && was.key == e.key },
-		func(was, e *entry) bool { return was.key == "" && was.command == e.command && was.times == e.times },
-		func(was, e *entry) bool { return was.key == "" && was.command == e.command },
-	} {
-		for _, e := range after {
-			i := slices.IndexFunc(gone, func(was *entry) bool { return pairs[e] == nil && same(was, e) })
-			if i >= 0 {
-				pairs[e] = gone[i]
-				gone = slices.Delete(gone, i, i+1)
-			}
-		}
-	}
-
-	return pairs, gone
 }
 
 // replacing returns the change that puts e in the place of was, which may be nil.

@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -31,6 +32,15 @@ func Check(text string, o Options) []Finding {
 	return f.sorted()
 }
 
+// IsSource reports whether a crontab is one to apply: it has defaults or keys in its marks, and no converted line.
+func IsSource(text string, o Options) bool {
+	plans := plansOf(text, o)
+
+	return !slices.ContainsFunc(plans, (*plan).isConverted) && slices.ContainsFunc(plans, func(p *plan) bool {
+		return p.locked == nil && (p.defaults.line > 0 || p.mark.flags["key"] != nil)
+	})
+}
+
 // checkWrapped checks a line that calls lockrun already.
 func (f *filter) checkWrapped(j *job) {
 	const remedy = "put the whole line into lockrun's -c '...'"
@@ -52,9 +62,9 @@ func (f *filter) checkWrapped(j *job) {
 			f.note(j.line, "the command starts with a word that only a shell understands; %s", remedy)
 		}
 
-		expr := cmp.Or(call.Schedule, j.vars["LOCKRUN_SCHEDULE"])
+		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))
 		if expr != "" && !strings.Contains(expr, unknown) {
-			f.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars["LOCKRUN_CATCH_UP"] != "")
+			f.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars.get("LOCKRUN_CATCH_UP") != "")
 		}
 	}
 }
@@ -65,13 +75,13 @@ func needsShell(word string) bool {
 
 // checkSchedule compares --schedule with the times at which cron starts the line. One that catches up may start at any time.
 func (f *filter) checkSchedule(j *job, expr string, catchesUp bool) {
-	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars["TZ"], ":"), f.Zone))
+	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), f.Zone))
 	if err != nil {
 		f.note(j.line, "--schedule %s %v", ui.Quoted(expr), err)
 		return
 	}
 
-	zone := cmp.Or(j.vars["CRON_TZ"], f.Zone)
+	zone := cmp.Or(j.vars.get("CRON_TZ"), f.Zone)
 	right := "CRON_TZ=" + zone + " " + j.times
 
 	switch {

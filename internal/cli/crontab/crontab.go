@@ -13,6 +13,15 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
+// The largest crontab. BusyBox takes most, with 65,535 lines for root. Debian's cron and cronie stop at 10,000.
+const (
+	MaxLines = 100_000
+	MaxBytes = 16 << 20
+)
+
+// few is how many others a line is compared with, so that a huge crontab takes no quadratic time.
+const few = 50
+
 // maxCommand is the longest command that Debian's cron takes. Other crons cut a longer one off.
 const maxCommand = 998
 
@@ -26,6 +35,7 @@ type Options struct {
 	Zone        string // cron's time zone
 	Host        Host
 	ForThisHost bool // the result will be installed here
+	NeedsUsers  bool // at once, so the accounts of its user column have to exist
 
 	Program string       // the path of lockrun
 	Verbs   config.Verbs // its commands
@@ -41,6 +51,7 @@ type Finding struct {
 	Text  string // what is wrong, and the remedy
 	Fatal bool   // the crontab cannot be wrapped
 	Doubt bool   // only its author can tell
+	Risky bool   // the crontab is installed only by force
 }
 
 // filter is one pass over a crontab.
@@ -48,6 +59,7 @@ type filter struct {
 	Options
 	lenient  bool // mistakes count only in lines that have a lock
 	findings []Finding
+	said     map[string]bool // by doubtOnce
 }
 
 // Wrap returns the crontab with each job under a lock, or "" if a finding is fatal.
@@ -92,10 +104,10 @@ func (f *filter) wrap(p *plan) string {
 	case len(command) > maxCommand:
 		f.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script",
 			len(command), maxCommand)
-	case path.Base(p.vars["SHELL"]) == "fish" && strings.Contains(p.forShell(f.Host.Cron), `\`):
+	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(f.Host.Cron), `\`):
 		f.fail(p.line, "fish would change the backslashes in this command; move it into a script")
-	case p.flags["backend"] == nil && p.vars["LOCKRUN_BACKEND"] == "":
-		f.noteOnce(p.line, "the jobs name no store, so a host without a config file would run them too; add -b NAME")
+	case p.flags["backend"] == nil && p.vars.get("LOCKRUN_BACKEND") == "":
+		f.doubtOnce(p.line, "the jobs name no store, so a host without a config file would run them too; add -b NAME")
 	}
 	return p.head + command
 }
@@ -111,15 +123,24 @@ func (f *filter) fail(line int, format string, a ...any) {
 	}
 }
 
+func (f *filter) risk(line int, format string, a ...any) {
+	f.findings = append(f.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...), Risky: true})
+}
+
 func (f *filter) note(line int, format string, a ...any) {
 	f.findings = append(f.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...)})
 }
 
-// noteOnce is for what many lines have in common.
-func (f *filter) noteOnce(line int, text string) {
-	if !slices.ContainsFunc(f.findings, func(k Finding) bool { return k.Text == text }) {
-		f.note(line, "%s", text)
+// doubtOnce is for what many lines have in common.
+func (f *filter) doubtOnce(line int, text string) {
+	if f.said == nil {
+		f.said = map[string]bool{}
 	}
+
+	if !f.said[text] {
+		f.doubt(line, text)
+	}
+	f.said[text] = true
 }
 
 func (f *filter) sorted() []Finding {

@@ -42,7 +42,7 @@ func defaultsIn(comment string) (config.Flags, error) {
 func (f *filter) readDefaults(d *defaults, line int, comment string) {
 	flags, err := defaultsIn(comment)
 	if err != nil && !f.lenient {
-		f.fail(line, "%v", err)
+		f.fail(line, "%v", blamePasted(comment, err))
 	}
 	*d = defaults{line: line, flags: flags.Over(d.flags)}
 }

@@ -48,6 +48,8 @@ var doubts = []doubt{
 	{check: sharedData, of: converted},
 	{check: sharedTick, of: converted},
 	{check: unprefixedKey, of: converted},
+	{check: contendedKey, of: converted, shared: true},
+	{check: mistypedFurtherKey, of: converted | byHand, shared: true},
 
 	// The exit code does not say whether the work is done.
 	{check: answersByExitCode, of: converted},
@@ -67,6 +69,8 @@ var doubts = []doubt{
 	// Something else decides what the line says.
 	{check: rewritten, of: converted},
 	{check: markHidesJob, of: converted | byHand | skipped, always: true},
+	{check: disagreeingMarks, of: converted | byHand | skipped, always: true},
+	{check: pastedIntoMark, of: converted, shared: true},
 	{check: quotedMark, of: converted},
 	{check: keepsOptions, of: converted | byHand, always: true},
 	{check: refusedSettings, of: converted, shared: true},

@@ -40,6 +40,9 @@ func tendsHost(p *plan, _ *others) string {
 		}
 	}
 
+	if tendsLog(p.script) {
+		return "the job tidies a log of this host, but only one host would run it; " + skipOrOK
+	}
 	if leavesSign(p.script) {
 		return "the job updates a file that each host has for itself, but only one host would run it; " + skipOrOK
 	}
@@ -116,6 +119,22 @@ func tidies(c command, s script) bool {
 	return among("rm truncate", c.name()) && !slices.ContainsFunc(s.commands, func(other command) bool {
 		return !among("rm truncate", other.name()) && !other.substituted
 	})
+}
+
+// tendsLog reports whether a line does nothing but empty, move or compress what is in /var/log.
+func tendsLog(s script) bool {
+	files := slices.Clone(s.writes)
+
+	for _, c := range s.commands {
+		switch {
+		case c.substituted:
+		case among("cp mv gzip bzip2 xz zstd", c.name()):
+			files = append(files, c.args()...)
+		case !among(": true cd echo printf cat tail", c.name()):
+			return false
+		}
+	}
+	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(s.path(file), "/var/log/") })
 }
 
 // picksHost finds a job that asks where it runs. Any host may get the tick, and the others then leave it alone.

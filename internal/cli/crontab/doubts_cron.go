@@ -43,8 +43,8 @@ func userColumn(p *plan, _ *others) string {
 	isPath := strings.Contains(next, "/") && strings.IndexAny(next, "/~.$") == 0 && !isFolder
 	startsCommand := commandStart().MatchString(rest) || isPath || slices.Contains(launchers, next) || h.hasProgram(next)
 
-	account := among(serviceAccounts, first) || h.hasAccount(first)
-	if (account && startsCommand || strings.HasPrefix(rest, "cd ")) && !h.hasProgram(first) {
+	isUser := startsCommand && (among(serviceAccounts, first) || h.hasAccount(first))
+	if (isUser || strings.HasPrefix(rest, "cd ")) && !h.hasProgram(first) {
 		return fmt.Sprintf("%s looks like a user, and cron ignores a system crontab with a line that lacks one; add --system", first)
 	}
 	return ""
@@ -106,7 +106,7 @@ func dayFields(p *plan, _ *others) string {
 }
 
 func ignoredZone(p *plan, _ *others) string {
-	zone := p.vars["CRON_TZ"]
+	zone := p.vars.get("CRON_TZ")
 	follows := strings.HasPrefix(p.flags.Last("schedule"), "CRON_TZ="+zone+" ")
 	if !follows || p.Host.Cron.obeysZone() || schedule.SameZone(zone, p.Zone) {
 		return ""
@@ -117,17 +117,15 @@ func ignoredZone(p *plan, _ *others) string {
 }
 
 func ignoredVariables(p *plan, _ *others) string {
-	for name := range p.vars {
-		if p.Host.Cron == BusyBox && strings.HasPrefix(name, "LOCKRUN_") {
-			return "BusyBox's cron does not pass on the crontab's LOCKRUN_ variables; use options or the config file"
-		}
+	if p.Host.Cron == BusyBox && p.vars.forLockrun() != nil {
+		return "BusyBox's cron does not pass on the crontab's LOCKRUN_ variables; use options or the config file"
 	}
 	return ""
 }
 
 // randomDelay finds a delay of cronie that may take a host so far from the tick that lockrun warns, or picks the next.
 func randomDelay(p *plan, _ *others) string {
-	minutes, _ := strconv.ParseUint(p.vars["RANDOM_DELAY"], 10, 16)
+	minutes, _ := strconv.ParseUint(p.vars.get("RANDOM_DELAY"), 10, 16)
 	if minutes == 0 {
 		return ""
 	}
@@ -148,7 +146,7 @@ func randomDelay(p *plan, _ *others) string {
 
 // foreignShell finds a SHELL that would get the call of lockrun, and may not understand its quotes.
 func foreignShell(p *plan, _ *others) string {
-	name := path.Base(cmp.Or(p.vars["SHELL"], "sh"))
+	name := path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))
 	if slices.Contains(shells, name) || among("ash mksh fish csh tcsh", name) {
 		return ""
 	}

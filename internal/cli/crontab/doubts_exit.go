@@ -35,7 +35,7 @@ func hidingPipe(p *plan, _ *others) string {
 		return !among(smallTools, joint.from.name()) && !among(filters, joint.from.name()) && !among(filters, joint.to.name())
 	}
 
-	if strings.Contains(p.vars["SHELLOPTS"], "pipefail") || !slices.ContainsFunc(p.script.pipes, hides) {
+	if strings.Contains(p.vars.get("SHELLOPTS"), "pipefail") || !slices.ContainsFunc(p.script.pipes, hides) {
 		return ""
 	}
 	return `a pipe has the exit code of its last command, so a failure before that counts as a success; ` +

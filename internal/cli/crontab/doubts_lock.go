@@ -2,7 +2,6 @@ package crontab
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -20,7 +19,7 @@ var releaseFolder = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-
 
 // unstableCommand finds a command whose text, and so its key, is likely to differ between hosts.
 func unstableCommand(p *plan, _ *others) string {
-	text := os.Expand(p.command, func(name string) string { return p.vars[name] })
+	text := os.Expand(p.command, func(name string) string { return p.vars.get(name) })
 	host, _, _ := strings.Cut(p.Host.Name, ".")
 
 	switch {
@@ -50,11 +49,12 @@ func hiddenEnvironment(p *plan, _ *others) string {
 		return ""
 	}
 
-	for _, name := range slices.Sorted(maps.Keys(p.vars)) {
-		if !environmentName().MatchString(name) || strings.HasPrefix(p.vars[name], "/") || strings.Contains(p.command, name) {
+	for _, name := range p.vars.stages {
+		value, isSet := p.vars.lookup(name)
+		if !isSet || strings.HasPrefix(value, "/") || strings.Contains(p.command, name) {
 			continue
 		}
-		if notProduction().MatchString(p.vars[name]) || !p.System && inAccount().MatchString(p.command) {
+		if notProduction().MatchString(value) || !p.System && inAccount().MatchString(p.command) {
 			return fmt.Sprintf("the key does not depend on %s, so a crontab with another value would share the job; add --prefix NAME/", name)
 		}
 	}
@@ -74,6 +74,19 @@ func markHidesJob(p *plan, _ *others) string {
 		return ""
 	}
 	return `Ansible takes the line below "#Ansible:" for the job, and would write the job twice; put the mark at the end of its job: value`
+}
+
+// disagreeingMarks finds a mark that has lost its job, and so has passed to the next one.
+func disagreeingMarks(p *plan, _ *others) string {
+	const remedy = "; one may be left from a job that is gone, so remove it"
+
+	switch {
+	case p.mark.skipsAndLocks():
+		return "the job is marked skip, so every host would run it, but it has options for a lock too" + remedy
+	case p.mark.twoKeys:
+		return fmt.Sprintf("the job has two keys, and only %q counts", p.mark.flags.Last("key")) + remedy
+	}
+	return ""
 }
 
 // quotedMark finds a mark at the end of a job that an earlier release has wrapped with the command.
@@ -202,7 +215,7 @@ func hasPassword(url string) bool {
 func (p *plan) observed() bool {
 	return slices.ContainsFunc([]string{"hook", "ping", "pushgateway", "metrics-file", "trace"}, func(name string) bool {
 		variable := "LOCKRUN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-		return p.flags[name] != nil || p.vars[variable] != "" || p.settings != nil && p.settings.Given(name)
+		return p.flags[name] != nil || p.vars.get(variable) != "" || p.settings != nil && p.settings.Given(name)
 	})
 }
 

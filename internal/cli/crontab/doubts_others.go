@@ -7,13 +7,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // others finds the jobs of a crontab by what they may have in common.
 type others struct {
 	byLockFile, byCommand, byKey, byReport group
-	byOutput, byOutputFolder               group
+	byOutput, byOutputFolder, byHeldKey    group
 }
 
 type group map[string][]*plan
@@ -26,8 +28,6 @@ func (g group) add(name string, p *plan) {
 
 // beside returns one of the first few jobs under this name, other than p, for which matters holds. It may be nil.
 func (g group) beside(name string, p *plan, matters func(*plan) bool) *plan {
-	const few = 50 // so a huge crontab takes no quadratic time
-
 	for _, other := range g[name][:min(len(g[name]), few)] {
 		if other != p && (matters == nil || matters(other)) {
 			return other
@@ -37,7 +37,8 @@ func (g group) beside(name string, p *plan, matters func(*plan) bool) *plan {
 }
 
 func index(plans []*plan) *others {
-	o := &others{byLockFile: group{}, byCommand: group{}, byKey: group{}, byReport: group{}, byOutput: group{}, byOutputFolder: group{}}
+	o := &others{byLockFile: group{}, byCommand: group{}, byKey: group{}, byReport: group{}, byOutput: group{}, byOutputFolder: group{},
+		byHeldKey: group{}}
 
 	for _, p := range plans {
 		if p.kind() != converted {
@@ -49,6 +50,11 @@ func index(plans []*plan) *others {
 		o.byKey.add(p.key(), p)
 		o.byReport.add(p.settings.Ping, p)
 		o.byReport.add(p.settings.ResultFile, p)
+
+		o.byHeldKey.add(p.key(), p)
+		for _, further := range p.settings.With {
+			o.byHeldKey.add(further.Name, p)
+		}
 
 		for _, file := range p.script.appends {
 			o.byOutput.add(file, p)
@@ -116,6 +122,40 @@ func (p *plan) heldKeys() []string { return append([]string{p.key()}, p.flags["w
 func anyShared(a, b []string) bool {
 	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
 }
+
+// contendedKey finds a job that others keep from one of its keys, and that gives up before they are likely to be done.
+func contendedKey(p *plan, o *others) string {
+	if p.settings.Given("wait") && p.flags.Last("wait") != shortWait || p.settings.CatchUp > 0 {
+		return ""
+	}
+
+	for _, key := range append([]holder.Key{{Name: p.key(), Slots: p.settings.Slots}}, p.settings.With...) {
+		free := key.Slots
+		takesLast := func(other *plan) bool {
+			if other.key() == p.key() || !coincide(p.job, other.job) {
+				return false
+			}
+			free--
+			return free == 0 || other.slotsOf(key.Name) == 1
+		}
+
+		if o.byHeldKey.beside(key.Name, p, takesLast) != nil {
+			return fmt.Sprintf("other jobs that start in the same minute also need %s, so this one may be skipped each time; add --wait 1h",
+				ui.Quoted(key.Name))
+		}
+	}
+	return ""
+}
+
+// slotsOf returns how many runs may hold one of the job's keys, as the job sees it.
+func (p *plan) slotsOf(key string) int {
+	if i := slices.IndexFunc(p.settings.With, func(further holder.Key) bool { return further.Name == key }); i >= 0 {
+		return p.settings.With[i].Slots
+	}
+	return p.settings.Slots
+}
+
+func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurtherKeys(p.flags) }
 
 // unprefixedKey finds a further key that was meant as that of another job. The prefix is only for a job's own key.
 func unprefixedKey(p *plan, o *others) string {

@@ -33,17 +33,22 @@ func hostWith(t *testing.T, programs ...string) Host {
 }
 
 func TestOrdinaryLinesRaiseNoDoubt(t *testing.T) {
-	text, err := os.ReadFile("testdata/ordinary")
+	all, err := os.ReadFile("testdata/ordinary")
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for _, h := range []Host{{}, {NoMailer: true}, hostWith(t, "cron", "mail", "git"), hostWith(t, "crond")} {
-		out, findings := Wrap(string(text), on(h))
+		text := string(all)
+		if h.Cron == Vixie { // only cronie takes a - before the times
+			text = strings.ReplaceAll(text, "\n-", "\n")
+		}
+
+		out, findings := Wrap(text, on(h))
 		if findings = append(findings, Check(out, on(h))...); len(findings) > 0 {
 			t.Errorf("%s: %+v", h.Cron, findings)
 		}
-		if undone, findings := Undo(out, on(h)); undone != string(text) || len(findings) > 0 {
+		if undone, findings := Undo(out, on(h)); undone != text || len(findings) > 0 {
 			t.Errorf("%s: undoing gives %v and\n%s", h.Cron, findings, undone)
 		}
 	}
@@ -97,6 +102,19 @@ func TestDoubts(t *testing.T) {
 		{options, `1: the job updates a file that each host has for itself`, []string{
 			"* * * * * touch /tmp/cron-ok", "* * * * * a && touch ~/heartbeat", "* * * * * date >/run/app/beat", "@daily a >/var/lib/node/a.prom",
 		}},
+		{options, `1: the job tidies a log of this host`, []string{
+			"0 1 * * * : >/var/log/shop.log", "@daily >/var/log/a", "@daily cat /dev/null >/var/log/a", "@daily cd /var/log && gzip -f a.log",
+			"@daily mv /var/log/a /var/log/a.$(date +\\%F)",
+		}},
+		{options, `1: other jobs that start in the same minute also need "db".*--wait 1h \(also lines? 2(, 3)?\)`, []string{
+			"0 2 * * * a # lockrun: --with db\n0 * * * * b # lockrun: --with db", "@daily a # lockrun: -k db\n@daily b # lockrun: --with db",
+			"@daily a # lockrun: --with-slot db=2\n@daily b # lockrun: --with-slot db=2\n@daily c # lockrun: --with-slot db=2",
+			"@daily a # lockrun: --with-slot db=5\n@daily b # lockrun: --with db",
+		}},
+		{options, `1: --with takes .* for (a single key|the name)`, []string{"@daily a # lockrun: --with db,cdn", "@daily a # lockrun: --with heavy=2"}},
+		{options, `2: the key .* has .*U\+(00A0|201C)`, []string{"# lockrun: --key a\u00a0\n@daily a", "# lockrun: --with \u201cdb\u201d\n@daily a"}},
+		{options, `1: the mark follows the special space`, []string{"@daily a\u00a0# lockrun: skip"}},
+		{options, `3: (Puppet|Chef) writes this line`, []string{"# Puppet Name: a\nMAILTO=ops\n@daily a\n@daily b", "# Chef Name: a\nA=1\n@daily a"}},
 		{options, `1: .* kernel`, []string{"@daily echo 3 >/proc/sys/vm/drop_caches"}},
 		{options, `1: .* may also find lockrun`, []string{"* * * * * pgrep -f '[w]orker' || worker"}},
 		{options, `1: the job uses this host's name`, []string{"@daily a >/backup/$(hostname).tar", `@daily [ "$HOSTNAME" != db ] || a`}},
@@ -188,6 +206,8 @@ func TestRemediesSettleDoubts(t *testing.T) {
 		"# lockrun: defaults --with l --with-slot db=2 --wait 1h --standby 2h\n@daily flock l a\n@daily flock l b": options,
 		"APP_ENV=staging\n@daily ~/a":                                                                              prefixed,
 		"RAILS_ENV=production\n@daily /srv/a":                                                                      options,
+		"# lockrun: defaults --with-slot db=2\n@daily a\n@daily b":                                                 options,
+		"# lockrun: defaults --with db\n0 1 * * * a\n0 2 * * * b":                                                  options,
 		"RANDOM_DELAY=10\n@daily a":                                                                                options,
 		"MAILTO=\n@daily a":                                                                                        given(t, "--hook", "unavailable=page"),
 		"@daily a\n@daily b # lockrun: --ping https://h/b":                                                         given(t, "--ping", "https://h/a"),
@@ -195,9 +215,9 @@ func TestRemediesSettleDoubts(t *testing.T) {
 		"0 2 * * * a $(date +%F) # why":                                                                            on(Host{Cron: BusyBox}),
 		"0 2 * * 5#2 a":                                                                                            on(Host{Cron: Supercronic}),
 		"SHELL=/bin/bash\n@daily set -o pipefail; a | b &>log":                                                     on(Host{Sh: "dash"}),
-		"@daily a &>log":                                                                                           on(Host{Sh: "bash"}),
-		"@daily a":                                                                                                 given(t, "--standby", "2h", "--timeout", "1h"),
-		"#Ansible: a\n@daily a # lockrun: skip":                                                                    options,
+		"@daily a &>log":                        on(Host{Sh: "bash"}),
+		"@daily a":                              given(t, "--standby", "2h", "--timeout", "1h"),
+		"#Ansible: a\n@daily a # lockrun: skip": options,
 	} {
 		out, findings := Wrap(text, o)
 		if findings = append(findings, Check(out, o)...); len(findings) > 0 {

@@ -14,8 +14,7 @@ import (
 // Line is a line of an installed crontab that runs a job under lockrun.
 type Line struct {
 	Number int
-	User   string            // "" in a user's own crontab
-	Vars   map[string]string // of the crontab
+	User   string // "" in a user's own crontab
 	Key    string
 	Flags  config.Flags // as far as they are known before the line runs
 
@@ -34,12 +33,42 @@ func Lines(text string, o Options) (found []Line) {
 		}
 
 		for _, call := range j.shell.calls {
-			if key := cmp.Or(call.Key, j.vars["LOCKRUN_KEY"]); key != "" && call.Verb == "run" {
-				found = append(found, Line{Number: j.line, User: j.user, Vars: j.vars, Key: key, Flags: call.Flags, job: j, filter: f})
+			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Verb == "run" {
+				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, filter: f})
 			}
 		}
 	}
 	return found
+}
+
+// Variables returns those that the crontab sets for the line.
+func (l Line) Variables() map[string]string { return l.job.vars.all() }
+
+// Literal reports whether the line says what an option has, or that it lacks it, without a variable from elsewhere.
+func (l Line) Literal(option string) bool {
+	return !strings.Contains(strings.Join(l.Flags[option], " "), unknown)
+}
+
+var inFolder = pattern(`^cd\s+[^;&|]+&&\s*`)
+
+// CallsDirectly reports whether lockrun gets cron's variables unchanged, and not from a profile, env or sudo.
+func (l Line) CallsDirectly() bool {
+	file := parseInPlace(inFolder().ReplaceAllString(l.job.forShell(l.filter.Host.Cron), ""))
+	if file == nil || len(file.Stmts) == 0 {
+		return false
+	}
+
+	first := file.Stmts[0]
+	for list, ok := first.Cmd.(*syntax.BinaryCmd); ok; list, ok = first.Cmd.(*syntax.BinaryCmd) {
+		first = list.X
+	}
+
+	call, ok := first.Cmd.(*syntax.CallExpr)
+	if !ok || len(call.Assigns) > 0 {
+		return false
+	}
+	words := wordsOf(call.Args, l.job.vars)
+	return len(words) > 0 && l.filter.isLockrun(words[0])
 }
 
 // Schedule returns the line's --schedule, or "" if it has none that can be read without running it.
@@ -92,7 +121,7 @@ func gainsOptions(was, is shellLine, options []string) bool {
 }
 
 // endOfOptions returns where the last option of lockrun ends in a shell line.
-func (f *filter) endOfOptions(line string, vars map[string]string) (at int, found bool) {
+func (f *filter) endOfOptions(line string, vars *variables) (at int, found bool) {
 	file := parseInPlace(line)
 	if file == nil {
 		return 0, false
@@ -107,7 +136,7 @@ func (f *filter) endOfOptions(line string, vars map[string]string) (at int, foun
 	return at, found
 }
 
-func (f *filter) endOfOptionsIn(line string, args []*syntax.Word, vars map[string]string) (at int, found bool) {
+func (f *filter) endOfOptionsIn(line string, args []*syntax.Word, vars *variables) (at int, found bool) {
 	own, call := f.callOfLockrun(args, vars)
 	if own == nil {
 		return f.endOfOptionsInQuotes(line, args)

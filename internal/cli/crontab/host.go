@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"os"
+	"os/exec"
 	"os/user"
 	"path/filepath"
 	"slices"
@@ -57,9 +58,12 @@ type Host struct {
 // ThisHost looks at the host. Its programs are in the folders of path, or where daemons are.
 func ThisHost(path string) Host {
 	h := Host{folders: append(filepath.SplitList(path), "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")}
+	known := map[string]bool{}
 	h.account = func(name string) bool {
-		_, err := user.Lookup(name)
-		return err == nil
+		if _, asked := known[name]; !asked {
+			known[name] = isAccount(name)
+		}
+		return known[name]
 	}
 
 	h.Name, _ = os.Hostname() // without it, one doubt is not raised
@@ -71,6 +75,15 @@ func ThisHost(path string) Host {
 
 	return h
 }
+
+// isAccount also asks the program id, since a static lockrun sees only /etc/passwd, and not LDAP.
+func isAccount(name string) bool {
+	_, err := user.Lookup(name)
+	return err == nil || exec.Command(IDProgram, "-u", "--", name).Run() == nil
+}
+
+// IDProgram has a full path, because root may run it.
+const IDProgram = "/usr/bin/id"
 
 // cronIn returns the first cron that it finds.
 func cronIn(folders []string) Cron {

@@ -31,7 +31,7 @@ func keysOf(jobs []*job) map[*job]string {
 		}
 	}
 
-	keys := map[*job]string{}
+	keys, numbers := map[*job]string{}, map[string]int{}
 	for _, j := range jobs {
 		// Lines with the same command stay separate jobs. Otherwise one could find its tick done by the other.
 		base := j.prefix + j.key()
@@ -40,8 +40,8 @@ func keysOf(jobs []*job) map[*job]string {
 		}
 
 		key := base
-		for n := 2; taken[key]; n++ {
-			key = fmt.Sprintf("%s-%d", base, n)
+		for n := max(2, numbers[base]); taken[key]; n++ {
+			key, numbers[base] = fmt.Sprintf("%s-%d", base, n), n
 		}
 		keys[j] = key
 		taken[key] = true
@@ -60,7 +60,7 @@ func (j *job) key(more ...string) string {
 	// With another value of DB, "backup $DB" is another command.
 	os.Expand(j.command, func(name string) string {
 		if name != "PATH" && name != "HOME" && name != "MAILTO" {
-			parts = append(parts, j.above[name])
+			parts = append(parts, j.above.get(name))
 		}
 		return ""
 	})

@@ -46,6 +46,13 @@ func (m *managers) read(line int, comment string) {
 
 func (m *managers) endJob() { m.job = manager{} }
 
+// passVariable goes past a variable. Puppet and Chef write those of a job between their comment and its line.
+func (m *managers) passVariable() {
+	if !among("Puppet Chef", m.job.name) {
+		m.endJob()
+	}
+}
+
 // of returns the manager of the next job, which has this command and these marks above it.
 func (m *managers) of(command string, above mark) manager {
 	if lineComment().MatchString(command) {

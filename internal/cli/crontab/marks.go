@@ -3,7 +3,9 @@ package crontab
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
 )
@@ -13,12 +15,17 @@ type mark struct {
 	line     int // of the last one; 0 if there is none
 	skip, ok bool
 	flags    config.Flags
+
+	optionsAfterSkip, twoKeys bool
 }
+
+// skipsAndLocks reports whether the job is to get no lock, and has options for one as well.
+func (m mark) skipsAndLocks() bool { return m.skip && (m.flags != nil || m.optionsAfterSkip) }
 
 var (
 	markForm  = pattern(`(?i)^#\s*lockrun:\s*(?:(skip|ok)\b)?\s*(.*)$`)
 	lookAlike = pattern(`(?i)^#[#\s]*lock[-_ ]?run(?:\s*:|[-=;,.\s]+(?:(?:skip|ok)\b|defaults?\s+-)|\s+(-.*))`)
-	markStart = pattern(`(?i)[ \t]*#[#\s]*lock[-_ ]?run`)
+	markStart = pattern(`(?i)[ \t]*#(?:[#\s]*lock[-_ ]?run|[^#:]{6,12}[:` + colons + `])`)
 	flagStart = pattern(`^--?[a-zA-Z]`)
 )
 
@@ -29,9 +36,9 @@ var errTooLong = errors.New("the mark is too long for a line of cron; move its o
 
 // isMark reports whether a comment is a mark, or was meant as one. Prose and a call of lockrun are neither.
 func isMark(comment string) bool {
-	m := lookAlike().FindStringSubmatch(comment)
+	m := lookAlike().FindStringSubmatch(asTyped(comment))
 	if m == nil || m[1] == "" {
-		return m != nil
+		return m != nil || isMisspeltMark(comment)
 	}
 
 	flags, err := flagsIn(m[1])
@@ -45,8 +52,9 @@ func (m *mark) read(line int, comment string) error {
 		return errTooLong
 	}
 
-	first, next := cutMark(comment[1:])
-	if err := m.readOne("#" + first); err != nil || next == "" {
+	_, size := utf8.DecodeRuneInString(comment) // of the #
+	first, next := cutMark(comment[size:])
+	if err := m.readOne(comment[:size] + first); err != nil || next == "" {
 		return err
 	}
 	return m.read(line, strings.TrimLeft(next, blanks))
@@ -64,6 +72,7 @@ func (m *mark) readOne(comment string) error {
 
 	switch hasFlags := flagStart().MatchString(rest); {
 	case word == "skip", word == "ok" && !hasFlags: // a reason may follow
+		m.optionsAfterSkip = m.optionsAfterSkip || hasFlags
 		return nil
 	case !hasFlags:
 		return errors.New("the mark is unknown; " + markForms)
@@ -74,6 +83,8 @@ func (m *mark) readOne(comment string) error {
 		return err
 	}
 
+	keys := slices.Concat(m.flags["key"], flags["key"])
+	m.twoKeys = m.twoKeys || len(slices.Compact(keys)) > 1
 	m.flags = flags.Over(m.flags)
 	return nil
 }

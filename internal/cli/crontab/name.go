@@ -24,7 +24,7 @@ var (
 
 // readableName returns a short key for a job, like send_invoices, or "". It has no more of the command than its
 // description has, and so no secret.
-func readableName(s script, vars map[string]string) string {
+func readableName(s script, vars *variables) string {
 	const longest = 32
 
 	var words []string

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -27,8 +26,8 @@ type job struct {
 	times    string
 	ticks    *schedule.Schedule // of times, in UTC
 	user     string
-	above    map[string]string // the variables that are set above it, on which its key depends
-	vars     map[string]string // those that it gets, which under supercronic are all of the crontab
+	above    *variables // the variables that are set above it, on which its key depends
+	vars     *variables // those that it gets, which under supercronic are all of the crontab
 	mark     mark
 	defaults defaults
 	manager  manager
@@ -43,69 +42,39 @@ type job struct {
 
 // context is what the lines above a job say about it.
 type context struct {
-	vars     map[string]string
-	allVars  map[string]string // nil unless the cron gives each job the last value of each variable
+	vars     *assignments
 	mark     mark
 	defaults defaults
 	managers managers
 }
 
-var assignment = pattern(`^("[^"=]*"|'[^'=]*'|[^ \t=]+)[ \t]*=[ \t]*(.*)$`)
-
-func cutAssignment(content string) (name, value string, found bool) {
-	set := assignment().FindStringSubmatch(content)
-	if set == nil || content[0] == '#' {
-		return "", "", false
-	}
-	return unquote(set[1]), unquote(set[2]), true
-}
-
-func lastValues(text string) map[string]string {
-	vars := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, isSet := cutAssignment(strings.Trim(line, blanks+"\n")); isSet {
-			vars[name] = value
-		}
-	}
-	return vars
-}
-
 // parse returns the lines of a crontab and the jobs to look at. It reports the bad lines.
 func (f *filter) parse(text string) (lines []string, jobs []*job) {
-	if strings.Contains(text, "\x00") {
-		f.fail(1, "this is not a plain text file; save it as UTF-8")
-		return nil, nil
-	}
+	lines = f.split(text)
+	above := context{vars: assignmentsIn(lines)}
 
-	above := context{vars: map[string]string{}}
-	if f.Host.Cron == Supercronic {
-		above.allVars = lastValues(forUnix(text))
-	}
+	for i, line := range lines {
+		number, content := i+1, strings.Trim(line, blanks)
 
-	for line := range strings.Lines(forUnix(text)) {
-		line = strings.TrimSuffix(line, "\n")
-		lines = append(lines, line)
-		content := strings.Trim(line, blanks)
-
-		switch name, value, isSet := cutAssignment(content); {
+		switch _, _, isSet := cutAssignment(content); {
 		case content == "":
 		case isDefaults(content):
-			f.readDefaults(&above.defaults, len(lines), content)
+			f.readDefaults(&above.defaults, number, content)
 		case isMark(content):
-			f.readMark(&above.mark, len(lines), content)
+			f.readMark(&above.mark, number, content)
 		case content[0] == '#' && isDisabledJob(content):
 			above.endJob()
 		case content[0] == '#':
-			above.managers.read(len(lines), content)
+			above.managers.read(number, content)
 		case isSet:
-			above.vars = maps.Clone(above.vars)
-			above.vars[name] = value
-			above.managers.endJob()
+			above.managers.passVariable()
+			f.checkDialect(number, f.Host.refusesVariable(content))
 		default:
-			if j := f.parseJob(len(lines), line, above); j != nil {
+			if j := f.parseJob(number, line, above); j != nil {
 				jobs = append(jobs, j)
 			}
 			above.endJob()
+			f.checkDialect(number, f.refusesJob(content))
 		}
 	}
 
@@ -115,6 +84,23 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 	return lines, jobs
 }
 
+// split returns the lines of a text, or none if that cannot be a crontab.
+func (f *filter) split(text string) (lines []string) {
+	if strings.Contains(text, "\x00") {
+		f.fail(1, "this is not a plain text file; save it as UTF-8")
+		return nil
+	}
+
+	for line := range strings.Lines(forUnix(text)) {
+		if len(lines) == MaxLines {
+			f.fail(MaxLines+1, "the crontab has more than %d lines; split it into several files", MaxLines)
+			return nil
+		}
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+	}
+	return lines
+}
+
 func (c *context) endJob() {
 	c.mark = mark{}
 	c.managers.endJob()
@@ -122,7 +108,7 @@ func (c *context) endJob() {
 
 func (f *filter) readMark(m *mark, line int, comment string) {
 	if err := m.read(line, comment); err != nil && !f.lenient {
-		f.fail(line, "%v", err)
+		f.fail(line, "%v", blamePasted(comment, err))
 	}
 }
 
@@ -139,18 +125,12 @@ func forUnix(text string) string {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(text, "\ufeff"))
 }
 
-func unquote(s string) string {
-	if len(s) >= 2 && s[0] == s[len(s)-1] && (s[0] == '"' || s[0] == '\'') {
-		return s[1 : len(s)-1]
-	}
-	return s
-}
-
 // parseJob returns nil for a line that is bad, or has no ticks. Of a line that is to be skipped, it reads only the parts.
 func (f *filter) parseJob(number int, line string, above context) *job {
-	j := &job{line: number, above: above.vars, vars: above.vars, mark: above.mark, defaults: above.defaults}
-	if above.allVars != nil {
-		j.vars = above.allVars
+	j := &job{line: number, above: above.vars.above(number), mark: above.mark, defaults: above.defaults}
+	j.vars = j.above
+	if f.Host.Cron == Supercronic {
+		j.vars = above.vars.last()
 	}
 
 	var rest string
@@ -234,7 +214,7 @@ func (j *job) checkLength() error {
 	}
 
 	for _, use := range variableUse().FindAllStringSubmatch(j.command, -1) {
-		size += max(len(j.vars[use[1]]), len(j.above[use[1]]))
+		size += max(len(j.vars.get(use[1])), len(j.above.get(use[1])))
 	}
 	if size > maxExpanded {
 		return fmt.Errorf("the command is too long with its variables (%d bytes, at most %d); move them into a script", size, maxExpanded)

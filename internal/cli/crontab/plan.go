@@ -60,12 +60,7 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 
 // resolve finds the settings that a run would have. Wrong options in a mark are as fatal as on the command line.
 func (f *filter) resolve(p *plan) {
-	var env []string
-	for name, value := range p.vars {
-		if strings.HasPrefix(name, "LOCKRUN_") {
-			env = append(env, name+"="+value)
-		}
-	}
+	env := p.vars.forLockrun()
 
 	p.settings, p.refusal = f.Jobs.Resolve(p.flags, env)
 	namesStore := p.mark.flags["backend"] != nil || p.defaults.flags["backend"] != nil
@@ -93,8 +88,10 @@ func (f *filter) refusesDefaults(p *plan, env []string) bool {
 
 func (p *plan) key() string { return p.flags.Last("key") }
 
+func (p *plan) isConverted() bool { return p.locked != nil && !p.byHand }
+
 // cronZone returns the zone of the job's times.
-func (p *plan) cronZone() string { return cmp.Or(p.vars["CRON_TZ"], p.Zone) }
+func (p *plan) cronZone() string { return cmp.Or(p.vars.get("CRON_TZ"), p.Zone) }
 
 // extras returns the options that a line gets unasked.
 func (p *plan) extras() (words []string) {
@@ -166,14 +163,14 @@ func (p *plan) waits() (words []string) {
 }
 
 func (p *plan) mailIsOff() bool {
-	to, set := p.vars["MAILTO"]
+	to, set := p.vars.lookup("MAILTO")
 	return set && to == "" && p.Host.Cron != Supercronic // which logs all output
 }
 
 // errorLog returns the job's own log if lockrun's errors would reach nobody otherwise, or "".
 func (p *plan) errorLog() string {
 	lost := p.mailIsOff() || p.Host.NoMailer && p.Host.Cron != Supercronic
-	if lost && slices.Contains(shells, path.Base(cmp.Or(p.vars["SHELL"], "sh"))) {
+	if lost && slices.Contains(shells, path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))) {
 		return p.script.log
 	}
 	return ""

@@ -155,12 +155,13 @@ func TestAbout(t *testing.T) {
 		"echo hunter | login":                                   "echo, login",
 		"manage.py changepassword hunter":                       "manage.py changepassword",
 		"manage.py $WORD":                                       "manage.py",
+		"manage.py secrets":                                     "manage.py",
 		"php -r hunter":                                         "",
 		"curl https://me:hunter@shop.example/cron.php?k=hunter": "curl shop.example/cron.php",
 		"curl https://hunter:hun/ter@shop.example/":             "curl",
 		"wget -qO- https://ping.example/hunter":                 "wget ping.example",
 	} {
-		vars := map[string]string{"WORD": "hunter"}
+		vars := assignmentsIn([]string{"WORD=hunter", "API_TOKEN=ecre"}).last()
 		if got := about(readScript(command, vars), vars); got != want {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}

@@ -10,31 +10,116 @@ import (
 
 // During a rollout, some hosts have the old crontab and some the new. The checks here find jobs that would then run twice.
 
+// rollout pairs the entries of the installed crontab with those of the next.
+type rollout struct {
+	filter
+	replaced, successor map[*entry]*entry // by the new entry, and by the installed one
+	gone                []*entry          // installed, and replaced by none
+
+	// The installed entries with a key that are open to doubt: all whose command does not stay, and those that are gone.
+	byCommand                           map[string][]*entry
+	goneByKey, goneByTimes, goneByAbout map[string][]*entry
+
+	losesSkip bool // a job that is marked skip is gone
+}
+
+func newRollout(before, after []*entry, o Options) *rollout {
+	r := &rollout{filter: filter{Options: o}, replaced: map[*entry]*entry{}, successor: map[*entry]*entry{}}
+	r.pairUp(before, after)
+	r.gone = slices.DeleteFunc(slices.Clone(before), func(was *entry) bool { return r.successor[was] != nil })
+
+	keepsCommand := func(was *entry) bool { return r.successor[was] != nil && r.successor[was].command == was.command }
+	r.byCommand = keyedBy(slices.DeleteFunc(slices.Clone(before), keepsCommand), func(was *entry) string { return was.command })
+	r.goneByKey = keyedBy(r.gone, func(was *entry) string { return was.key })
+	r.goneByTimes = keyedBy(r.gone, func(was *entry) string { return was.times })
+	r.goneByAbout = keyedBy(r.gone, func(was *entry) string { return was.about })
+	r.losesSkip = slices.ContainsFunc(r.gone, (*entry).isSkipped)
+
+	return r
+}
+
+// keyedBy groups the entries that have a key, the first few of each name.
+func keyedBy(entries []*entry, name func(*entry) string) map[string][]*entry {
+	groups := map[string][]*entry{}
+	for _, e := range entries {
+		if e.key != "" && len(groups[name(e)]) < few {
+			groups[name(e)] = append(groups[name(e)], e)
+		}
+	}
+	return groups
+}
+
+// pairUp finds for each entry of after the one of before that it replaces. The surest likeness comes first.
+func (r *rollout) pairUp(before, after []*entry) {
+	for _, likeness := range []struct {
+		of        func(*entry) string
+		onlyPlain bool // a job with a key is known by nothing else
+	}{
+		{of: func(e *entry) string { return e.text }},
+		{of: func(e *entry) string { return e.key }},
+		{of: func(e *entry) string { return e.times + "\n" + e.command }, onlyPlain: true},
+		{of: func(e *entry) string { return e.command }, onlyPlain: true},
+	} {
+		single := map[string][]*entry{}
+		for _, was := range before {
+			if name := likeness.of(was); name != "" && r.successor[was] == nil && (was.key == "" || !likeness.onlyPlain) {
+				single[name] = append(single[name], was)
+			}
+		}
+
+		for _, e := range after {
+			if name := likeness.of(e); r.replaced[e] == nil && len(single[name]) > 0 {
+				was := single[name][0]
+				r.replaced[e], r.successor[was], single[name] = was, e, single[name][1:]
+			}
+		}
+	}
+}
+
+func (e *entry) isSkipped() bool { return e.key == "" && e.plan != nil && e.plan.mark.skip }
+
+func (r *rollout) check(e *entry) {
+	switch {
+	case e.isSkipped():
+		r.checkLock(e)
+	case e.key != "":
+		r.checkKey(e)
+		r.checkStore(r.replaced[e], e)
+	}
+}
+
+// checkLock finds an installed job that loses its lock, because it has got the "skip" of a job that was deleted.
+func (r *rollout) checkLock(e *entry) {
+	mark := e.plan.mark
+	if r.replaced[e] != nil || !(mark.skipsAndLocks() || r.losesSkip) {
+		return
+	}
+
+	if was := slices.Concat(r.goneByKey[e.plan.prefix+mark.flags.Last("key")], r.byCommand[e.command]); len(was) > 0 {
+		r.risk(e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left from a job that is gone`, was[0].key)
+	}
+}
+
 // checkKey finds a job that seems to be an installed one with another key.
-func (f *filter) checkKey(e *entry, before []*entry, pairs map[*entry]*entry, gone []*entry) {
-	own := pairs[e]
-	if e.key == "" || (own != nil && own.command == e.command) {
+func (r *rollout) checkKey(e *entry) {
+	own := r.replaced[e]
+	if own != nil && own.command == e.command {
 		return
 	}
 
 	// The key of a command may have stayed, and passed to another. That happens if a job is put below the wrong mark.
-	keepsCommand := func(was *entry) bool {
-		for now, paired := range pairs {
-			if paired == was {
-				return now.command == was.command
-			}
-		}
-		return false
+	alike := r.byCommand[e.command]
+	if alike == nil && own == nil {
+		alike = slices.Concat(r.goneByAbout[e.about], r.goneByTimes[e.times])
+		alike = slices.DeleteFunc(alike, func(was *entry) bool { return !seemsEdited(was, e) })
+	}
+	if len(alike) == 0 {
+		return
 	}
 
-	i := slices.IndexFunc(before, func(was *entry) bool { return was.command == e.command && was.key != "" && !keepsCommand(was) })
-	if i < 0 && own == nil {
-		i = slices.IndexFunc(before, func(was *entry) bool { return was.key != "" && slices.Contains(gone, was) && seemsEdited(was, e) })
-	}
-
-	if i >= 0 && before[i].key != e.key {
-		f.fail(e.line, "this seems to be the job %q with the new key %q, so hosts would run it twice during the rollout; %s",
-			before[i].key, e.key, howToKeep(before[i].key, e.plan))
+	if was := slices.MinFunc(alike, func(a, b *entry) int { return a.line - b.line }); was.key != e.key {
+		r.risk(e.line, "this seems to be the job %q with the new key %q, so hosts would run it twice during the rollout; %s",
+			was.key, e.key, howToKeep(was.key, e.plan))
 	}
 }
 
@@ -43,7 +128,7 @@ func seemsEdited(was, e *entry) bool {
 	sameTimes, sameAbout := was.times == e.times, was.about == e.about && e.about != ""
 
 	switch {
-	case was.command == e.command, sameTimes && sameAbout:
+	case sameTimes && sameAbout:
 		return true
 	case e.plan.named(): // whoever names a job means another one
 		return false
@@ -71,14 +156,14 @@ func howToKeep(key string, p *plan) string {
 }
 
 // checkStore finds a job that leaves all its stores at once.
-func (f *filter) checkStore(was, e *entry) {
+func (r *rollout) checkStore(was, e *entry) {
 	if was == nil || was.key == "" || was.plan.settings == nil || e.plan.settings == nil {
 		return
 	}
 
 	stays := func(st config.Store) bool { return slices.ContainsFunc(e.plan.settings.Backends, st.Same) }
 	if !slices.ContainsFunc(was.plan.settings.Backends, stays) {
-		f.noteOnce(e.line, "the job moves to another store, so hosts would run it twice during the rollout; "+
+		r.doubtOnce(e.line, "the job moves to another store, so hosts would run it twice during the rollout; "+
 			"first give all hosts both stores, like -b OLD -b NEW")
 	}
 }

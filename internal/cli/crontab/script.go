@@ -85,7 +85,7 @@ type scriptReader struct {
 	pipefail   bool
 }
 
-func readScript(line string, vars map[string]string) script {
+func readScript(line string, vars *variables) script {
 	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
 	if err != nil {
 		return script{unreadable: true}
@@ -196,7 +196,7 @@ func (r *scriptReader) findHostName(in syntax.Node) {
 	syntax.Walk(in, func(node syntax.Node) bool {
 		switch n := node.(type) {
 		case *syntax.ParamExp:
-			r.namesHost = r.namesHost || n.Param != nil && n.Param.Value == "HOSTNAME" && r.shell.vars["HOSTNAME"] == ""
+			r.namesHost = r.namesHost || n.Param != nil && n.Param.Value == "HOSTNAME" && r.shell.vars.get("HOSTNAME") == ""
 		case *syntax.CallExpr:
 			r.namesHost = r.namesHost || len(n.Args) > 0 && path.Base(n.Args[0].Lit()) == "hostname"
 		}

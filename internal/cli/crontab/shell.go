@@ -46,12 +46,12 @@ const maxValues = 4 << 10
 type shellReader struct {
 	shellLine
 	verbs   config.Verbs
-	vars    map[string]string
+	vars    *variables
 	spent   int    // of maxValues
 	lockrun string // its path, which may end in another name
 }
 
-func readShell(line string, vars map[string]string, lockrun string, verbs config.Verbs) shellLine {
+func readShell(line string, vars *variables, lockrun string, verbs config.Verbs) shellLine {
 	r := &shellReader{vars: vars, lockrun: lockrun, verbs: verbs}
 	r.read(line)
 	return r.shellLine
@@ -155,7 +155,7 @@ func programIn(words []string) int {
 	return launcher
 }
 
-func wordsOf(args []*syntax.Word, vars map[string]string) []string {
+func wordsOf(args []*syntax.Word, vars *variables) []string {
 	return (&shellReader{vars: vars}).words(args)
 }
 
@@ -193,7 +193,7 @@ func (r *shellReader) text(parts []syntax.WordPart) (text string) {
 
 // value returns a variable's value, as far as it is known and fits into maxValues.
 func (r *shellReader) value(name string) string {
-	value := r.vars[name]
+	value := r.vars.get(name)
 	if left := maxValues - r.spent; len(value) > left {
 		r.spent = maxValues
 		return value[:left] + unknown

@@ -231,17 +231,3 @@ func TestAJobThatWouldRunTwiceDuringTheRollout(t *testing.T) {
 		}
 	}
 }
-
-func TestLikeness(t *testing.T) {
-	system := options
-	system.System = true
-	next := mustWrap(t, "@daily shop a 1 # lockrun: -k a\n@daily shop b 2", system)
-
-	var got []int
-	for _, old := range []string{"@daily crm b 2\n@daily shop c # lockrun: skip", "@daily shop b 1", "@daily shop z # lockrun: -k a"} {
-		got = append(got, Likeness(mustWrap(t, old, system), next, system))
-	}
-	if got[0] != 0 || got[1] <= 0 || got[2] <= got[1] {
-		t.Errorf("got %v", got)
-	}
-}

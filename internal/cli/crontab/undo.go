@@ -96,7 +96,7 @@ func (f *filter) cutCalls(j *job) string {
 }
 
 // cutCall removes the first call of lockrun that runs a command. A shell takes the place of one with -c.
-func (f *filter) cutCall(command string, vars map[string]string) string {
+func (f *filter) cutCall(command string, vars *variables) string {
 	file := parseInPlace(command)
 	if file == nil {
 		return command
@@ -113,7 +113,7 @@ func (f *filter) cutCall(command string, vars map[string]string) string {
 }
 
 // callOfLockrun returns the words of a simple command from lockrun on, if that runs a job. Otherwise it returns nil.
-func (f *filter) callOfLockrun(args []*syntax.Word, vars map[string]string) ([]*syntax.Word, config.Call) {
+func (f *filter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.Word, config.Call) {
 	start := slices.IndexFunc(args, func(arg *syntax.Word) bool {
 		words := wordsOf([]*syntax.Word{arg}, vars)
 		return len(words) > 0 && f.isLockrun(words[0])
@@ -129,7 +129,7 @@ func (f *filter) callOfLockrun(args []*syntax.Word, vars map[string]string) ([]*
 	return args[start:], call
 }
 
-func (f *filter) withoutLockrun(command string, args []*syntax.Word, vars map[string]string) string {
+func (f *filter) withoutLockrun(command string, args []*syntax.Word, vars *variables) string {
 	args, call := f.callOfLockrun(args, vars)
 	if args == nil {
 		return command
@@ -144,7 +144,7 @@ func (f *filter) withoutLockrun(command string, args []*syntax.Word, vars map[st
 		case len(call.Command) > 0 && slices.Equal(wordsOf(args[i:], vars), call.Command):
 			return before + source(args[i], args[len(args)-1]) + after
 		case len(call.Command) == 0 && among("-c --command", args[i-1].Lit()):
-			return before + escape(cmp.Or(vars["SHELL"], "/bin/sh")) + " -c " + source(args[i], args[i]) + after
+			return before + escape(cmp.Or(vars.get("SHELL"), "/bin/sh")) + " -c " + source(args[i], args[i]) + after
 		}
 	}
 	return command

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -27,6 +29,7 @@ var crontabRow = &config.Verb{
 		"    lockrun crontab --apply jobs.cron\n" +
 		"Give each application its own --prefix, and choose a --timeout above your longest job. Unless you give them, " +
 		"--adopt adds --ttl 10m and a --standby that outlasts both.\n" +
+		"For a file in /etc/cron.d, add --system to both, and --to /etc/cron.d/NAME to the second.\n" +
 		"Without --apply it reads FILE or stdin, prints the result, and changes nothing. Each job gets a key, its schedule, and the " +
 		"options that you give. @reboot and lines that have a lock stay as they are. It warns of each job whose meaning the lock may change.\n" +
 		"In the file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. Above a job or at its end, " +
@@ -34,11 +37,11 @@ var crontabRow = &config.Verb{
 		"and \"# lockrun: ok\" silences its warnings.",
 
 	Access: config.Reads, RunOptions: config.WrapsRuns,
-	Options: "adopt apply print force prefix system check undo", FlagsOnly: "prefix",
+	Options: "adopt apply to print force prefix system check undo", FlagsOnly: "prefix",
 	Variants: map[string]config.Variant{
 		"prefix": {Help: "start each key with P"},
 		"print":  {Help: "with --apply, only list the changes"},
-		"force":  {Help: "with --apply, go on although a job seems to change its key, or the file is empty"},
+		"force":  {Help: "with --apply, install the file although lockrun suspects a mistake"},
 	},
 	Check: checkCrontabMode,
 }
@@ -63,6 +66,8 @@ func checkCrontabMode(in *config.Input) {
 		in.Reject("%s and %s cannot be combined; leave one of them out", modes[0], modes[1])
 	case in.Apply && len(in.Keys) == 0:
 		in.Reject("--apply needs a file; write lockrun crontab --apply FILE, or - for stdin")
+	case in.To != "" && (!in.Apply || !in.System):
+		in.Reject("--to needs --apply and --system")
 	case in.Print && !in.Apply:
 		in.Reject("--print needs --apply")
 	case in.Force && !in.Apply:
@@ -82,6 +87,15 @@ func doCrontab(c *Call) error {
 	if err != nil {
 		c.UI.Err("%v", err)
 		return Misused
+	}
+
+	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
+		const danger = "each line would call %s, which Go removes again; install lockrun, and run that"
+		if c.Cfg.Apply {
+			c.UI.Err("nothing was changed: "+danger, o.Program)
+			return No
+		}
+		c.UI.Warn(danger, o.Program)
 	}
 
 	switch {
@@ -129,8 +143,15 @@ func sayFinding(c *Call, f crontab.Finding) {
 }
 
 func checkCrontab(c *Call, text string, o crontab.Options) error {
+	var findings []crontab.Finding
+	if crontab.IsSource(text, o) && !isInstalled(c, text) {
+		_, findings = crontab.Wrap(text, o)
+	} else {
+		findings = crontab.Check(text, o)
+	}
+
 	var report strings.Builder
-	for _, f := range crontab.Check(text, o) {
+	for _, f := range findings {
 		if f.Doubt {
 			sayFinding(c, f)
 		} else {
@@ -144,10 +165,25 @@ func checkCrontab(c *Call, text string, o crontab.Options) error {
 	return cmp.Or(c.print(report.String()), error(No))
 }
 
+// isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
+func isInstalled(c *Call, text string) bool {
+	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
+		path, _ := filepath.Abs(c.Cfg.Keys[0])
+		return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
+			return strings.HasPrefix(path, start)
+		})
+	}
+
+	program, err := installed.FindProgram(c.Env)
+	if err != nil {
+		return false
+	}
+	own, _ := program.Read() // without the right to read it, this user has none
+	return own.Text == text
+}
+
 // readCrontab reads the file that is named, or stdin.
 func readCrontab(c *Call) (string, error) {
-	const limit = 16 << 20 // more than cron takes
-
 	in := c.In
 	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
 		file, err := os.Open(c.Cfg.Keys[0])
@@ -162,9 +198,9 @@ func readCrontab(c *Call) (string, error) {
 		return "", errors.New("no crontab given; name a file, or write crontab -l | lockrun crontab")
 	}
 
-	data, err := io.ReadAll(io.LimitReader(in, limit+1))
-	if len(data) > limit {
-		err = errors.New("it is larger than 16 MiB")
+	data, err := io.ReadAll(io.LimitReader(in, crontab.MaxBytes+1))
+	if len(data) > crontab.MaxBytes {
+		return "", fmt.Errorf("the crontab is larger than %d MiB; check the path, or split it into several files", crontab.MaxBytes>>20)
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot read the crontab: %w; check the path", err)
@@ -225,6 +261,11 @@ func checkURLs(c *Call, stores []config.Store) error {
 		}
 	}
 	return nil
+}
+
+// isTemporaryBuild reports whether a program lies where go run puts it: in a temporary folder, or in Go's cache.
+func isTemporaryBuild(path string) bool {
+	return regexp.MustCompile(`/go-build\d*/|/[0-9a-f]{64}-d/`).MatchString(path)
 }
 
 // installedPath returns the full path by which lockrun was started, because cron's PATH lacks /usr/local/bin. It keeps

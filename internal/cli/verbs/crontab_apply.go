@@ -1,55 +1,78 @@
 package verbs
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
-	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
-	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// applyCrontab converts a source file, says what changes, and installs the result. With --system it prints that instead.
+// applyCrontab converts a source file, says what changes, and installs the result. With --system alone it prints that instead.
 func applyCrontab(c *Call, source string, o crontab.Options) error {
-	o.ForThisHost = true
+	o.ForThisHost, o.NeedsUsers = true, c.Cfg.To != ""
+
 	next, findings := crontab.Wrap(source, o)
-	if sayFindings(c, findings) {
+	if next == "" && sayFindings(c, findings) {
 		return Misused
 	}
-
-	if c.Cfg.System {
-		return applySystemCrontab(c, next, o)
+	if err := sayRisks(c, findings, "if cron takes it all the same"); err != nil {
+		return err
 	}
 
-	program, err := installed.FindProgram(c.Env)
+	if c.Cfg.System && c.Cfg.To == "" {
+		return printSystemCrontab(c, next, o)
+	}
+
+	place, err := placeOfCrontab(c, o)
 	if err != nil {
 		c.UI.Err("%v; leave out --apply, and give the output to your cron", err)
 		return No
 	}
-	old, err := program.Read()
-	if err != nil {
+	return installCrontab(c, place, next, o)
+}
+
+func placeOfCrontab(c *Call, o crontab.Options) (installed.Place, error) {
+	if c.Cfg.To == "" {
+		return installed.FindProgram(c.Env)
+	}
+
+	path, err := filepath.Abs(c.Cfg.To)
+	return installed.CronOf(o.Host).File(path, c.Env), err
+}
+
+func installCrontab(c *Call, place installed.Place, next string, o crontab.Options) error {
+	old, err := place.Read()
+	switch {
+	case errors.Is(err, installed.ErrIgnored):
+		c.UI.Err("nothing was changed: %v; choose another place", err)
+		return No
+	case err != nil:
 		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
 		return No
 	}
 
-	list, err := review(c, old.Text, next, o)
+	changes, err := review(c, old.Text, next, o)
 	if err != nil {
 		return err
 	}
-	if err := c.print(list); err != nil || c.Cfg.Print || old.Text == next {
+	if err := checkNewKeys(c, changes); err != nil {
 		return err
 	}
 
-	copied, err := program.Replace(old, next)
+	same := old.Text == next && !old.Ignored
+	if err := c.print(listOf(changes, same)); err != nil || c.Cfg.Print || same {
+		return err
+	}
+
+	copied, err := place.Replace(old, next)
 	switch {
 	case err != nil:
 		c.UI.Err("%v", err)
@@ -62,32 +85,34 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 	return nil
 }
 
-// applySystemCrontab does not know where its output will go. It compares it with the file that has most of its jobs.
-func applySystemCrontab(c *Call, next string, o crontab.Options) error {
-	crontabs, leftOut := installed.System(etc)
-	for _, err := range leftOut {
-		c.UI.Info("left out %v", err)
+// printSystemCrontab does not know where its output will go. It compares it with each file that has one of its keys.
+func printSystemCrontab(c *Call, next string, o crontab.Options) error {
+	olds := crontabsSharingAKey(c, next, o)
+	if olds == nil {
+		c.UI.Announce("compared with nothing, since no system crontab has one of these keys; name the file with --to")
+		olds = []installed.Crontab{{}}
 	}
 
-	old, most := installed.Crontab{}, 0
-	for _, candidate := range crontabs {
-		if n := crontab.Likeness(candidate.Text, next, o); n > most {
-			old, most = candidate, n
+	var list string
+	for _, old := range olds {
+		if old.Path != "" {
+			c.UI.Announce("compared with %s", old.Path)
 		}
-	}
-	if most > 0 {
-		c.UI.Announce("compared with %s", old.Path)
-		c.UI.Flush()
+
+		changes, err := review(c, old.Text, next, o)
+		if err != nil {
+			return err
+		}
+		for _, taken := range takenKeys(c, changes) { // they may be those of a file that was not compared
+			c.UI.Warn("%s", taken)
+			c.UI.Flush()
+		}
+		list += listOf(changes, old.Text == next)
 	}
 
-	list, err := review(c, old.Text, next, o)
-	switch {
-	case err != nil:
-		return err
-	case c.Cfg.Print:
+	if c.Cfg.Print {
 		return c.print(list)
 	}
-
 	for line := range strings.Lines(list) {
 		c.UI.Announce("%s", strings.TrimSuffix(line, "\n"))
 		c.UI.Flush()
@@ -95,33 +120,66 @@ func applySystemCrontab(c *Call, next string, o crontab.Options) error {
 	return c.print(next)
 }
 
-// review returns the list of changes. It refuses those that are probably mistakes, unless they are forced.
-func review(c *Call, old, next string, o crontab.Options) (list string, _ error) {
-	if strings.TrimSpace(next) == "" && !c.Cfg.Force {
-		c.UI.Err("the file is empty, so nothing was changed; to remove all jobs, add --force")
-		return "", No
+func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Crontab {
+	crontabs, leftOut := installed.CronOf(o.Host).System()
+	for _, err := range leftOut {
+		switch {
+		case errors.Is(err, installed.ErrIgnored):
+			c.UI.Info("left out %v", err)
+		case errors.Is(err, os.ErrPermission):
+			c.UI.Warn("cannot compare with %v; run this as root", err)
+		default:
+			c.UI.Warn("cannot compare with %v", err)
+		}
+	}
+
+	keys := map[string]bool{}
+	for _, line := range crontab.Lines(next, o) {
+		keys[line.Key] = true
+	}
+
+	var sharing []installed.Crontab
+	for _, old := range crontabs {
+		if slices.ContainsFunc(crontab.Lines(old.Text, o), func(l crontab.Line) bool { return keys[l.Key] }) {
+			sharing = append(sharing, old)
+		}
+	}
+	return sharing
+}
+
+// review returns the changes. It refuses those that are probably mistakes, unless they are forced.
+func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, error) {
+	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
+	if removesAll && !c.Cfg.Force {
+		c.UI.Err("the file has no job, so nothing was changed; to remove all jobs, add --force")
+		return nil, No
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
-	for i := range findings {
-		findings[i].Fatal = findings[i].Fatal && !c.Cfg.Force
-	}
-	if sayFindings(c, findings) {
-		c.UI.Err("nothing was changed; if that is another job, add --force")
-		return "", No
-	}
-	warnOfTakenKeys(c, changes)
-
-	switch {
-	case old == next:
-		return "nothing changes\n", nil
-	case len(changes) == 0:
-		return "no job changes\n", nil
-	}
-	return listOf(changes), nil
+	return changes, sayRisks(c, findings, "if that is what you mean")
 }
 
-func listOf(changes []crontab.Change) string {
+// sayRisks prints findings. It returns No if one is risky, and names the case in which --force is right.
+func sayRisks(c *Call, findings []crontab.Finding, forceIf string) error {
+	for i := range findings {
+		findings[i].Fatal = findings[i].Risky && !c.Cfg.Force
+	}
+
+	if sayFindings(c, findings) {
+		c.UI.Err("nothing was changed; %s, add --force", forceIf)
+		return No
+	}
+	return nil
+}
+
+func listOf(changes []crontab.Change, sameText bool) string {
+	switch {
+	case sameText:
+		return "nothing changes\n"
+	case len(changes) == 0:
+		return "no job changes\n"
+	}
+
 	var list strings.Builder
 
 	table := tabwriter.NewWriter(&list, 0, 0, 2, ' ', 0)
@@ -132,52 +190,10 @@ func listOf(changes []crontab.Change) string {
 
 	intro := "\nOnce no host has them, remove the jobs that are gone from the store, or check will call them late:\n"
 	for _, change := range changes {
-		if change.Verb == crontab.Goes && change.Key != "" {
+		if change.Retired {
 			list.WriteString(intro + "    " + ui.OneLine(show.AdviserOf(change.Backends).Forget(change.Key)) + "\n")
 			intro = ""
 		}
 	}
 	return list.String()
-}
-
-// warnOfTakenKeys finds a new job whose key another crontab already uses for something else. Short keys make that likely,
-// and each tick would then run only one of the two. It is a courtesy, so a store that does not answer stops nothing.
-func warnOfTakenKeys(c *Call, changes []crontab.Change) {
-	abouts := map[config.Store]map[string]string{} // by store and key
-	for _, change := range changes {
-		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
-			continue
-		}
-		if abouts[*change.Store] == nil {
-			abouts[*change.Store] = map[string]string{}
-		}
-		abouts[*change.Store][change.Key] = change.About
-	}
-
-	for st, wanted := range abouts {
-		for _, taken := range within(hintTime, func(ctx context.Context) []string { return takenKeys(ctx, c, st, wanted) }) {
-			c.UI.Warn("%s; if that is another job, only one of the two would run, so add --prefix NAME/ to the defaults", taken)
-			c.UI.Flush()
-		}
-	}
-}
-
-func takenKeys(ctx context.Context, c *Call, st config.Store, abouts map[string]string) (taken []string) {
-	store, err := c.Open(st)
-	if err != nil {
-		return nil
-	}
-
-	set := storeset.New(storeset.Opened(storeset.Backend, store))
-	defer set.Close()
-
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: slices.Sorted(maps.Keys(abouts))}) {
-		if err != nil {
-			break
-		}
-		if other := health.Judge(e).About; other != "" && other != abouts[e.Key] {
-			taken = append(taken, fmt.Sprintf("the store already knows the key %q as %q", e.Key, other))
-		}
-	}
-	return taken
 }

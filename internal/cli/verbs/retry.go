@@ -26,15 +26,12 @@ var retryRow = &config.Verb{
 
 	Options: "backend run-id attempts rerun", FlagsOnly: "backend run-id attempts rerun",
 	Variants: map[string]config.Variant{
-		"backend":  {Help: "take only a line that uses this store", Default: "any"},
+		"backend":  {Help: "run the line only if it uses this store", Default: "the line's"},
 		"run-id":   {Help: "the time of the tick to run", Default: "the latest tick"},
 		"attempts": {Help: "allow the tick N starts in all", Default: "as the line says"},
 	},
 	Check: checkRetry,
 }
-
-// etc has the system's crontabs.
-const etc = "/etc"
 
 func checkRetry(in *config.Input) {
 	in.Jobs = in.ForJobs()
@@ -50,25 +47,30 @@ func checkRetry(in *config.Input) {
 // cronLine is a line together with the crontab that has it.
 type cronLine struct {
 	crontab.Line
-	in installed.Crontab
+	in   installed.Crontab
+	cron installed.Cron
 }
 
 func (l cronLine) String() string { return fmt.Sprintf("line %d of %s", l.Number, l.in.Name()) }
 
 // doRetry runs a job's line. It asks no store: all that it runs is in a crontab of this host.
 func doRetry(c *Call) error {
-	line, err := findLine(c, c.Cfg.Keys[0])
+	line, job, err := findLine(c, c.Cfg.Keys[0])
 	if err != nil {
 		c.UI.Err("nothing ran: %v", err)
 		return No
 	}
 
-	job, tick, err := jobOf(c, line)
+	tick := cmp.Or(c.Cfg.RunID, latestTick(line, job.Variables.Values["TZ"]))
+	job.Command, job.Input, err = line.With(retryOptions(c, tick))
 	if err != nil {
-		c.UI.Err("nothing ran: %v", err)
+		c.UI.Err("nothing ran: cannot run %s: %v; run the job by hand, with --standby 0%s", line, err, runIDOption(tick))
 		return No
 	}
 
+	if job.Variables.Doubt != "" {
+		c.UI.Warn("%s", job.Variables.Doubt)
+	}
 	if tick == "" {
 		c.UI.Announce("running %s", line)
 	} else {
@@ -84,39 +86,60 @@ func doRetry(c *Call) error {
 	return Exited(code)
 }
 
-// findLine returns the only line that has the key.
-func findLine(c *Call, key string) (cronLine, error) {
+// findLine returns the only line that has the key, unless that uses another store, and its job without the command.
+func findLine(c *Call, key string) (cronLine, installed.Job, error) {
 	all, leftOut := installedLines(c)
 
-	var keys, places []string
-	var found []cronLine
+	var found cronLine
+	var job installed.Job
+	var places []string
+	var obstacle, elsewhere error
+
 	for _, l := range all {
-		keys = append(keys, l.Key)
-		if l.Key == key && usesStore(c, l) {
-			found, places = append(found, l), append(places, l.String())
+		if l.Key != key {
+			continue
+		}
+
+		candidate, err := jobOf(c, l)
+		if errors.Is(err, errOtherStore) {
+			elsewhere = err
+		} else {
+			found, job, obstacle, places = l, candidate, err, append(places, l.String())
 		}
 	}
 
 	switch places = slices.Compact(places); {
 	case len(places) == 1:
-		return found[0], nil
+		return found, job, obstacle
 	case len(places) > 1:
-		return cronLine{}, fmt.Errorf("%s have the key %q; give each job a key of its own, or run one of the lines by hand",
+		return found, job, fmt.Errorf("%s have the key %q; give each job a key of its own, or run one of the lines by hand",
 			strings.Join(places, " and "), key)
-	case slices.Contains(keys, key):
-		return cronLine{}, fmt.Errorf("the line with the key %q uses another store than %s; leave out --backend to run it there",
-			key, c.Cfg.Backends[0].Shown())
+	case elsewhere != nil:
+		return found, job, elsewhere
 	}
+	return found, job, missingLine(c, key, all, leftOut)
+}
 
+// missingLine says that no line has the key, and where one may have been overlooked.
+func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
 	for _, err := range leftOut {
 		c.UI.Warn("left out %v", err)
 	}
 
-	missing := fmt.Sprintf("no line of your crontab, /etc/crontab or /etc/cron.d has the key %q", key)
-	if near := ui.Nearest(key, keys); near != "" {
-		return cronLine{}, fmt.Errorf("%s; did you mean %q?", missing, near)
+	var keys []string
+	for _, l := range all {
+		keys = append(keys, l.Key)
 	}
-	return cronLine{}, fmt.Errorf("%s; try it as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
+
+	missing := fmt.Sprintf("no line of your crontab, /etc/crontab or /etc/cron.d has the key %q", key)
+	withPrefix := slices.IndexFunc(keys, func(other string) bool { return strings.HasSuffix(other, "/"+key) })
+	switch near := ui.Nearest(key, keys); {
+	case withPrefix >= 0:
+		return fmt.Errorf("%s; did you mean %q?", missing, keys[withPrefix])
+	case near != "":
+		return fmt.Errorf("%s; did you mean %q?", missing, near)
+	}
+	return fmt.Errorf("%s; try it as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
 		missing, runIDOption(c.Cfg.RunID))
 }
 
@@ -129,7 +152,9 @@ func runIDOption(id string) string {
 
 // installedLines returns the lines with a key in all crontabs that this user can read.
 func installedLines(c *Call) (all []cronLine, leftOut []error) {
-	crontabs, leftOut := installed.System(etc)
+	host := crontab.ThisHost(config.Variable(c.Env, "PATH"))
+	cron := installed.CronOf(host)
+	crontabs, leftOut := cron.System()
 
 	if program, err := installed.FindProgram(c.Env); err == nil {
 		own, err := program.Read()
@@ -139,49 +164,30 @@ func installedLines(c *Call) (all []cronLine, leftOut []error) {
 		}
 	}
 
-	o := crontab.Options{Host: crontab.ThisHost(config.Variable(c.Env, "PATH")), Program: installedPath(), Verbs: c.Manual.Verbs}
+	o := crontab.Options{Host: host, Program: installedPath(), Verbs: c.Manual.Verbs}
 	for _, in := range crontabs {
 		o.System = in.Path != ""
 		for _, line := range crontab.Lines(in.Text, o) {
-			all = append(all, cronLine{Line: line, in: in})
+			all = append(all, cronLine{Line: line, in: in, cron: cron})
 		}
 	}
 	return all, leftOut
 }
 
-// usesStore reports false if --backend names a store and the line names only others. So advice about staging does not run
-// the job of production. A line that names no store gets it from files that may be another user's.
-func usesStore(c *Call, l cronLine) bool {
-	asked, named := c.Cfg.Jobs.Flags["backend"], l.Flags["backend"]
-	if named == nil {
-		named = strings.Fields(l.Vars["LOCKRUN_BACKEND"])
-	}
-	if len(asked) == 0 || len(named) == 0 || slices.Contains(named, asked[0]) {
-		return true
-	}
-
-	line, _ := c.Cfg.Jobs.Resolve(config.Flags{"backend": named}, nil) // a store that cannot be resolved is another
-	return slices.ContainsFunc(line.Backends, c.Cfg.Backends[0].Same)
-}
-
-// jobOf returns how to run a line, and the tick that it is for, if that is known.
-func jobOf(c *Call, l cronLine) (_ installed.Job, tick string, _ error) {
+// jobOf returns as whom and with which variables a line runs, or why it must not run.
+func jobOf(c *Call, l cronLine) (installed.Job, error) {
 	account, err := installed.AccountOf(l.User, c.Env)
-	if errors.Is(err, installed.ErrOtherUser) {
-		return installed.Job{}, "", fmt.Errorf("%s runs as %s; try again as that user, or as root", l, l.User)
-	}
 	if err != nil {
-		return installed.Job{}, "", fmt.Errorf("cannot run %s: %w; run it by hand", l, err)
+		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run it by hand", l, err)
 	}
 
-	job := installed.Job{Account: account, Variables: account.Variables(etc, l.Vars)}
-	tick = cmp.Or(c.Cfg.RunID, latestTick(l, job.Variables["TZ"]))
+	job := installed.Job{Cron: l.cron, Account: account, Variables: l.cron.Variables(account, l.in, l.Variables(), c.Env)}
+	err = checkStoreOf(c, l, job.Variables)
 
-	job.Command, job.Input, err = l.With(retryOptions(c, tick))
-	if err != nil {
-		return job, "", fmt.Errorf("cannot run %s: %w; run the job by hand, with --standby 0%s", l, err, runIDOption(tick))
+	if !account.Usable() && !errors.Is(err, errOtherStore) {
+		return job, fmt.Errorf("%s runs as %s; try again as that user, or as root", l, l.User)
 	}
-	return job, tick, nil
+	return job, err
 }
 
 // latestTick returns the line's last tick that has come, or "". Left to itself, a run would take the next if that is near.

@@ -6,21 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Crontab is one that cron reads.
+// Crontab is an installed one.
 type Crontab struct {
 	Path string // "" for the user's own
 	Text string
+
+	Ignored bool // cron does not trust the file's owner or mode
 }
 
 // Name returns what to call it in a message.
@@ -29,6 +28,16 @@ func (c Crontab) Name() string {
 		return "your crontab"
 	}
 	return c.Path
+}
+
+// Place is where one crontab is installed.
+type Place interface {
+	// Read returns the crontab, which is empty if there is none.
+	Read() (Crontab, error)
+
+	// Replace installs text in place of old. It returns the path of a copy of old, or "" if that is empty.
+	// Its error says whether the old crontab is still installed.
+	Replace(old Crontab, text string) (copied string, _ error)
 }
 
 // ErrNoProgram says that this host has no crontab program.
@@ -51,7 +60,7 @@ func FindProgram(env []string) (Program, error) {
 	return Program{}, ErrNoProgram
 }
 
-// Read returns the user's crontab, which is empty if there is none. Only the program's words tell that from a refusal.
+// Read implements Place. Only the program's words tell a missing crontab from a refusal.
 func (p Program) Read() (Crontab, error) {
 	text, err := p.run(nil, "-l")
 	if err == nil {
@@ -82,69 +91,3 @@ func (p Program) run(input io.Reader, arg string) (string, error) {
 	}
 	return "", fmt.Errorf("cannot start %s", p.path)
 }
-
-// System returns the crontabs below the folder etc that have a user column, and why it left out others.
-//
-// Like cron, it takes only files that nobody but their owner can change, which has to be the owner of etc. Otherwise root
-// would run a line that somebody else has written.
-func System(etc string) (found []Crontab, leftOut []error) {
-	paths := []string{filepath.Join(etc, "crontab")}
-
-	entries, err := os.ReadDir(filepath.Join(etc, "cron.d"))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		leftOut = append(leftOut, fmt.Errorf("%s/cron.d: %w", etc, ui.Cause(err)))
-	}
-	for _, entry := range entries {
-		if isCrontabName(entry.Name()) {
-			paths = append(paths, filepath.Join(etc, "cron.d", entry.Name()))
-		}
-	}
-
-	for _, path := range paths {
-		text, err := readTrusted(path, etc)
-		switch {
-		case err == nil:
-			found = append(found, Crontab{Path: path, Text: text})
-		case !errors.Is(err, os.ErrNotExist):
-			leftOut = append(leftOut, fmt.Errorf("%s: %w", path, ui.Cause(err)))
-		}
-	}
-	return found, leftOut
-}
-
-// isCrontabName has the rule of Debian's cron, which keeps out the copies that editors and package managers leave.
-func isCrontabName(name string) bool {
-	return strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-") == ""
-}
-
-func readTrusted(path, etc string) (string, error) {
-	folder, err := os.Stat(etc)
-	if err != nil {
-		return "", err
-	}
-	link, err := os.Lstat(path)
-	if err != nil {
-		return "", err
-	}
-
-	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would block
-	if err != nil {
-		return "", err
-	}
-	defer file.Close()
-
-	info, err := file.Stat()
-	switch {
-	case err != nil:
-		return "", err
-	case !info.Mode().IsRegular():
-		return "", errors.New("it is not a file")
-	case ownerOf(info) != ownerOf(folder), ownerOf(link) != ownerOf(folder), info.Mode()&0o022 != 0:
-		return "", errors.New("others than root can change it, so cron ignores it")
-	}
-
-	text, err := io.ReadAll(file)
-	return string(text), err
-}
-
-func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }

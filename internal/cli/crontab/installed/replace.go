@@ -15,11 +15,10 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Replace installs text in place of the user's crontab old. It returns the path of a copy of old, or "" if that is empty.
-// Its error says whether the old crontab is still installed.
-func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
-	const untouched = "the installed crontab is as it was"
+const untouched = "the installed crontab is as it was"
 
+// Replace implements Place.
+func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 	folder, err := stateFolder(p.env)
 	if err != nil {
 		return "", fmt.Errorf("cannot keep a copy of the old crontab: %w; %s", err, untouched)
@@ -32,11 +31,9 @@ func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 	}
 	defer os.Remove(next)
 
-	if old.Text != "" {
-		copied, err = writeFile(folder, time.Now().UTC().Format("crontab-2006-01-02-150405-"), old.Text)
-	}
+	copied, err = keepCopy(old, p.env)
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a copy of the old crontab in %s: %w; %s", folder, ui.Cause(err), untouched)
+		return "", err
 	}
 
 	err = p.install(next, text)
@@ -89,6 +86,29 @@ func (p Program) has(text string) bool {
 
 	isMore := func(line string) bool { return line != "" && line[0] != '#' }
 	return err == nil && found && !slices.ContainsFunc(strings.Split(header, "\n"), isMore)
+}
+
+// keepCopy returns the path of a dated copy, or "" for an empty crontab.
+func keepCopy(old Crontab, env []string) (path string, _ error) {
+	if old.Text == "" {
+		return "", nil
+	}
+
+	folder, err := stateFolder(env)
+	if err != nil {
+		return "", fmt.Errorf("cannot keep a copy of the old crontab: %w; %s", err, untouched)
+	}
+
+	name := time.Now().UTC().Format("crontab-2006-01-02-150405-")
+	if old.Path != "" {
+		name = filepath.Base(old.Path) + "-" + name
+	}
+
+	path, err = writeFile(folder, name, old.Text)
+	if err != nil {
+		return "", fmt.Errorf("cannot keep a copy of the old crontab in %s: %w; %s", folder, ui.Cause(err), untouched)
+	}
+	return path, nil
 }
 
 // stateFolder makes the folder for the copies.

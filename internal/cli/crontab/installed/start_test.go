@@ -1,10 +1,15 @@
 package installed
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
+	"strconv"
+	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
 func check(t *testing.T, err error) {
@@ -21,52 +26,64 @@ func write(t *testing.T, path, text string, mode os.FileMode) {
 	check(t, os.Chmod(path, mode))
 }
 
-func TestOnlyFilesThatCronWouldRead(t *testing.T) {
-	etc := t.TempDir()
-	for name, mode := range map[string]os.FileMode{
-		"crontab": 0o644, "cron.d/shop": 0o644, "cron.d/shop.dpkg-old": 0o644, "cron.d/shop~": 0o644, "cron.d/shared": 0o664,
-	} {
-		write(t, filepath.Join(etc, name), name, mode)
+// hostWith returns a cron whose host has these files, as pairs of a name and a text.
+func hostWith(t *testing.T, kind crontab.Cron, system string, files ...string) Cron {
+	c := Cron{Kind: kind, OS: system, Root: t.TempDir()}
+	for i := 0; i < len(files); i += 2 {
+		write(t, c.path(files[i]), files[i+1], 0o644)
 	}
-	if os.Getuid() == 0 {
-		write(t, etc+"/cron.d/theirs", "theirs", 0o644)
-		check(t, os.Chown(etc+"/cron.d/theirs", 65534, 65534))
-	}
-
-	var texts []string
-	found, leftOut := System(etc)
-	for _, c := range found {
-		texts = append(texts, c.Text)
-	}
-	if !slices.Equal(texts, []string{"crontab", "cron.d/shop"}) || len(leftOut) == 0 {
-		t.Errorf("got %q, %v", texts, leftOut)
-	}
+	return c
 }
 
-// Root runs another user's line as that user. Anybody else is refused.
-func TestALineOfAnotherUser(t *testing.T) {
+// runAsDaemon returns what a job of that user has printed into a file.
+func runAsDaemon(t *testing.T, c Cron, command string) (said string, code int, _ error) {
 	account, err := AccountOf("daemon", nil)
-	if os.Getuid() != 0 {
-		if err != ErrOtherUser {
-			t.Errorf("got %v", err)
-		}
-		return
-	}
 	check(t, err)
+	if os.Getuid() != 0 {
+		if account.Usable() {
+			t.Error("only root can run another user's line")
+		}
+		t.Skip("it needs root")
+	}
 
-	etc := t.TempDir()
-	write(t, etc+"/environment", "# why\nexport STORE=\"prod\"\nBOTH=pam\n", 0o644)
-	out, err := os.Create(etc + "/out")
+	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	check(t, err)
 	defer out.Close()
 
-	job := Job{
-		Account: account, Variables: account.Variables(etc, map[string]string{"BOTH": "crontab", "HOME": "/nonexistent"}),
-		Command: `echo $(id -un) $(id -Gn) $LOGNAME $STORE $BOTH $PWD; exit 3`,
-	}
-	code, err := job.Run(out, out)
+	vars := c.Variables(account, Crontab{}, map[string]string{"HOME": "/nonexistent"}, nil)
+	code, err = Job{Cron: c, Account: account, Variables: vars, Command: command}.Run(out, out)
 
-	if said, _ := os.ReadFile(out.Name()); code != 3 || err != nil || string(said) != "daemon daemon daemon prod crontab /\n" {
+	text, _ := os.ReadFile(out.Name())
+	return string(text), code, err
+}
+
+func TestALineOfAnotherUser(t *testing.T) {
+	const command = `echo $(id -un) $(id -Gn) $LOGNAME $PWD; exit 3`
+
+	if said, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 3 || said != "daemon daemon daemon /\n" {
 		t.Errorf("got %d, %v, %q", code, err, said)
 	}
+	if said, _, err := runAsDaemon(t, hostWith(t, crontab.Cronie, "linux"), command); err == nil || said != "" {
+		t.Errorf("cronie runs no job without its home, but got %v, %q", err, said)
+	}
+}
+
+func TestAnotherUsersJobGetsOnlyPipes(t *testing.T) {
+	private, err := syscall.Open(os.Args[0], syscall.O_RDONLY, 0) // it stays open in a child, like a shell's 9<file
+	check(t, err)
+	defer syscall.Close(private)
+
+	command := fmt.Sprintf(`test -p /dev/fd/1 && test -p /dev/fd/2 && ! test -e /dev/fd/%d && seq 100000`, private)
+	if said, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 0 || strings.Count(said, "\n") != 100000 {
+		t.Errorf("got %d, %v, %d bytes", code, err, len(said))
+	}
+}
+
+func TestAProcessThatStaysDoesNotKeepTheCaller(t *testing.T) {
+	said, _, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), "sleep 3000 & echo $!")
+	check(t, err)
+
+	pid, err := strconv.Atoi(strings.TrimSpace(said))
+	check(t, err)
+	check(t, syscall.Kill(pid, syscall.SIGKILL))
 }

@@ -1,0 +1,88 @@
+package installed
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Account is the user as whom cron starts a line.
+type Account struct {
+	name, home string
+	uid, gid   string
+}
+
+// thisAccount returns this user's. env stands in for a missing entry in /etc/passwd.
+func thisAccount(env []string) Account {
+	uid := strconv.Itoa(os.Getuid())
+	if u, err := user.LookupId(uid); err == nil {
+		return Account{name: u.Username, home: u.HomeDir, uid: uid}
+	}
+	return Account{name: config.Variable(env, "USER"), home: config.Variable(env, "HOME"), uid: uid}
+}
+
+// AccountOf returns the account with this name, or for "" that of this user.
+func AccountOf(name string, env []string) (Account, error) {
+	if name == "" {
+		return thisAccount(env), nil
+	}
+
+	u, err := user.Lookup(name)
+	if err != nil {
+		return Account{}, fmt.Errorf("there is no user %s in /etc/passwd", ui.Quoted(name))
+	}
+	return Account{name: u.Username, home: u.HomeDir, uid: u.Uid, gid: u.Gid}, nil
+}
+
+func (a Account) isOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
+
+// Usable reports whether this user can start a process of the account.
+func (a Account) Usable() bool { return !a.isOther() || os.Getuid() == 0 }
+
+// credential returns the ids that cron gives to a process of the account, or nil if that is this user.
+func (a Account) credential() (*syscall.Credential, error) {
+	if !a.isOther() {
+		return nil, nil
+	}
+
+	groups, err := a.groups()
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the groups of %s: %w", a.name, err)
+	}
+
+	var ids []uint32
+	for _, text := range append([]string{a.uid, a.gid}, groups...) {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the ids of %s: %w", a.name, err)
+		}
+		ids = append(ids, uint32(id))
+	}
+	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
+}
+
+// groups asks the program id. Like cron it knows the groups of LDAP, while a static lockrun sees only /etc/group.
+func (a Account) groups() ([]string, error) {
+	const mostOnMacOS = 16 // setgroups refuses more
+
+	out, err := exec.Command(crontab.IDProgram, "-G", "--", a.name).Output()
+	groups := strings.Fields(string(out))
+	if errors.Is(err, os.ErrNotExist) {
+		groups, err = (&user.User{Username: a.name, Uid: a.uid, Gid: a.gid}).GroupIds()
+	}
+
+	if runtime.GOOS == "darwin" {
+		groups = groups[:min(len(groups), mostOnMacOS)]
+	}
+	return groups, err
+}

@@ -1,0 +1,206 @@
+package installed
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Cron is the daemon of a host. What it reads and what it gives to a job follows the source of each kind.
+type Cron struct {
+	Kind crontab.Cron
+	OS   string // as in runtime.GOOS
+	Root string // of the host's files
+}
+
+// CronOf returns the cron of this host.
+func CronOf(h crontab.Host) Cron { return Cron{Kind: h.Cron, OS: runtime.GOOS, Root: "/"} }
+
+func (c Cron) path(name string) string { return filepath.Join(c.Root, name) }
+
+// ErrIgnored says that cron does not read a file.
+var ErrIgnored = errors.New("cron ignores it")
+
+// System returns the crontabs that have a user column, and why it left out others.
+//
+// Like cron, it takes only files that nobody but root can change. Otherwise root would run a line that somebody else has written.
+func (c Cron) System() (found []Crontab, leftOut []error) {
+	var paths []string
+	if _, err := os.Lstat(c.path("etc/crontab")); err == nil {
+		paths = append(paths, c.path("etc/crontab"))
+	}
+
+	folders := []string{c.path("etc/cron.d")}
+	if c.OS == "freebsd" {
+		folders = append(folders, c.path("usr/local/etc/cron.d"))
+	}
+
+	for _, folder := range folders {
+		entries, err := os.ReadDir(folder)
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			leftOut = append(leftOut, fmt.Errorf("%s: %w", folder, ui.Cause(err)))
+		}
+		for _, entry := range entries {
+			if entry.Name()[0] != '.' { // nobody means such a file for cron
+				paths = append(paths, filepath.Join(folder, entry.Name()))
+			}
+		}
+	}
+
+	for _, path := range paths {
+		in, err := c.File(path, nil).Read()
+		switch {
+		case err != nil:
+			leftOut = append(leftOut, err)
+		case in.Ignored:
+			leftOut = append(leftOut, fmt.Errorf("%s: %w, because of its owner or its mode", path, ErrIgnored))
+		case in.Text != "":
+			found = append(found, in)
+		}
+	}
+	return found, leftOut
+}
+
+// whyIgnored says what keeps cron from reading a file of this name, or returns "". Each kind has its own rule against the
+// copies that editors and package managers leave.
+func (c Cron) whyIgnored(path string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+
+	name := filepath.Base(path)
+	inFolder := filepath.Base(filepath.Dir(path)) == "cron.d"
+	isCopy := slices.ContainsFunc([]string{"~", ".rpmsave", ".rpmorig", ".rpmnew"}, func(end string) bool { return strings.HasSuffix(name, end) })
+
+	switch {
+	case c.Kind == crontab.BusyBox && (inFolder || path == c.path("etc/crontab")):
+		return "BusyBox reads only the crontabs of users"
+	case !inFolder:
+	case name[0] == '.':
+		return "its name starts with a dot"
+	case c.OS == "freebsd":
+	case c.Kind == crontab.Cronie && (name[0] == '#' || isCopy):
+		return "its name is that of a backup"
+	case c.Kind != crontab.Cronie && strings.Trim(name, plain) != "":
+		return "its name has other characters than letters, digits, _ and -"
+	}
+	return ""
+}
+
+// File is the place of a crontab with a user column.
+type File struct {
+	cron Cron
+	path string
+	env  []string
+}
+
+// File returns the place at a path. env says where copies are kept.
+func (c Cron) File(path string, env []string) File { return File{cron: c, path: path, env: env} }
+
+// Read implements Place. For a name that cron passes over, its error is ErrIgnored.
+func (f File) Read() (Crontab, error) {
+	if why := f.cron.whyIgnored(f.path); why != "" {
+		return Crontab{}, fmt.Errorf("%s: %w, because %s", f.path, ErrIgnored, why)
+	}
+
+	in, err := f.read()
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Crontab{}, fmt.Errorf("%s: %w", f.path, ui.Cause(err))
+	}
+	return in, nil
+}
+
+func (f File) read() (Crontab, error) {
+	in := Crontab{Path: f.path}
+
+	etc, etcErr := os.Stat(f.cron.path("etc"))
+	link, linkErr := os.Lstat(f.path)
+	if err := cmp.Or(etcErr, linkErr); err != nil {
+		return in, err
+	}
+
+	file, err := os.OpenFile(f.path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would block
+	if err != nil {
+		return in, err
+	}
+	defer file.Close()
+
+	info, err := file.Stat()
+	if err != nil {
+		return in, err
+	}
+	if !info.Mode().IsRegular() {
+		return in, errors.New("it is not a file")
+	}
+
+	text, err := io.ReadAll(io.LimitReader(file, crontab.MaxBytes+1))
+	if len(text) > crontab.MaxBytes {
+		return in, fmt.Errorf("it is larger than %d MiB", crontab.MaxBytes>>20)
+	}
+
+	in.Text, in.Ignored = string(text), f.isForCron() && !f.cron.trusts(etc, link, info)
+	return in, err
+}
+
+// isForCron reports whether the file lies where this host's cron looks, and not in the tree of an image, for example.
+func (f File) isForCron() bool {
+	return strings.HasPrefix(f.path, f.cron.path("etc")+"/") || strings.HasPrefix(f.path, f.cron.path("usr/local/etc")+"/")
+}
+
+// trusts reports whether only the owner of /etc can change a file. link is the file itself, or a symbolic link to it.
+func (c Cron) trusts(etc, link, file os.FileInfo) bool {
+	forbidden := os.FileMode(0o022)
+	if c.Kind == crontab.Cronie {
+		forbidden = 0o133
+	}
+	return ownerOf(file) == ownerOf(etc) && ownerOf(link) == ownerOf(etc) && file.Mode()&forbidden == 0
+}
+
+func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }
+
+// Replace implements Place. Cron sees the old file or the new one, and never a part.
+func (f File) Replace(old Crontab, text string) (copied string, _ error) {
+	folder := filepath.Dir(f.path)
+
+	next, err := writeFile(folder, ".lockrun-", text) // no cron reads a name with this dot
+	if err != nil {
+		return "", fmt.Errorf("cannot write to %s: %w; %s", folder, ui.Cause(err), untouched)
+	}
+	defer os.Remove(next)
+
+	copied, err = keepCopy(old, f.env)
+	if err != nil {
+		return "", err
+	}
+
+	err = f.passOnMode(next)
+	if err == nil {
+		err = os.Rename(next, f.path)
+	}
+	if err != nil {
+		_ = os.Remove(copied) // it is no older than what is installed
+		return "", fmt.Errorf("cannot install the crontab: %w; %s", err, untouched)
+	}
+	return copied, nil
+}
+
+// passOnMode lets those read the next file who can read the installed one, which may have passwords.
+func (f File) passOnMode(next string) error {
+	old, err := os.Stat(f.path)
+	if err != nil {
+		return os.Chmod(next, 0o644)
+	}
+
+	if os.Chown(next, -1, int(old.Sys().(*syscall.Stat_t).Gid)) != nil { // only root can give it any group
+		return os.Chmod(next, 0o600|old.Mode()&0o004)
+	}
+	return os.Chmod(next, 0o600|old.Mode()&0o044)
+}

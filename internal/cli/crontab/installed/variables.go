@@ -1,0 +1,129 @@
+package installed
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+)
+
+// Variables is what a cron sets for a line.
+type Variables struct {
+	Values map[string]string
+	Doubt  string // what cannot be known about them; "" if they are complete
+}
+
+// Env returns them as NAME=VALUE.
+func (v Variables) Env() (env []string) {
+	for _, name := range slices.Sorted(maps.Keys(v.Values)) {
+		env = append(env, name+"="+v.Values[name])
+	}
+	return env
+}
+
+// Variables returns what the cron sets for a line of an account in a crontab that sets ofCrontab. caller has the variables
+// of this process.
+func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, caller []string) Variables {
+	if c.Kind == crontab.BusyBox {
+		return c.busyBoxVariables(a, ofCrontab, caller)
+	}
+
+	v := Variables{Values: map[string]string{}}
+	if skipsPAM := c.Kind == crontab.Cronie && in.Path != "" && a.uid == "0"; !skipsPAM {
+		v = c.pamVariables(a)
+	}
+
+	// What cron sets overrides PAM, and the crontab overrides all but the user's name.
+	v.Values["SHELL"], v.Values["HOME"] = "/bin/sh", a.home
+	switch inherits := c.inheritsPath(); {
+	case inherits && c.Kind != crontab.Cronie && v.Values["PATH"] != "":
+	case inherits && ofCrontab["PATH"] == "":
+		v.Values["PATH"], v.Doubt = c.defaultPath(), "cron passes on the PATH that it was started with, and lockrun cannot know that one"
+	default:
+		v.Values["PATH"] = c.defaultPath()
+	}
+	if c.Kind == crontab.Cronie {
+		maps.Copy(v.Values, c.locale())
+	}
+
+	maps.Copy(v.Values, ofCrontab)
+	v.Values["LOGNAME"] = a.name
+	if c.Kind == crontab.Cronie || c.OS != "linux" {
+		v.Values["USER"] = a.name
+	}
+
+	switch {
+	case c.Kind == crontab.Supercronic:
+		v.Doubt = "supercronic passes on the variables that it was started with, and this job does not get those"
+	case c.OS == "freebsd":
+		v.Doubt = "cron also sets the variables of /etc/login.conf, and this job does not get those"
+	}
+	return v
+}
+
+func (c Cron) defaultPath() string {
+	switch {
+	case c.OS == "freebsd":
+		return "/sbin:/bin:/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin"
+	case c.Kind == crontab.Cronie:
+		return "/usr/bin:/bin:/usr/sbin:/sbin"
+	}
+	return "/usr/bin:/bin"
+}
+
+// inheritsPath reports whether the daemon is started with -P, as on Ubuntu. It then sets no PATH of its own.
+func (c Cron) inheritsPath() bool {
+	option := regexp.MustCompile(`(?m)^(ExecStart|EXTRA_OPTS|CRONDARGS)=(.*[\s"'])?-[a-zA-Z]*P`)
+
+	return slices.ContainsFunc([]string{"lib/systemd/system/cron.service", "etc/default/cron", "etc/sysconfig/crond"}, func(name string) bool {
+		return option.MatchString(c.text(name))
+	})
+}
+
+// locale returns what cronie takes over from its own variables. systemd has set those from a file.
+func (c Cron) locale() map[string]string {
+	if _, err := os.Stat(c.path("run/systemd/system")); err != nil {
+		return nil
+	}
+
+	set := map[string]string{}
+	readEnvironment(set, c.text("etc/locale.conf"))
+	maps.DeleteFunc(set, func(name, _ string) bool { return !strings.HasPrefix(name, "LANG") && !strings.HasPrefix(name, "LC_") })
+
+	if len(set) == 0 {
+		set["LANG"] = "C.UTF-8"
+	}
+	return set
+}
+
+// busyBoxVariables lets the caller's variables stand in for the daemon's. In a container, both have those of the image.
+func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []string) Variables {
+	values := map[string]string{}
+	for _, pair := range slices.Backward(caller) { // the first of two counts
+		name, value, _ := strings.Cut(pair, "=")
+		values[name] = value
+	}
+
+	values["SHELL"] = "/bin/sh"
+	if root := regexp.MustCompile(`(?m)^root:.*:(/.+)$`).FindStringSubmatch(c.text("etc/passwd")); root != nil {
+		values["SHELL"] = root[1]
+	}
+
+	for _, name := range []string{"SHELL", "PATH"} { // it passes over the crontab's other variables
+		if value, isSet := ofCrontab[name]; isSet {
+			values[name] = value
+		}
+	}
+	values["HOME"], values["LOGNAME"], values["USER"] = a.home, a.name, a.name
+
+	return Variables{Values: values, Doubt: "BusyBox's cron passes on the variables that it was started with, and this job gets yours instead"}
+}
+
+// text returns a file of the host, or "". Cron and PAM go on without a missing one, too.
+func (c Cron) text(name string) string {
+	text, _ := os.ReadFile(c.path(name))
+	return string(text)
+}

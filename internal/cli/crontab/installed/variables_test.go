@@ -1,0 +1,46 @@
+package installed
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+)
+
+// make platforms compares the first three with the real crons.
+func TestVariablesOfEachCron(t *testing.T) {
+	const environment = "# why\nexport STORE=\"prod\"\nBOTH=pam\nHOME=/root\nSHELL=/bin/zsh\nPATH=/opt\nCUT=a# why\n"
+	const cron, both = "HOME=/home/shop LOGNAME=shop PATH=", "BOTH=crontab CUT=a "
+	debian := []string{"etc/environment", environment, "etc/pam.d/cron", "@include common\n", "etc/pam.d/common", "session required pam_env.so\n"}
+	redHat := []string{"etc/environment", environment, "etc/pam.d/crond", "auth include system-auth\n", "etc/pam.d/system-auth", "auth required pam_env.so\n"}
+
+	shop, root := Account{name: "shop", home: "/home/shop", uid: "1000"}, Account{name: "root", home: "/root", uid: "0"}
+	for name, c := range map[string]struct {
+		cron        Cron
+		account     Account
+		want, doubt string
+	}{
+		"Debian": {hostWith(t, crontab.Vixie, "linux", debian...), shop, both + cron + "/usr/bin:/bin SHELL=/bin/sh STORE=prod", ""},
+		"cronie": {hostWith(t, crontab.Cronie, "linux", redHat...), shop, both + cron + "/usr/bin:/bin:/usr/sbin:/sbin SHELL=/bin/sh STORE=prod USER=shop", ""},
+		"BusyBox": {hostWith(t, crontab.BusyBox, "linux", append(debian, "etc/passwd", "root:x:0:0::/root:/bin/ash\n")...), shop,
+			"CALLER=1 HOME=/home/shop LOGNAME=shop SHELL=/bin/ash USER=shop", "gets yours"},
+
+		"root under cronie": {hostWith(t, crontab.Cronie, "linux", append(redHat, "run/systemd/system/x", "", "etc/locale.conf", `LANG="de_DE"`)...), root,
+			"BOTH=crontab HOME=/root LANG=de_DE LOGNAME=root PATH=/usr/bin:/bin:/usr/sbin:/sbin SHELL=/bin/sh USER=root", ""},
+		"Ubuntu": {hostWith(t, crontab.Vixie, "linux", append(debian, "lib/systemd/system/cron.service", "ExecStart=/usr/sbin/cron -f -P $EXTRA_OPTS\n")...), shop,
+			both + cron + "/opt SHELL=/bin/sh STORE=prod", ""},
+		"FreeBSD": {hostWith(t, crontab.Vixie, "freebsd", "etc/environment", environment), shop,
+			"BOTH=crontab " + cron + "/sbin:/bin:/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin SHELL=/bin/sh USER=shop", "login.conf"},
+
+		"pam_env.conf": {hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", "session required pam_env.so\n", "etc/security/pam_env.conf",
+			"A DEFAULT=\"a b\"\nB DEFAULT=x OVERRIDE=${A}@{HOME}\nC DEFAULT=c\nC\n"), shop,
+			"A=a b B=a b/home/shop BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", ""},
+		"a pam_env.conf with more": {hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", "session required pam_env.so\n", "etc/security/pam_env.conf",
+			`A DEFAULT=\$`), shop, "BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", "pam_env.conf"},
+	} {
+		v := c.cron.Variables(c.account, Crontab{Path: "/etc/crontab"}, map[string]string{"BOTH": "crontab", "LOGNAME": "other"}, []string{"CALLER=1"})
+		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Doubt, c.doubt) || (v.Doubt == "") != (c.doubt == "") {
+			t.Errorf("%s: got %s, and the doubt %q", name, got, v.Doubt)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package crontab
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestTooManyLinesAreRefusedUnread(t *testing.T) {
+	if out, findings := Wrap(strings.Repeat("\n", MaxLines), options); out == "" {
+		t.Errorf("got %v", findings)
+	}
+
+	out, findings := Wrap(strings.Repeat("bad\r", MaxLines+1), options)
+	if out != "" || len(findings) != 1 || !strings.Contains(findings[0].Text, "more than 100000 lines") {
+		t.Errorf("got %.200v", findings)
+	}
+}
+
+// Unlike time, what is allocated does not depend on the machine's load.
+func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
+	allocated := func(line string, n int) float64 {
+		var text strings.Builder
+		for i := range n {
+			text.WriteString(strings.ReplaceAll(line, "N", fmt.Sprint(i)))
+		}
+
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		source, _ := Adopt(text.String(), options)
+		Compare(mustWrap(t, text.String(), options), mustWrap(t, source, options), options)
+		runtime.ReadMemStats(&after)
+
+		return float64(after.TotalAlloc - before.TotalAlloc)
+	}
+
+	for line, n := range map[string]int{"VN=N\n": 300, "AN=1\nBN=1\nCN=1\nDN=1\nKEYN=N\n@daily a\n": 30} {
+		allocated(line, 1) // which compiles the patterns
+
+		if ratio := allocated(line, 10*n) / allocated(line, n); ratio > 15 {
+			t.Errorf("%q costs %.0f times as much", line, ratio)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package crontab
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func risksIn(findings []Finding) []Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !f.Risky })
+}
+
+func TestMarksOfOneJobHaveToAgree(t *testing.T) {
+	for text, want := range map[string]string{
+		"# lockrun: skip\n# lockrun: --key pay\n@daily pay":                          "marked skip",
+		"# lockrun: skip\n#DISABLED 0 3 * * * tidy\n@daily pay # lockrun: ok -k pay": "marked skip",
+		"# lockrun: skip --key pay\n@daily pay":                                      "marked skip",
+		"# lockrun: --key tidy\n# lockrun: --key pay\n@daily pay":                    `only "pay" counts`,
+		"# lockrun: --key tidy --key pay\n@daily pay":                                `only "pay" counts`,
+
+		"# lockrun: --key pay\n@daily pay # lockrun: --key pay --attempts 1": "",
+		"# lockrun: ok\n# lockrun: skip - each host has logs\n@daily tidy":   "",
+	} {
+		if _, findings := Wrap(text, options); len(findings) != min(len(want), 1) || !strings.Contains(fmt.Sprint(findings), want) {
+			t.Errorf("%s: got %v", text, findings)
+		}
+	}
+}
+
+func TestAJobThatWouldLoseItsLockByAccident(t *testing.T) {
+	const skip, tidy, named, pay = "# lockrun: skip\n", "0 3 * * * tidy\n", "# lockrun: --key pay\n", "0 2 * * * pay\n"
+
+	for _, c := range []struct {
+		old, next string
+		risks     int
+	}{
+		{skip + tidy + named + pay, skip + named + pay, 1},
+		{skip + tidy + named + pay, skip + named + "0 2 * * * pay --all", 1},
+		{skip + tidy + pay, skip + pay, 1},
+		{skip + tidy + named + pay, skip + tidy + skip + pay, 0},
+		{skip + named + pay, skip + named + pay, 0},
+	} {
+		_, findings := Compare(mustWrap(t, c.old, options), mustWrap(t, c.next, options), options)
+		if len(risksIn(findings)) != c.risks {
+			t.Errorf("from\n%s\nto\n%s\ngot %v", c.old, c.next, findings)
+		}
+	}
+}
+
+func TestMarksThatOnlyLookRight(t *testing.T) {
+	for comment, want := range map[string]string{
+		"#\u00a0lockrun: skip":               "special space U+00A0",
+		"#\u3000lockrun: defaults -b a":      "special space U+3000",
+		"# lockrun\uff1a skip":               "U+FF1A",
+		"# lock\u200brun: skip":              "invisible character U+200B",
+		"# lockrun:\u00a0--attempts 1":       "U+00A0",
+		"# lockrun: \u2013attempts 1":        "U+2013",
+		"# lockrun: --about \u201ca b\u201d": "U+201C",
+		"# l\u043e\u0441krun: skip":          "only looks like a mark",
+		"# l\u00f6ckrun: skip":               "only looks like a mark",
+		"# lockrn: skip":                     "only looks like a mark",
+		"# lockrunn: --attempts 1":           "only looks like a mark",
+		"# 1ockrun: skip":                    "only looks like a mark",
+		"# lokcrun: skip":                    "only looks like a mark",
+	} {
+		for _, text := range []string{comment + "\n@daily a", "@daily a " + comment} {
+			if out, findings := Wrap(text, options); out != "" || len(findings) != 1 || !strings.Contains(findings[0].Text, want) {
+				t.Errorf("%+q: got %q, %v", text, out, findings)
+			}
+		}
+	}
+
+	for _, comment := range []string{"# lockdown: none", "# locked: no", "# rerun: never", "#\u00a0Größe: 5\u00a0MB", "# lockrun: --about 'a \u2013 b'"} {
+		for _, text := range []string{comment + "\n@daily a", "@daily a " + comment} {
+			if out, findings := Wrap(text, options); out == "" || len(findings) > 0 {
+				t.Errorf("%+q: got %v", text, findings)
+			}
+		}
+	}
+}
+
+func TestLinesThatACronRefuses(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the program cron is not Debian's here")
+	}
+
+	const all = "debian cronie busybox"
+	for line, refusers := range map[string]string{
+		"0 0 L * * a": all, "0 0 * * 5L a": all, "0 0 15W * * a": all, "0 0 ? * 1 a": all, "5/10 * * * * a": all,
+		"0 0 * * monday a": all, "@DAILY a": all, "61 * * * * a # lockrun: skip": all, "*/0 * * * * a # lockrun: skip": all,
+		"0 0 * * 7 a": "busybox", "-0 0 * * * a": "debian busybox", "0~5 * * * * a # lockrun: skip": "busybox",
+		"A=": "debian", `A="b" c`: "debian cronie", `A='b`: "debian cronie", "A=" + strings.Repeat("b", 1000): "debian",
+		"@reboot " + strings.Repeat("a", 1000): "debian",
+
+		"*/5 1-3,07 1-31/2 JAN-mar Mon a": "", `A = "b 'c'"`: "", `A=""`: "", `A=b "c`: "", "@reboot a": "",
+	} {
+		for name, cron := range map[string]Cron{"debian": Vixie, "cronie": Cronie, "busybox": BusyBox, "supercronic": Supercronic, "none": ""} {
+			out, findings := Wrap(line, on(Host{Cron: cron}))
+			if refused := len(risksIn(findings)) == 1; out == "" || refused != among(refusers, name) {
+				t.Errorf("%.40s under %s: got %v", line, name, findings)
+			}
+		}
+	}
+}
+
+func TestOnlyKeysOfTheSamePrefixAreRetired(t *testing.T) {
+	const shop, wiki = "# lockrun: defaults --prefix shop/\n", "# lockrun: defaults --prefix wiki/\n"
+	const a, b = "@daily a # lockrun: --key a\n", "@hourly b # lockrun: --key b\n"
+
+	flagged := options
+	flagged.Prefix = "wiki/"
+
+	for _, c := range []struct {
+		o               Options
+		old, next, want string
+	}{
+		{options, shop + a + b, shop + a, "shop/b"},
+		{options, shop + a + "@hourly b # lockrun: --key b --prefix ''", shop + a, "b"},
+		{options, shop + a + b, "", "shop/a shop/b"},
+		{options, shop + a + b, wiki + a, ""},
+		{options, a + b, wiki + a, ""},
+		{options, shop + a + b, a, ""},
+		{flagged, shop + a + b, a, ""},
+	} {
+		var retired []string
+		changes, _ := Compare(mustWrap(t, c.old, options), mustWrap(t, c.next, c.o), c.o)
+		for _, change := range changes {
+			if change.Retired {
+				retired = append(retired, change.Key)
+			}
+		}
+
+		if strings.Join(retired, " ") != c.want {
+			t.Errorf("from\n%s\nto\n%s\nit retires %q", c.old, c.next, retired)
+		}
+	}
+}
+
+func TestAJobThatMovesBelowAnotherValue(t *testing.T) {
+	const a, b = "@daily a # lockrun: -k a\n", "@daily b # lockrun: -k b\n"
+
+	changes, _ := Compare(mustWrap(t, "X=1\n"+a+"X=2\n"+b, options), mustWrap(t, "X=1\nX=2\n"+b+a, options), options)
+	if len(changes) != 1 || changes[0].Name != "a" {
+		t.Errorf("got %+v", changes)
+	}
+}

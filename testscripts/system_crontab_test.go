@@ -1,0 +1,42 @@
+package testscripts
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestASystemCrontabWithoutItsPlace needs a host with an /etc of its own, since lockrun looks there for files to compare with.
+func TestASystemCrontabWithoutItsPlace(t *testing.T) {
+	t.Parallel()
+	need(t, "root", "unshare", "cron", "bash")
+
+	h := newCronHost(t, "web-1", t.TempDir(), "[backends.prod]\nurl = 'sqlite:///var/lib/prod.db'\n")
+	source := func(prefix, job string) string {
+		return `printf '# lockrun: defaults -b prod --prefix ` + prefix + `\n0 3 * * * root ` + job + `\n0 4 * * * root vacuum # lockrun: -k vacuum\n' | `
+	}
+	apply := func(source string, code int, wanted, unwanted string) {
+		t.Helper()
+
+		cmd := h.inside(source + "lockrun crontab --apply --system --print -")
+		out, _ := cmd.CombinedOutput()
+		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), wanted) || strings.Contains(string(out), unwanted) {
+			t.Errorf("%s exits %d, and says:\n%s", source, cmd.ProcessState.ExitCode(), out)
+		}
+	}
+
+	h.byHand(source("shop/", "pg_dump shop # lockrun: -k dump") + "lockrun crontab --system >/etc/cron.d/shop; chmod 644 /etc/cron.d/shop")
+	lostKey := source("shop/", "pg_dump shop")
+
+	apply(source("wiki/", "pg_dump wiki # lockrun: -k dump"), 0, "compared with nothing", "shop/")
+	apply(lostKey, 1, "compared with /etc/cron.d/shop", "warning")
+
+	// Debian's cron passes over a name with a dot, and cronie does not.
+	check(t, os.Rename(h.file("etc/cron.d/shop"), h.file("etc/cron.d/shop.cron")))
+	apply(lostKey, 0, "compared with nothing", "warning")
+	check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))
+	apply(lostKey, 1, "compared with /etc/cron.d/shop.cron", "warning")
+
+	check(t, os.Mkdir(h.file("etc/cron.d/folder"), 0o755))
+	apply(lostKey, 1, "warning: cannot compare with /etc/cron.d/folder", "compared with nothing")
+}

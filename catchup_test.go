@@ -94,7 +94,7 @@ func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 	c := newCalendar(t).at("10 02:00:00")
 	dying := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: 24*time.Hour + time.Second,
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
-	must(c.store.Open().Acquire(t.Context(), dying))
+	must(c.store.Open().Acquire(t.Context(), full.Plain(dying)))
 
 	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0)
 }
@@ -207,7 +207,7 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	c := newCalendar(t)
 	_, openOld := withClock(c.now)
 	_, openNew := withClock(c.now)
-	c.open = func(cfg *config.Config) (backends.Backend, error) {
+	c.open = func(cfg *config.Config) (full.Backend, error) {
 		if strings.Contains(cfg.Backends[0].Shown(), "old") {
 			return named{must(openOld(cfg)).(full.Backend), "old"}, nil
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/leasetrace"
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -25,9 +24,9 @@ import (
 // contender is one run or acquire on its way to a lease: what it asks for, and what it got. Package storeset does the asking.
 type contender struct {
 	call
-	signals    *signals
-	series     *catchup.Series // nil without --catch-up
-	leaseTrace leasetrace.Hooks
+	signals *signals
+	series  *catchup.Series // nil without --catch-up
+	hooks   holder.Options
 
 	set     *storeset.Set
 	req     backends.Request
@@ -96,7 +95,7 @@ func holderOptions(cfg *config.Config) holder.Options {
 func (c *contender) acquire() error {
 	sig, err := c.signals.interruptible(func(ctx context.Context) error {
 		c.splay(ctx)
-		return c.ask(leasetrace.With(ctx, c.leaseTrace))
+		return c.ask(ctx)
 	})
 	if sig == 0 {
 		return err
@@ -173,6 +172,7 @@ func (c *contender) ask(ctx context.Context) error {
 
 func (c *contender) waitOptions() holder.Options {
 	o := holderOptions(c.cfg)
+	o.OnFront, o.OnFree, o.OnCrash = c.hooks.OnFront, c.hooks.OnFree, c.hooks.OnCrash
 	if c.watched() { // the message costs a look at the whole queue each minute
 		o.OnWait = c.waiting
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/full"
 )
 
 // expireTimeout is how long the guard tries a store that is down.
@@ -76,7 +77,7 @@ func (o crashOrders) expire(open opener) error {
 }
 
 // openWithFirstPassword uses the password that the run began with.
-func openWithFirstPassword(cfg *config.Config) (backends.Backend, error) {
+func openWithFirstPassword(cfg *config.Config) (full.Backend, error) {
 	st := cfg.Backends[0]
 	st.PasswordFile = ""
 

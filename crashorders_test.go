@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Each URL stands for a memory store. The guard gets the orders as text, and opens the stores anew.
@@ -28,7 +29,7 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 			for url := range c.want {
 				stores[url], _ = withClock(time.Now)
 			}
-			open := func(cfg *config.Config) (backends.Backend, error) { return stores[cfg.Backends[0].Shown()].Open(), nil }
+			open := func(cfg *config.Config) (full.Backend, error) { return stores[cfg.Backends[0].Shown()].Open(), nil }
 
 			run := holding(t, open, c.options)
 

@@ -20,7 +20,7 @@ func TestDoctor(t *testing.T) {
 		{Backend: "test:x", Check: "mode", OK: true, Cause: "0600"},
 		{Backend: "test:x", Check: "space", OK: true, Cause: "90% full", Remedy: "make room"},
 	}}
-	open := func(*config.Config) (backends.Backend, error) { return e, nil }
+	open := func(*config.Config) (full.Backend, error) { return e, nil }
 	got := invoke(t, open, nil, "doctor")
 	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open it answers", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock its clock is ",
 		"ok memory: round trip ", "ok host clock ", " host ntp ", " host supervision ")
@@ -107,7 +107,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set it to 47 or more"}, nil},
 		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set it to 72 or more"}, nil},
 	} {
-		open := func(*config.Config) (backends.Backend, error) {
+		open := func(*config.Config) (full.Backend, error) {
 			return faulty{Backend: c.store.Open(), faults: c.faults}, nil
 		}
 		got := invoke(t, open, []string{c.env}, append([]string{"doctor", "--key", "k"}, strings.Fields(c.argv)...)...)
@@ -142,7 +142,7 @@ func TestDoctorNamesTheScope(t *testing.T) {
 		nil:              "ok memory: scope schema ops on db-1",
 		os.ErrPermission: "advice memory: scope not checked: permission denied",
 	} {
-		open := func(*config.Config) (backends.Backend, error) { return scoped{Backend: store.Open(), err: err}, nil }
+		open := func(*config.Config) (full.Backend, error) { return scoped{Backend: store.Open(), err: err}, nil }
 		invoke(t, open, nil, "doctor", "-b", "postgres://db/ops").wantRows(t, 0, want)
 	}
 }

@@ -87,17 +87,17 @@ func inMemory() (*sharedMemory, opener) { return withClock(time.Now) }
 
 func withClock(now func() time.Time) (*sharedMemory, opener) {
 	s := &sharedMemory{memory.New(now)}
-	return s, func(*config.Config) (backends.Backend, error) { return s.Open(), nil }
+	return s, func(*config.Config) (full.Backend, error) { return s.Open(), nil }
 }
 
 // unreachable opens nothing.
-func unreachable(*config.Config) (backends.Backend, error) {
+func unreachable(*config.Config) (full.Backend, error) {
 	return nil, &backends.Error{Op: "open", Backend: "test:x", Err: errors.New("nobody there"), Remedy: "start it"}
 }
 
 // untouched fails the test when a store is opened.
 func untouched(t testing.TB) opener {
-	return func(*config.Config) (backends.Backend, error) {
+	return func(*config.Config) (full.Backend, error) {
 		t.Error("a store was opened")
 		return nil, errors.New("not to be opened")
 	}
@@ -106,7 +106,7 @@ func untouched(t testing.TB) opener {
 // taken takes a lease for somebody else.
 func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
-	return must(s.Open().Acquire(t.Context(), r))
+	return must(s.Open().Acquire(t.Context(), full.Plain(r)))
 }
 
 // ran adds finished runs to a key. Another host releases them, so that only the store's clock dates their end.

@@ -86,7 +86,7 @@ func (e *examined) InitPlan() string { return "create table t" }
 func TestInit(t *testing.T) {
 	store, plain := inMemory()
 	e := &examined{Backend: store.Open()}
-	open := func(*config.Config) (backends.Backend, error) { return e, nil }
+	open := func(*config.Config) (full.Backend, error) { return e, nil }
 	if got := invoke(t, open, nil, "init", "--print"); got.code != 0 || got.out != "create table t\n" || e.inits != 0 {
 		t.Errorf("%+v, %d", got, e.inits)
 	}

@@ -15,7 +15,7 @@ import (
 // crash leaves a lease that has run out.
 func (c *calendar) crash(pauseAfter int) backends.Lease {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "dead", Slots: 1, TTL: time.Minute, PauseAfter: pauseAfter}
-	l := must(c.store.Open().Acquire(c.t.Context(), r))
+	l := must(c.store.Open().Acquire(c.t.Context(), full.Plain(r)))
 	c.offset.Add(int64(time.Hour))
 	return l
 }

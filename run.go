@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/config"
-	"github.com/lockrun/lockrun/internal/leasetrace"
+	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/proc/output"
 	"github.com/lockrun/lockrun/internal/proc/shellline"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
@@ -138,7 +138,7 @@ func (r *runner) acquireAndPrepare() error {
 		starter.Prepare()
 		starter.SetCrashOrders(crashOrdersOf(cfg, set, req.Owner))
 	})
-	r.leaseTrace = leasetrace.Hooks{Front: starter.Prepare, Free: instructGuard, Crash: r.crashListener()}
+	r.hooks = holder.Options{OnFront: starter.Prepare, OnFree: instructGuard, OnCrash: r.crashListener()}
 
 	err := r.acquire()
 	if r.lease != nil {

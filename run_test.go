@@ -39,11 +39,11 @@ type faulty struct {
 	faults
 }
 
-func (f faulty) open(*config.Config) (backends.Backend, error) {
+func (f faulty) open(*config.Config) (full.Backend, error) {
 	return f, f.before(context.Background(), "open", func() error { return nil })
 }
 
-func (f faulty) Acquire(ctx context.Context, r backends.Request) (_ backends.Lease, err error) {
+func (f faulty) Acquire(ctx context.Context, r full.Request) (_ backends.Lease, err error) {
 	err = f.before(ctx, "acquire", func() error {
 		granted, err := f.Backend.Acquire(context.WithoutCancel(ctx), r)
 		if err == nil {

@@ -14,18 +14,19 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/drivers"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
-type opener func(cfg *config.Config) (backends.Backend, error)
+type opener func(cfg *config.Config) (full.Backend, error)
 
 // stores returns the stores that the configuration names. None of them is open yet.
 func (c *call) stores() *storeset.Set {
 	set := &storeset.Set{Timeout: c.cfg.BackendTimeout}
 	add := func(st config.Store, roles storeset.Role) {
-		m := storeset.Lazy(roles, func() (backends.Backend, error) { return c.openMember(st, roles) })
+		m := storeset.Lazy(roles, func() (full.Backend, error) { return c.openMember(st, roles) })
 		m.Shown, m.Embedded = backends.Redact(st.URL), st.URL == ""
 		if m.Embedded {
 			m.Shown = "sqlite"
@@ -56,12 +57,12 @@ func (c *call) stores() *storeset.Set {
 }
 
 // openMember opens one store of the set.
-func (c *call) openMember(st config.Store, _ storeset.Role) (backends.Backend, error) {
+func (c *call) openMember(st config.Store, _ storeset.Role) (full.Backend, error) {
 	return c.openOne(st)
 }
 
 // openOne opens one of the stores that the configuration names.
-func (c *call) openOne(st config.Store) (backends.Backend, error) {
+func (c *call) openOne(st config.Store) (full.Backend, error) {
 	cfg := *c.cfg
 	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{st}, nil, nil
 
@@ -69,12 +70,12 @@ func (c *call) openOne(st config.Store) (backends.Backend, error) {
 }
 
 // openBackend opens the first store that cfg names.
-func openBackend(cfg *config.Config) (backends.Backend, error) {
+func openBackend(cfg *config.Config) (full.Backend, error) {
 	return openStore(cfg, cfg.Backends[0])
 }
 
 // openStore opens one store. If its URL is wrong, the error says where the URL was written.
-func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err error) {
+func openStore(cfg *config.Config, st config.Store) (_ full.Backend, err error) {
 	defer func() {
 		if st.From != "" && codeOf(err) == codeUsage {
 			err = fmt.Errorf("%s: %w", st.From, err)
@@ -105,7 +106,7 @@ func openStore(cfg *config.Config, st config.Store) (_ backends.Backend, err err
 	if !cfg.KeepLayout { // a large old file takes longer than the timeout of the first request
 		lease.Upgrade(context.Background(), b)
 	}
-	return b, nil
+	return full.Of(b), nil
 }
 
 // urlOf returns the store's URL, by default that of the embedded store.

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/cli/verbs"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -37,10 +37,10 @@ func (c *contender) refusalWarning(err error) string {
 	switch {
 	case isHeld && errors.As(err, new(nestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", held.Key)
-	case isHeld && !held.Paused && held.Reason == backends.Remembered:
+	case isHeld && cause.Of(held).Kind == cause.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still run; "+
 			"wait longer than its TTL", held.Holder, held.Key)
-	case isHeld && reason.IsEmpty(held.Reason):
+	case isHeld && cause.Of(held).Kind == cause.Empty:
 		return fmt.Sprintf("nothing ran: the store came back without %q, so it may have lost the lease of a job that still runs; "+
 			"wait longer than --ttl", held.Key)
 	case c.behind(): // another host was quicker
@@ -70,7 +70,7 @@ func (c *contender) refusalWarning(err error) string {
 // droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
 // A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
 func (c *contender) droppedByHold(refusal *backends.HeldError) bool {
-	byHold := !refusal.Paused && refusal.Reason == backends.MinimumHold && !refusal.SameRun
+	byHold := cause.Of(refusal) == cause.Cause{Kind: cause.MinimumHold} && !refusal.SameRun
 	meantForEachTick := c.req.HoldAtLeast > 0 && c.req.HoldAtLeast <= c.tick.Next.Sub(c.tick.At)
 
 	return byHold && meantForEachTick && c.series == nil

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/cause"
 )
 
 // ErrLost means that the lease is definitely no longer ours: expired, broken, removed, or somebody else's by now.
@@ -57,7 +59,12 @@ type HeldError struct {
 	Attempts int // that the run id has had, if they are why it is Final; Request.Rerun gets past such a refusal
 
 	Drained bool // with Paused and Final: the host that asks is paused, not the key. Such a refusal leaves no record
+
+	hiddenCause
 }
+
+// hiddenCause tells lockrun's own code why a run was refused. It adds no exported name.
+type hiddenCause = cause.Hidden
 
 // Error names the holder, since when, and until when.
 func (e *HeldError) Error() string {

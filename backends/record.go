@@ -57,7 +57,7 @@ type Keep struct {
 	DoneAge time.Duration // of done-marks
 }
 
-// DefaultKeep is what the contract promises.
+// DefaultKeep applies unless history_keep, history_days or done_days say otherwise.
 var DefaultKeep = Keep{Runs: 1000, Age: 90 * 24 * time.Hour, DoneAge: 400 * 24 * time.Hour}
 
 // Key states, as Status reports them.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/leasetrace"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -17,7 +17,7 @@ import (
 // acquireCall is one call of Acquire.
 type acquireCall struct {
 	b      *backend
-	r      backends.Request
+	r      full.Request
 	waiter *waiter // nil for a newcomer
 	memory *waiterMemory
 	turn   bool // Wait has just seen that nobody is ahead
@@ -29,7 +29,7 @@ type acquireCall struct {
 	crashes []backends.Record
 }
 
-func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.ask(ctx)
 	for err == nil && a.lease == nil { // the write has paused the key, so the next request is refused
-		a.tellCrashes(ctx, a.crashes...)
+		a.tellCrashes(a.crashes...)
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.ask(ctx)
 	}
@@ -69,9 +69,11 @@ func (b *backend) Acquire(ctx context.Context, r backends.Request) (backends.Lea
 func (a *acquireCall) ask(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
+	// A run with several keys takes its ticket along when it moves from one key's queue to another. So an earlier ticket may
+	// have appeared in this queue since the wait ended, and such a run has to read the queue again.
 	v, ready := a.waiter.takeTurn()
 	switch {
-	case ready && !state.HasSeveralKeys(a.r): // a run with an earlier ticket may have moved to this queue since
+	case ready && !state.HasSeveralKeys(a.r.Request):
 		a.turn = true
 		return a.b.store.ChangeFrom(ctx, a.r.Key, a.r.RunID, v, decide)
 	case a.mayAssumeNewKey():
@@ -91,7 +93,7 @@ func (a *acquireCall) mayAssumeNewKey() bool {
 
 // decide is the storage.Decision that takes the lease. It is called again whenever another host wrote the document first.
 func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
-	b, r, turn := a.b, a.r, a.turn
+	b, r, turn := a.b, a.r.Request, a.turn
 	a.d, a.at, a.lease, a.turn = d, at, nil, false
 
 	warning, err := b.store.CheckLeaseLasts(r)
@@ -128,8 +130,8 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 
 	d.AdoptLimit(r, at)
 
-	if r.Provisional == 0 { // with a provisional lease, another store may still refuse the run
-		leasetrace.Free(ctx)
+	if r.Provisional == 0 && a.r.OnFree != nil { // with a provisional lease, another store may still refuse the run
+		a.r.OnFree()
 	}
 
 	c := b.owners.add(r.Owner)
@@ -168,7 +170,7 @@ func (a *acquireCall) granted(ctx context.Context) {
 	}
 
 	if crash := a.d.CrashBefore(&a.lease.slot); crash != nil {
-		a.tellCrashes(ctx, *crash)
+		a.tellCrashes(*crash)
 	}
 
 	if a.lease.slot.Takeover { // old records are usually cleaned at a release, which a job that always crashes never reaches
@@ -178,10 +180,14 @@ func (a *acquireCall) granted(ctx context.Context) {
 	}
 }
 
-func (a *acquireCall) tellCrashes(ctx context.Context, crashes ...backends.Record) {
+func (a *acquireCall) tellCrashes(crashes ...backends.Record) {
+	if a.r.OnCrash == nil {
+		return
+	}
+
 	for _, crash := range crashes {
 		crash.Backend = a.b.Name()
-		leasetrace.Crash(ctx, crash)
+		a.r.OnCrash(crash)
 	}
 }
 
@@ -207,13 +213,14 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now)) // failing to record it changes nothing
 	case isHeld && a.r.Replace:
 		no.Place = 1
-	case isHeld && !a.r.Last:
+	case isHeld && !a.r.Last && a.r.ShowsPlace:
 		no.Place = a.b.queue.position(ctx, a.d, a.waiter, a.at)
 	}
 }
 
-// Probe implements backends.Prober. It may be called while the same run waits.
-func (b *backend) Probe(ctx context.Context, r backends.Request) error {
+// Probe implements full.Backend. It may be called while the same run waits.
+func (b *backend) Probe(ctx context.Context, request full.Request) error {
+	r := request.Request
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err
 	}
@@ -228,7 +235,7 @@ func (b *backend) Probe(ctx context.Context, r backends.Request) error {
 
 		w := b.queue.waiterOf(r.Owner).snapshot(r, at)
 		err := b.queue.refusal(ctx, d, r, w, at)
-		if no, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil {
+		if no, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil && request.ShowsPlace {
 			no.Place = b.queue.position(ctx, d, w, at)
 		}
 		return cmp.Or(err, storage.ErrUnchanged)

@@ -21,7 +21,7 @@ func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	held, _, _ := steady.(*backend).store.Raw.Load(t.Context(), KeyName("k"))
+	held, _, _ := steady.(public).store.Raw.Load(t.Context(), KeyName("k"))
 	if _, _, err := store.Swap(t.Context(), KeyName("k"), "", held[0].Data); err != nil {
 		t.Fatal(err)
 	}

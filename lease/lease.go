@@ -30,7 +30,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// backend is a backends.Backend over a store.
+// backend is a full.Backend over a store.
 type backend struct {
 	store   *storage.Client
 	legacy  *legacy.Gate
@@ -60,10 +60,7 @@ func New(s backends.Store, o backends.Options) backends.Backend {
 	store.BeforeRead = b.legacy.Upgrade
 	store.Owns = b.owners.has
 
-	if store.Can.Initer != nil {
-		return &initer{b}
-	}
-	return b
+	return b.Public()
 }
 
 // KeyName is the name of a key's document in the store. None is longer than 850 bytes, since object stores allow 1024.

@@ -18,7 +18,7 @@ import (
 )
 
 // host connects one host to a store.
-func host(s backends.Store) *backend { return New(s, backends.Options{}).(*backend) }
+func host(s backends.Store) public { return New(s, backends.Options{}).(public) }
 
 // counted counts the exchanges with a store.
 type counted struct {

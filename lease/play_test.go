@@ -20,7 +20,7 @@ import (
 type play struct {
 	*testing.T
 	store  *memory.Store
-	b      *backend
+	b      public
 	actors map[string]*actor
 	tokens map[string]int64 // the last one of each key
 }
@@ -83,7 +83,7 @@ func (p *play) step(words []string) string {
 	case "keep":
 		k := backends.Keep{Age: duration(options["age"]), DoneAge: duration(options["done"])}
 		_, _ = fmt.Sscan(options["runs"], &k.Runs)
-		p.b = New(p.store, backends.Options{Keep: k}).(*backend)
+		p.b = New(p.store, backends.Options{Keep: k}).(public)
 		return ""
 	case "unlock":
 		return p.unlock(ctx, key, words[1:])

@@ -41,7 +41,7 @@ func (s *versioned) Versions(ctx context.Context, names ...string) (versions []s
 func TestAPollFetchesOnlyTheKeysThatHaveChanged(t *testing.T) {
 	var ahead time.Duration
 	s := &versioned{Store: memory.New(func() time.Time { return time.Now().Add(ahead) })}
-	host, reader := full.Of(lease.New(s.Store, backends.Options{})), full.Of(lease.New(s, backends.Options{}))
+	host, reader := lease.New(s.Store, backends.Options{}), full.Of(lease.New(s, backends.Options{}))
 
 	request := func(n int) backends.Request {
 		r := Request("")

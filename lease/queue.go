@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -34,7 +33,7 @@ func (q *queue) hasWaiters() bool {
 	return len(q.waiters) > 0
 }
 
-// inUse is a cleanup.InUse.
+// inUse returns a refusal if somebody holds the key, waits for it or has paused it. The cleaner removes no such key.
 func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) error {
 	return q.refusal(ctx, d, backends.Request{Key: d.Key, Slots: 1}, nil, at)
 }
@@ -133,9 +132,6 @@ func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.
 // position returns the place that a run has in the queue or would get, from 1, or 0 if the store does not answer. Dead
 // waiters gather at the front, so only that is read.
 func (q *queue) position(ctx context.Context, d *state.Document, w *waiter, at state.Moment) int {
-	if !full.WantsPlace(ctx) {
-		return 0
-	}
 	if !d.MayHaveQueue(at) {
 		return 1
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -42,7 +41,7 @@ func TestARunThatJoinsALongQueueListsOnlyItsEnds(t *testing.T) {
 
 			counter := &pageCounter{nameCounter{Store: s}}
 			last := make(chan backends.Lease)
-			go func() { last <- await(full.WithoutPlace(t.Context()), host(counter), Request("")) }()
+			go func() { last <- await(t.Context(), host(counter), Request("")) }()
 
 			synctest.Wait()
 			if n := counter.names.Load(); n > 60 {

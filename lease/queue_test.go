@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/full"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -20,9 +21,9 @@ type billed struct{ backends.Store }
 func (billed) Billed() bool { return true }
 
 // await takes a lease as a run with --wait does. It returns nil if ctx ends first.
-func await(ctx context.Context, b *backend, r backends.Request) backends.Lease {
+func await(ctx context.Context, b public, r backends.Request) backends.Lease {
 	for ctx.Err() == nil {
-		l, err := b.Acquire(ctx, r)
+		l, err := b.Full().Acquire(ctx, full.Plain(r))
 		if err == nil {
 			return l
 		}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/jitter"
-	"github.com/lockrun/lockrun/internal/leasetrace"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -18,7 +18,7 @@ import (
 //
 // This only decides who waits how. A reserve asks for the lease like any run, and the key's document keeps runs apart. But
 // it may sleep through an outage, and then it must not hurry to repeat a job whose host has had no time to report. Only
-// the caller knows for how long the store has answered. So a run goes into reserve only if its caller has a hook for that.
+// the caller knows for how long the store has answered. So a run goes into reserve only with full.Request.OnReserve.
 
 const (
 	readyStandbys = 2
@@ -45,20 +45,20 @@ func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	return &wakeup{inReserve: true, longest: s.pause/2 + jitter.N(s.pause/2)}
 }
 
-func mayBeReserve(ctx context.Context, r backends.Request) bool {
-	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && leasetrace.AllowsReserve(ctx)
+func mayBeReserve(r full.Request) bool {
+	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && r.OnReserve != nil
 }
 
 // keepInReserve reports whether a run that has no place can do without one. v has the ready standbys of its last look.
-func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r backends.Request, v storage.View) (_ bool, err error) {
-	if !mayBeReserve(ctx, r) {
+func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
+	if !mayBeReserve(r) {
 		return false, nil
 	}
 
 	s, at := &q.memoryOf(r.Owner).reserve, q.store.Moment(v)
 	s.ready = d.StandingBy(r.RunID, state.ParsePlaces(v.Extra), at)
 	if len(s.ready) < readyStandbys && d.MayHaveQueue(at) {
-		s.ready, err = q.findReady(ctx, d, r, nil, at)
+		s.ready, err = q.findReady(ctx, d, r.Request, nil, at)
 	}
 
 	if len(s.ready) < readyStandbys {
@@ -71,15 +71,15 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r backends
 //
 // Standbys that come together all find the queue empty. So each looks again once it has written its place, and at its
 // first beats. By then the earlier ones have written theirs.
-func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (bool, error) {
+func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.place.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2
-	if !mayBeReserve(ctx, r) || !isNew || !beatIsOver {
+	if !mayBeReserve(r) || !isNew || !beatIsOver {
 		return false, nil
 	}
 
 	w.counted = at.Now
-	ready, err := q.findReady(ctx, d, r, w, at)
+	ready, err := q.findReady(ctx, d, r.Request, w, at)
 	if err != nil || len(ready) < readyStandbys {
 		return false, err
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/roster"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -36,7 +35,7 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 
 	withFleet(t, 0, func(f *cronFleet) {
 		counter := &rosterCounter{Store: f.store}
-		f.b = full.Of(lease.New(counter, backends.Options{}))
+		f.b = lease.New(counter, backends.Options{}).(fleetBackend)
 
 		order := rand.New(rand.NewPCG(1, 1))
 		for range ticks {

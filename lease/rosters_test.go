@@ -20,22 +20,14 @@ import (
 type cronFleet struct {
 	*testing.T
 	store *memory.Store
-	b     interface {
-		Backend
-		backends.RulePauser
-		backends.Retirer
-	}
-	pods int
+	b     fleetBackend
+	pods  int
 }
 
 func withFleet(t *testing.T, keep int, play func(*cronFleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &cronFleet{T: t, store: memory.New(nil)}
-		f.b = lease.New(f.store, backends.Options{Keep: backends.Keep{Runs: keep}}).(interface {
-			Backend
-			backends.RulePauser
-			backends.Retirer
-		})
+		f.b = lease.New(f.store, backends.Options{Keep: backends.Keep{Runs: keep}}).(fleetBackend)
 		play(f)
 	})
 }
@@ -216,4 +208,11 @@ func TestAFeedKnowsTheHostsAndWhatWasForgotten(t *testing.T) {
 			}
 		}
 	})
+}
+
+// fleetBackend has the abilities that a cronFleet uses.
+type fleetBackend interface {
+	Backend
+	backends.RulePauser
+	backends.Retirer
 }

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
 // holderIsSlow judges the holder that a refusal names. It needs only the document that was read for the refusal.
 func holderIsSlow(d *state.Document, no *backends.HeldError, at state.Moment) bool {
-	if no.Paused || no.Final || no.Reason != "" || no.Token == 0 || at.Now.Sub(no.Since) <= health.NeverSlow {
+	byOwnJob := cause.Of(no) == cause.Cause{Kind: cause.Job}
+	if !byOwnJob || at.Now.Sub(no.Since) <= health.NeverSlow {
 		return false
 	}
 

@@ -188,7 +188,7 @@ func (p *play) oldHost(key, verb string, length time.Duration) (said string) {
 func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := lateNews{memory.New(nil), make(chan struct{})}
-		p := &play{T: t, store: s.Store, b: New(s, backends.Options{}).(*backend), actors: map[string]*actor{}, tokens: map[string]int64{}}
+		p := &play{T: t, store: s.Store, b: New(s, backends.Options{}).(public), actors: map[string]*actor{}, tokens: map[string]int64{}}
 		do := func(line string) string { return p.step(strings.Fields(line)) }
 
 		do("pause")

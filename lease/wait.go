@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/leasetrace"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -37,7 +37,7 @@ const stall = time.Second
 var errStalled = errors.New("the store has not answered for a moment")
 
 // Wait returns nil when r may get the lease, or never will, or has left the reserve.
-func (b *backend) Wait(ctx context.Context, r backends.Request) error {
+func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
 	for {
@@ -48,11 +48,11 @@ func (b *backend) Wait(ctx context.Context, r backends.Request) error {
 			return nil
 		case o.inReserve:
 			wasInReserve = true
-			leasetrace.Reserve(ctx)
+			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve: // it has a place now, and its caller has to know from when on it watches the store
 			return nil
-		case b.queue.sleep(ctx, r, o):
+		case b.queue.sleep(ctx, r.Request, o):
 			return nil
 		}
 
@@ -87,7 +87,9 @@ func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64
 }
 
 // look keeps the run's place, and returns nil if the wait is over.
-func (q *queue) look(ctx context.Context, r backends.Request) (*wakeup, error) {
+func (q *queue) look(ctx context.Context, request full.Request) (*wakeup, error) {
+	r := request.Request
+
 	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Request)
 	defer cancel()
 
@@ -127,7 +129,7 @@ func (q *queue) look(ctx context.Context, r backends.Request) (*wakeup, error) {
 	}
 
 	if w == nil {
-		inReserve, err := q.keepInReserve(ctx, d, r, v)
+		inReserve, err := q.keepInReserve(ctx, d, request, v)
 		if err != nil || inReserve {
 			return memory.reserve.planWakeup(no), err
 		}
@@ -149,14 +151,14 @@ func (q *queue) look(ctx context.Context, r backends.Request) (*wakeup, error) {
 		return nil, nil
 	}
 
-	inReserve, err := q.moveToReserve(ctx, d, r, w, at)
+	inReserve, err := q.moveToReserve(ctx, d, request, w, at)
 	if err != nil || inReserve {
 		return memory.reserve.planWakeup(no), err
 	}
 
 	standsBy := no != nil && no.SameRun
-	if !ahead.Sufficient && !standsBy { // the next in line prepares its start, but a standby rarely has to start
-		leasetrace.Front(ctx)
+	if !ahead.Sufficient && !standsBy && request.OnFront != nil { // the next in line prepares its start, but a standby rarely has to start
+		request.OnFront()
 	}
 
 	if r.Replace && no != nil && d.Queue.Replacer == w.place.Ticket {

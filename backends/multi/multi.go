@@ -26,17 +26,30 @@ func New(all []backends.Backend, _ time.Duration) backends.Backend {
 	for i, b := range all {
 		stores[i] = foreign{Backend: b}
 	}
-	return combined{holder.Combine(stores...)}
+
+	together := holder.Combine(stores...)
+	return combined{Basics: together, stores: together}
 }
 
 // combined hides the abilities that would reach only the first backend.
-type combined struct{ leaser }
-
-type leaser interface {
-	backends.Backend
-	backends.Prober
-	backends.Rememberer
+type combined struct {
+	full.Basics
+	stores full.Backend
 }
+
+func (c combined) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+	return c.stores.Acquire(ctx, full.Plain(r))
+}
+
+func (c combined) Wait(ctx context.Context, r backends.Request) error {
+	return c.stores.Wait(ctx, full.Plain(r))
+}
+
+func (c combined) Probe(ctx context.Context, r backends.Request) error {
+	return c.stores.Probe(ctx, full.Plain(r))
+}
+
+func (c combined) LastSeen(r backends.Request) *backends.HeldError { return c.stores.LastSeen(r) }
 
 // foreign is a backend that a program may have written itself. It gets the abilities that taking a lease needs, and
 // [combined] hides the others.
@@ -45,9 +58,13 @@ type foreign struct {
 	full.Abilities
 }
 
-func (f foreign) Probe(ctx context.Context, r backends.Request) error {
+func (f foreign) Wait(ctx context.Context, r full.Request) error {
+	return f.Backend.Wait(ctx, r.Request)
+}
+
+func (f foreign) Probe(ctx context.Context, r full.Request) error {
 	if prober, ok := f.Backend.(backends.Prober); ok {
-		return prober.Probe(ctx, r)
+		return prober.Probe(ctx, r.Request)
 	}
 	return nil
 }
@@ -59,12 +76,12 @@ func (f foreign) LastSeen(r backends.Request) *backends.HeldError {
 	return nil
 }
 
-func (f foreign) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	l, err := f.Backend.Acquire(ctx, r)
+func (f foreign) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+	l, err := f.Backend.Acquire(ctx, r.Request)
 	if err != nil {
 		return nil, err
 	}
-	return foreignLease{Lease: l, request: r}, nil
+	return foreignLease{Lease: l, request: r.Request}, nil
 }
 
 func (f foreign) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {

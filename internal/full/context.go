@@ -2,7 +2,7 @@ package full
 
 import "context"
 
-// What a caller says about its requests travels in the context, and so through every wrapper of a backend.
+// A survey goes through the exported backends.Surveyor, which cannot gain an argument. So this hint travels in the context.
 
 type pollingKey struct{}
 
@@ -12,14 +12,3 @@ func Polling(ctx context.Context) context.Context { return context.WithValue(ctx
 
 // IsPolling reports whether ctx comes from [Polling].
 func IsPolling(ctx context.Context) bool { return ctx.Value(pollingKey{}) != nil }
-
-type noPlaceKey struct{}
-
-// WithoutPlace returns a context for a request whose caller does not show backends.HeldError.Place. That saves listing the
-// whole queue.
-func WithoutPlace(ctx context.Context) context.Context {
-	return context.WithValue(ctx, noPlaceKey{}, true)
-}
-
-// WantsPlace reports false if ctx comes from [WithoutPlace].
-func WantsPlace(ctx context.Context) bool { return ctx.Value(noPlaceKey{}) == nil }

@@ -12,11 +12,30 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need.
-// The leases that it grants are each a [Lease].
+// Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need. It differs in the
+// three methods that take a [Request]. The leases that it grants are each a [Lease].
 type Backend interface {
-	backends.Backend
+	Acquire(ctx context.Context, r Request) (backends.Lease, error)
+	Wait(ctx context.Context, r Request) error
+	Probe(ctx context.Context, r Request) error
+
+	Basics
 	Abilities
+}
+
+// Basics are the other methods of backends.Backend.
+type Basics interface {
+	Name() string
+	Abandon(ctx context.Context, r backends.Request) error
+	Attach(ctx context.Context, key string, token int64) (backends.Lease, error)
+	Status(ctx context.Context, keys ...string) ([]backends.State, error)
+	History(ctx context.Context, q backends.Query) ([]backends.Record, error)
+	Record(ctx context.Context, r backends.Record) error
+	Break(ctx context.Context, key string, token int64, by string) ([]backends.State, error)
+	Pause(ctx context.Context, key string, p backends.Pause) error
+	Resume(ctx context.Context, key string) error
+	Now(ctx context.Context) (time.Time, error)
+	Close() error
 }
 
 // Abilities are what a [Backend] has beyond backends.Backend.
@@ -27,7 +46,6 @@ type Abilities interface {
 	backends.Doctor
 	backends.Expirer
 	backends.Journal
-	backends.Prober
 	backends.Rememberer
 	backends.Retirer
 	backends.RulePauser
@@ -59,8 +77,21 @@ type Lease interface {
 	Report(ctx context.Context, end backends.End, ago time.Duration) (repeated bool, _ error)
 }
 
-// Of converts what lease.New has returned. It panics for a backend that lacks a method, which is a bug.
-func Of(b backends.Backend) Backend { return b.(Backend) }
+// Of converts what lease.New has returned, unless that is done already. It panics for any other backend, which is a bug.
+func Of(b Basics) Backend {
+	if public, ok := b.(interface{ Full() Backend }); ok {
+		return public.Full()
+	}
+	return b.(Backend)
+}
+
+// Public undoes [Of], for the exported functions of package lease. It returns nil for a wrapper.
+func Public(b Backend) backends.Backend {
+	if own, ok := b.(interface{ Public() backends.Backend }); ok {
+		return own.Public()
+	}
+	return nil
+}
 
 // LeaseOf converts what a [Backend] has granted. It panics like [Of].
 func LeaseOf(l backends.Lease) Lease { return l.(Lease) }

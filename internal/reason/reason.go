@@ -62,22 +62,11 @@ const (
 	Unordered  = "the store is back, and the runs that have waited for it are taking their places"
 )
 
-// IsCaution reports whether a refusal's reason is one of those. The name of a store may follow it.
-func IsCaution(reason string) bool {
-	return strings.HasPrefix(reason, Unreported) || IsEmpty(reason) || strings.HasPrefix(reason, Unordered)
-}
-
-// IsEmpty reports whether a refusal's reason begins with [Empty].
-func IsEmpty(reason string) bool { return strings.HasPrefix(reason, Empty) }
-
 // IsOutOfAttempts reports whether a run was refused because its run id has had all the starts that --attempts allows.
 func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, "no attempt left") }
 
 // For is the reason why a further key is held: the job with this key has it beside its own.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }
-
-// IsFor reports whether a reason begins with [For] this job.
-func IsFor(reason, job string) bool { return strings.HasPrefix(reason, For(job)) }
 
 // Needs is the reason of a run that a further key has refused. It begins with neither [HeldBy] nor [PausedBy], because the
 // run's own key was free. So its tick stays owed.

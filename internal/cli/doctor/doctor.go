@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -124,7 +125,7 @@ func (e *Exam) checkOpen(store, role string, err error) {
 
 // measure times a few requests, and returns how far the store's clock is ahead, with the margin of error. It only reads, so that
 // doctor works without write access.
-func (e *Exam) measure(b backends.Backend) (offset, margin time.Duration, err error) {
+func (e *Exam) measure(b full.Backend) (offset, margin time.Duration, err error) {
 	for i := range 5 {
 		sent := time.Now()
 		now, err := ask(e, b.Now)

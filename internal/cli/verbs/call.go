@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -23,8 +24,8 @@ type Call struct {
 	Manual       help.Manual
 
 	// Neither uses the network.
-	Stores func() *storeset.Set                         // those of Cfg, not open yet
-	Open   func(config.Store) (backends.Backend, error) // any other
+	Stores func() *storeset.Set                     // those of Cfg, not open yet
+	Open   func(config.Store) (full.Backend, error) // any other
 }
 
 // Verdict is the error of a command that has already said why it did not succeed. --exit-code does not change its code.

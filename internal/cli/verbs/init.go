@@ -43,14 +43,14 @@ func initStores(_ context.Context, c *Call, set *storeset.Set) error {
 	return c.print(plans.String())
 }
 
-func initPlan(b backends.Backend) string {
+func initPlan(b full.Backend) string {
 	if in, ok := b.(backends.Initer); ok {
 		return strings.TrimSuffix(in.InitPlan(), "\n") + "\n"
 	}
 	return b.Name() + " needs nothing to be created\n"
 }
 
-func initStore(c *Call, b backends.Backend) error {
+func initStore(c *Call, b full.Backend) error {
 	in, ok := b.(backends.Initer)
 	if !ok {
 		c.UI.Notice("%s needs nothing to be created", b.Name())
@@ -69,7 +69,7 @@ func initStore(c *Call, b backends.Backend) error {
 const createTime = 2 * time.Minute
 
 // create gives a store that answers the time it needs. One that does not gets only the backend timeout.
-func create(c *Call, b backends.Backend, in backends.Initer) error {
+func create(c *Call, b full.Backend, in backends.Initer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.Cfg.BackendTimeout))
 	defer cancel()
 

@@ -87,7 +87,7 @@ func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
 func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (verdict error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
 	useAsSource := func(b full.Backend) error {
-		o.From = b
+		o.From = full.Public(b)
 		return nil
 	}
 	if step.from != step.into && !visit.Ask(step.from, useAsSource) {
@@ -120,7 +120,7 @@ func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOpt
 		}
 	}
 
-	n, err := lease.Migrate(ctx, into, o)
+	n, err := lease.Migrate(ctx, full.Public(into), o)
 	for _, tick := range n.Ahead {
 		c.UI.Warn("the coming tick %s of %q counts as done, since it succeeded at %s; to run it, use lockrun forget with --run-id",
 			tick.RunID, tick.Key, tick.At.Format(time.RFC3339))

@@ -129,10 +129,6 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 	ctx, stopReports := context.WithCancel(ctx)
 	defer stopReports()
 
-	if a.OnWait == nil {
-		ctx = full.WithoutPlace(ctx)
-	}
-
 	for {
 		lease, err := a.ask(ctx)
 		kind, refusal := kindOf(err)
@@ -222,7 +218,7 @@ func (a *asker) askOnce(ctx context.Context) (*Lease, error) {
 	}
 
 	sentAt := a.now()
-	lease, err := a.store.Acquire(ctx, a.req)
+	lease, err := a.store.Acquire(ctx, a.request(a.req))
 	a.contact.note(err, a.now())
 	if err != nil {
 		return nil, err
@@ -312,11 +308,14 @@ func (a *asker) waitInQueue(ctx context.Context) error {
 		defer cancel()
 	}
 
-	req := a.req
+	req := a.request(a.req)
 	req.Caution, req.Waited = caution, a.now()-a.began
+	if a.mayWaitInReserve() {
+		req.OnReserve = a.pauseInReserve
+	}
 	a.queued = a.queued || !caution.Unordered
 
-	err := a.store.Wait(a.allowReserve(ctx), req)
+	err := a.store.Wait(ctx, req)
 	a.inReserve.Store(false)
 	if err != nil && backends.Ended(ctx) != nil {
 		return nil
@@ -366,7 +365,11 @@ func (a *asker) reportWait(ctx context.Context, req backends.Request) {
 
 // Probe returns the refusal that the store has for the request now, or nil. It changes nothing.
 func Probe(ctx context.Context, store full.Backend, req backends.Request, o Options) error {
-	_, err := Call(ctx, o.timeout(), func(ctx context.Context) (struct{}, error) {
+	return probe(ctx, store, o.request(req), o.timeout())
+}
+
+func probe(ctx context.Context, store full.Backend, req full.Request, limit time.Duration) error {
+	_, err := Call(ctx, limit, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, store.Probe(ctx, req)
 	})
 	return err

@@ -32,7 +32,7 @@ type noisy struct {
 	abandoned int
 }
 
-func (f *noisy) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+func (f *noisy) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	f.n++
 	if f.before != nil {
 		if err := f.before(ctx, f.n); err != nil {
@@ -48,7 +48,7 @@ func (f *noisy) Acquire(ctx context.Context, r backends.Request) (backends.Lease
 	return l, err
 }
 
-func (*noisy) Wait(context.Context, backends.Request) error { return errSilence }
+func (*noisy) Wait(context.Context, full.Request) error { return errSilence }
 
 func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
 	f.abandoned++
@@ -81,7 +81,7 @@ func askFor(b full.Backend, ttl, wait time.Duration) *attempt {
 
 func hold(t *testing.T, b full.Backend, ttl time.Duration) backends.Lease {
 	t.Helper()
-	l, err := b.Acquire(t.Context(), askFor(b, ttl, 0).Request)
+	l, err := b.Acquire(t.Context(), full.Plain(askFor(b, ttl, 0).Request))
 	if err != nil {
 		t.Fatal(err)
 	}

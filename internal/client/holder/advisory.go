@@ -37,7 +37,7 @@ func (a *advisory) try(ctx context.Context, request func(context.Context) error)
 	}
 }
 
-func (a *advisory) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	var granted backends.Lease
 	var refusal error
 
@@ -59,13 +59,13 @@ func (a *advisory) Acquire(ctx context.Context, r backends.Request) (backends.Le
 	case refusal != nil:
 		return nil, refusal
 	case granted == nil:
-		return noLease{store: a, req: r}, nil
+		return noLease{store: a, req: r.Request}, nil
 	}
 	return advisoryLease{Lease: full.LeaseOf(granted), store: a}, nil
 }
 
 // Probe and LastSeen never stand in a run's way: only the answer to a request for the lease counts.
-func (a *advisory) Probe(context.Context, backends.Request) error { return nil }
+func (a *advisory) Probe(context.Context, full.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 
 func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {

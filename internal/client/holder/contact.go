@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/cause"
 )
 
 const (
@@ -114,7 +114,7 @@ func (a *asker) cautionForWait() (backends.Caution, time.Duration) {
 	c, left := a.caution()
 
 	switch {
-	case !reason.IsCaution(a.refusal.Reason) && !c.Unordered:
+	case !cause.Of(a.refusal).IsDoubt() && !c.Unordered:
 		return backends.Caution{}, Forever
 	case c != a.req.Caution: // a doubt has ended since the request was sent
 		return c, 0

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/reason"
 )
 
 // MostKeys is how many further keys a run may name.
@@ -86,32 +86,39 @@ func (f furtherKey) request(r backends.Request) backends.Request {
 	}
 }
 
+// fullRequest is request for a full.Request.
+func (f furtherKey) fullRequest(r full.Request) full.Request {
+	r.Request = f.request(r.Request)
+	return r
+}
+
 // refusalFor adapts a refusal to the run. One with a tick or run id outwaits a dead waiter, at whichever key.
-func refusalFor(r backends.Request, err error) error {
-	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" && !refusal.Paused {
-		refusal.Transient = refusal.Transient || strings.HasPrefix(refusal.Reason, backends.Waiting) || reason.IsEmpty(refusal.Reason)
+func refusalFor(r full.Request, err error) error {
+	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
+		kind := cause.Of(refusal).Kind
+		refusal.Transient = refusal.Transient || kind == cause.Waiter || kind == cause.Empty
 	}
 	return err
 }
 
-func (f furtherKey) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	lease, err := f.Backend.Acquire(ctx, f.request(r))
+func (f furtherKey) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+	lease, err := f.Backend.Acquire(ctx, f.fullRequest(r))
 	if err != nil {
 		return nil, refusalFor(r, err)
 	}
 	return furtherLease{full.LeaseOf(lease)}, nil
 }
 
-func (f furtherKey) Probe(ctx context.Context, r backends.Request) error {
-	return refusalFor(r, f.Backend.Probe(ctx, f.request(r)))
+func (f furtherKey) Probe(ctx context.Context, r full.Request) error {
+	return refusalFor(r, f.Backend.Probe(ctx, f.fullRequest(r)))
 }
 
 func (f furtherKey) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
 	return f.Backend.Enqueue(ctx, f.request(r))
 }
 
-func (f furtherKey) Wait(ctx context.Context, r backends.Request) error {
-	return f.Backend.Wait(ctx, f.request(r))
+func (f furtherKey) Wait(ctx context.Context, r full.Request) error {
+	return f.Backend.Wait(ctx, f.fullRequest(r))
 }
 
 func (f furtherKey) Abandon(ctx context.Context, r backends.Request) error {

@@ -44,6 +44,10 @@ type Options struct {
 	// A standby waits on even then, because it knows that another host is doing its work.
 	OnOutage func(error)
 
+	// See full.Request. They may be nil.
+	OnFront, OnFree func()
+	OnCrash         func(backends.Record)
+
 	// GoesOn says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
 	// or pause that was in the way must be over. If the wait is over first, the answer is ErrLastSeen.
 	GoesOn bool
@@ -71,6 +75,11 @@ func (o Options) now() time.Duration {
 		return o.clock()
 	}
 	return boottime.Now()
+}
+
+// request returns r with what the options add to it.
+func (o Options) request(r backends.Request) full.Request {
+	return full.Request{Request: r, ShowsPlace: o.OnWait != nil, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
 
 // ErrNoAnswer means that a call to a store did not return.

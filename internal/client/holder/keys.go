@@ -8,9 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/leasetrace"
-	"github.com/lockrun/lockrun/internal/reason"
 )
 
 // A run may hold further keys beside its own. Only its own key has the tick, the attempts and the history.
@@ -48,7 +47,7 @@ func withKeys(store full.Backend, further []Key) full.Backend {
 }
 
 // Acquire asks for all keys. After an unknown answer, the caller asks again or abandons all.
-func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	r.Ticket = k.ticket.Load()
 
 	part := r
@@ -57,7 +56,7 @@ func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease,
 	// A run that has met others looks before it takes. Two that each took what they could get would keep refusing each other.
 	if k.askedBefore.Swap(true) {
 		if i, answers := k.lookFirst(ctx, part); answers[i] != nil {
-			return nil, k.refusedAt(ctx, r, i, answers)
+			return nil, k.refusedAt(ctx, r.Request, i, answers)
 		}
 	}
 
@@ -69,26 +68,28 @@ func (k *keys) Acquire(ctx context.Context, r backends.Request) (backends.Lease,
 		}
 		return err
 	})
-	if i, err := obstacle(r, errs); err != nil {
-		return nil, k.refusedAt(ctx, r, i, errs)
+	if i, err := obstacle(r.Request, errs); err != nil {
+		return nil, k.refusedAt(ctx, r.Request, i, errs)
 	}
 
-	leasetrace.Free(ctx)
-	return k.confirm(ctx, r, granted, len(granted))
+	if r.OnFree != nil {
+		r.OnFree()
+	}
+	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
 // lookFirst looks at all keys, and asks for the one that seems to be in the way. Unlike a look, that keeps the run's place,
 // and records the end of the run. It returns that key's index, and the answers of all. That of the key is nil if all seem free.
-func (k *keys) lookFirst(ctx context.Context, r backends.Request) (int, []error) {
+func (k *keys) lookFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
-	i, err := obstacle(r, answers)
+	i, err := obstacle(r.Request, answers)
 	if err == nil || isUnanswered(err) {
 		return i, answers
 	}
 
 	_, answers[i] = k.parts[i].Acquire(ctx, r)
-	markLeaving(r, answers)
+	markLeaving(r.Request, answers)
 	return i, answers
 }
 
@@ -125,7 +126,7 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 
 	for _, err := range answers[1:] {
-		if kind, refusal := kindOf(err); kind == taken && reason.IsFor(refusal.Reason, r.Key) {
+		if kind, refusal := kindOf(err); kind == taken && cause.Of(refusal).For == r.Key {
 			refusal.Transient = true
 		}
 	}
@@ -156,7 +157,7 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers
 func queueFor(i int, answers []error) int {
 	afterOutage := func(answer error) bool {
 		_, refusal := kindOf(answer)
-		return refusal != nil && (reason.IsEmpty(refusal.Reason) || strings.HasPrefix(refusal.Reason, reason.Unordered))
+		return refusal != nil && (cause.Of(refusal).Kind == cause.Empty || cause.Of(refusal).Kind == cause.Unordered)
 	}
 
 	if i == 0 && afterOutage(answers[0]) {
@@ -166,20 +167,20 @@ func queueFor(i int, answers []error) int {
 }
 
 // Wait waits at the key that has refused.
-func (k *keys) Wait(ctx context.Context, r backends.Request) error {
+func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 	return k.waitingAt().Wait(ctx, r)
 }
 
 // Probe looks at all keys.
-func (k *keys) Probe(ctx context.Context, r backends.Request) error {
+func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 
-	_, err := obstacle(r, k.probe(ctx, r))
+	_, err := obstacle(r.Request, k.probe(ctx, r))
 	return err
 }
 
-func (k *keys) probe(ctx context.Context, r backends.Request) []error {
+func (k *keys) probe(ctx context.Context, r full.Request) []error {
 	return sideBySide(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 

@@ -79,7 +79,7 @@ func (s *standbys) connections() (n int) {
 func holdTonight(t *testing.T, s *server, ttl time.Duration) full.Lease {
 	t.Helper()
 
-	l, err := s.open().Acquire(t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), RunID: "tonight", TTL: ttl, Slots: 1})
+	l, err := s.open().Acquire(t.Context(), full.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), RunID: "tonight", TTL: ttl, Slots: 1}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func TestSeveralGrantAllOrNothing(t *testing.T) {
 		rival := hold(t, stores[2].Open(), time.Minute)
 		r := askFor(nil, time.Minute, 0).Request
 		r.Last, r.RunID = true, "r1"
-		_, err := open().Acquire(t.Context(), r)
+		_, err := open().Acquire(t.Context(), full.Plain(r))
 		var held *backends.HeldError
 		if !errors.As(err, &held) || held.Token != rival.Grant().Token || !strings.Contains(held.Reason, "on memory:") {
 			t.Fatalf("it was answered %v; want the refusal of the third store", err)
@@ -105,7 +105,7 @@ func isDone(t *testing.T, store full.Backend, runID string) bool {
 	req := askFor(nil, time.Minute, 0).Request
 	req.RunID = runID
 
-	_, err := store.Acquire(t.Context(), req)
+	_, err := store.Acquire(t.Context(), full.Plain(req))
 	return errors.As(err, new(*backends.DoneError))
 }
 

@@ -26,7 +26,7 @@ func Combine(all ...full.Backend) full.Backend {
 
 // Acquire asks the stores in order, because each has to grant the slot of the one before. After an unknown answer, the
 // caller asks again or abandons all.
-func (s *stores) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
+func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	var granted []full.Lease
 	last := len(s.parts) - 1
 
@@ -47,7 +47,7 @@ func (s *stores) Acquire(ctx context.Context, r backends.Request) (backends.Leas
 		case isUnanswered(err):
 			return nil, err
 		case err != nil:
-			return nil, s.refused(ctx, r, i, err)
+			return nil, s.refused(ctx, r.Request, i, err)
 		}
 
 		slot := lease.Grant().Slot
@@ -59,12 +59,12 @@ func (s *stores) Acquire(ctx context.Context, r backends.Request) (backends.Leas
 		granted = append(granted, full.LeaseOf(lease))
 	}
 
-	return s.confirm(ctx, r, granted, last)
+	return s.confirm(ctx, r.Request, granted, last)
 }
 
 // acquireFrom starts again with a higher slot, because the stores that were asked have granted different ones.
-func (s *stores) acquireFrom(ctx context.Context, r backends.Request, slot int, asked []full.Backend) (backends.Lease, error) {
-	if err := Combine(asked...).Abandon(ctx, r); err != nil {
+func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, asked []full.Backend) (backends.Lease, error) {
+	if err := Combine(asked...).Abandon(ctx, r.Request); err != nil {
 		return nil, err
 	}
 
@@ -74,7 +74,7 @@ func (s *stores) acquireFrom(ctx context.Context, r backends.Request, slot int, 
 
 // Wait waits at the store that refused, and then for a random moment: two runs that name the stores in different orders would
 // otherwise come back together, and refuse each other for ever. Stores that have different slots free would not wait at all.
-func (s *stores) Wait(ctx context.Context, r backends.Request) error {
+func (s *stores) Wait(ctx context.Context, r full.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
 		backends.Sleep(ctx, jitter.N(500*time.Millisecond))
@@ -84,8 +84,8 @@ func (s *stores) Wait(ctx context.Context, r backends.Request) error {
 }
 
 // Probe asks the store at which the run waits.
-func (s *stores) Probe(ctx context.Context, r backends.Request) error {
-	return Probe(ctx, s.waitingAt(), r, Options{})
+func (s *stores) Probe(ctx context.Context, r full.Request) error {
+	return probe(ctx, s.waitingAt(), r, backends.DefaultTimeout)
 }
 
 // Attach finds the lease by its token in the first store, and by its owner in the others.

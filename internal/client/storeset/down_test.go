@@ -16,7 +16,7 @@ var errRefused = errors.New("connection refused")
 
 // unreachable returns a member that cannot be opened.
 func unreachable(roles storeset.Role) *storeset.Member {
-	return storeset.Lazy(roles, func() (backends.Backend, error) { return nil, errRefused })
+	return storeset.Lazy(roles, func() (full.Backend, error) { return nil, errRefused })
 }
 
 func plainRequest() backends.Request {
@@ -69,14 +69,14 @@ func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error
 func TestNobodyWaitsInAFallbackWithoutKnowingTheKeysName(t *testing.T) {
 	part := partOf(t, withoutClaims{inMemory()}, "prod")
 
-	if err := part.Wait(t.Context(), plainRequest()); !errors.Is(err, errRefused) {
+	if err := part.Wait(t.Context(), full.Plain(plainRequest())); !errors.Is(err, errRefused) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestABulkPauseSparesALocalJobWhileTheMainStoreIsDown(t *testing.T) {
 	shared := inMemory()
-	local, err := shared.Acquire(t.Context(), plainRequest())
+	local, err := shared.Acquire(t.Context(), full.Plain(plainRequest()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestSharingTicksSaysNothingOfARecordStoreThatIsDown(t *testing.T) {
 		hourly(t, 1, main)
 
 		asked := false
-		record := storeset.Lazy(storeset.Record, func() (backends.Backend, error) {
+		record := storeset.Lazy(storeset.Record, func() (full.Backend, error) {
 			asked = true
 			return nil, errRefused
 		})

@@ -108,22 +108,22 @@ func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Re
 	return r, nil
 }
 
-func (f *fallback) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	mapped, err := f.claimed(ctx, r)
-	if err != nil {
+func (f *fallback) Acquire(ctx context.Context, r full.Request) (_ backends.Lease, err error) {
+	key := r.Key
+	if r.Request, err = f.claimed(ctx, r.Request); err != nil {
 		return nil, err
 	}
 
-	l, err := f.store.Acquire(ctx, mapped)
-	return l, refusedAs(r.Key, err)
+	l, err := f.store.Acquire(ctx, r)
+	return l, refusedAs(key, err)
 }
 
-func (f *fallback) Wait(ctx context.Context, r backends.Request) error {
-	mapped, err := f.claimed(ctx, r)
-	if err != nil {
+func (f *fallback) Wait(ctx context.Context, r full.Request) (err error) {
+	key := r.Key
+	if r.Request, err = f.claimed(ctx, r.Request); err != nil {
 		return err
 	}
-	return refusedAs(r.Key, f.store.Wait(ctx, mapped))
+	return refusedAs(key, f.store.Wait(ctx, r))
 }
 
 func (f *fallback) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
@@ -151,12 +151,14 @@ func (f *fallback) LastSeen(r backends.Request) *backends.HeldError {
 	return seen
 }
 
-func (f *fallback) Probe(ctx context.Context, r backends.Request) error {
-	if mapped, found := f.repeated(r); found {
-		return refusedAs(r.Key, f.store.Probe(ctx, mapped))
+func (f *fallback) Probe(ctx context.Context, r full.Request) error {
+	key := r.Key
+	if mapped, found := f.repeated(r.Request); found {
+		r.Request = mapped
+		return refusedAs(key, f.store.Probe(ctx, r))
 	}
 
-	return f.with(ctx, r.Key, func(name string) error {
+	return f.with(ctx, key, func(name string) error {
 		r.Key, r.Main = name, f.keys.main
 		return f.store.Probe(ctx, r)
 	})

@@ -33,7 +33,7 @@ func partOf(t *testing.T, shared full.Backend, place string) full.Backend {
 }
 
 func succeed(t *testing.T, b full.Backend, key, runID string) error {
-	l, err := b.Acquire(t.Context(), backends.Request{Key: key, Owner: backends.NewOwner(), RunID: runID, TTL: time.Minute, Slots: 1})
+	l, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), RunID: runID, TTL: time.Minute, Slots: 1}))
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func succeed(t *testing.T, b full.Backend, key, runID string) error {
 // The compiler makes sure that a fallback has all methods of the interface. So the interface must lack none.
 func TestTheInterfaceHasEveryMethodOfABackend(t *testing.T) {
 	for method := range reflect.TypeOf(inMemory()).Methods() {
-		if _, has := reflect.TypeFor[full.Backend]().MethodByName(method.Name); !has {
+		if _, has := reflect.TypeFor[full.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // no wrapper has an exported form
 			t.Errorf("full.Backend lacks %s", method.Name)
 		}
 	}

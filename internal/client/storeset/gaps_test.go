@@ -21,8 +21,8 @@ func hourly(t *testing.T, n int, stores ...full.Backend) {
 		time.Sleep(time.Hour)
 
 		for _, b := range stores {
-			l, err := b.Acquire(t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1,
-				RunID: time.Now().UTC().Format(time.RFC3339), Schedule: "@hourly", Zone: "UTC"})
+			l, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1,
+				RunID: time.Now().UTC().Format(time.RFC3339), Schedule: "@hourly", Zone: "UTC"}))
 			if err == nil {
 				err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
 			}

@@ -16,7 +16,7 @@ func TestAKeyIsKnownAndHeldOnceWhicheverStoresHaveIt(t *testing.T) {
 	first, second := inMemory(), inMemory()
 	for key, stores := range map[string][]full.Backend{"first": {first}, "second": {second}, "both": {first, second}} {
 		for _, b := range stores {
-			if _, err := b.Acquire(t.Context(), backends.Request{Key: key, Owner: "of " + key, TTL: time.Minute, Slots: 1}); err != nil {
+			if _, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: key, Owner: "of " + key, TTL: time.Minute, Slots: 1})); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -67,7 +67,7 @@ func TestARefusalOfTheFallbackNamesTheJobsKey(t *testing.T) {
 			t.Errorf("%s: %v", place, done)
 		}
 
-		if _, err := b.Acquire(t.Context(), backends.Request{Key: "job", Owner: place, TTL: time.Minute, Slots: 1}); err != nil {
+		if _, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: "job", Owner: place, TTL: time.Minute, Slots: 1})); err != nil {
 			t.Fatal(err)
 		}
 		if held, ok := errors.AsType[*backends.HeldError](succeed(t, b, "job", "")); !ok || held.Key != "job" {

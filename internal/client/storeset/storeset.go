@@ -45,19 +45,13 @@ type Member struct {
 }
 
 // Lazy returns a member that is opened when it is first needed.
-func Lazy(roles Role, open func() (backends.Backend, error)) *Member {
-	return &Member{Roles: roles, open: func() (full.Backend, error) {
-		b, err := open()
-		if err != nil {
-			return nil, err
-		}
-		return full.Of(b), nil
-	}}
+func Lazy(roles Role, open func() (full.Backend, error)) *Member {
+	return &Member{Roles: roles, open: open}
 }
 
 // Opened returns a member for a store that is open already.
-func Opened(roles Role, b backends.Backend) *Member {
-	return &Member{Roles: roles, backend: full.Of(b)}
+func Opened(roles Role, b full.Backend) *Member {
+	return &Member{Roles: roles, backend: b}
 }
 
 // Is reports whether the member has one of these roles.

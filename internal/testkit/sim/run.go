@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/leasetrace"
 )
 
 const (
@@ -120,9 +119,9 @@ func (r *run) main(set *storeset.Set, req backends.Request) {
 	c := r.claim(set, req)
 	defer r.endTurn(c)
 
-	bequeath := func() { r.guard.willed.Store(true) }
+	c.Options.OnFree = func() { r.guard.willed.Store(true) }
 
-	err := r.take(leasetrace.With(r.ctx, leasetrace.Hooks{Free: bequeath}), c)
+	err := r.take(r.ctx, c)
 	if err == nil && r.ctx.Err() != nil {
 		err = r.ctx.Err()
 		if c.Lease != nil {

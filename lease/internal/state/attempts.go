@@ -16,7 +16,7 @@ const mostInRanges = 'z' - 'a'
 // countStart counts the attempt of a new lease, and returns its number. A run id has one count in all slots. Other runs
 // have one in each, since they are no repetition of the run beside them.
 func (d *Document) countStart(l *Slot, at Moment) int {
-	if l.Job != "" { // only the job's own key counts its starts
+	if l.Job != "" { // another job holds this key with --with, and its starts are counted under its own key
 		return 0
 	}
 	if l.RunID == "" {

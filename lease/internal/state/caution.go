@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
@@ -23,21 +24,25 @@ func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	// The embedded store is a file on this host. It cannot be read while it is locked, but it loses nothing by that.
 	mayHaveLostKey := d.Token == 0 && len(d.Log.Recent) == 0 && at.Died == nil
 
+	var kind cause.Kind
 	switch {
 	case r.Caution.Empty && mayHaveLostKey:
+		kind = cause.Empty
 		no.Holder, no.Reason, no.Left = "an unknown run", reason.Empty, r.TTL
 		no.SameRun, no.Transient = r.RunID != "", r.RunID != ""
 	case unreported != nil:
+		kind = cause.Unreported
 		no.Holder, no.Host, no.PID, no.Token = unreported.Holder, unreported.Host, unreported.PID, unreported.Token
 		no.Since, no.Reason, no.SameRun = unreported.StartedAt, reason.Unreported, true
 	case r.Caution.Unordered:
+		kind = cause.Unordered
 		no.Holder, no.Reason = "the queue", reason.Unordered
 	default:
 		return nil
 	}
 
 	no.Until = at.Now.Add(no.Left)
-	return no
+	return cause.With(no, cause.Cause{Kind: kind})
 }
 
 // UnreportedAttempt returns the last attempt of r's run id if its lease ran out and nobody knows how the job has ended.

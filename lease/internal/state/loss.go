@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 )
 
 // LostIn reports whether a store has lost this lease, which was alive in an earlier document born at that revision.
@@ -40,7 +41,7 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	no.Left = left
 	no.SameRun = r.RunID != "" && r.RunID == l.RunID
 
-	return no
+	return cause.With(no, cause.Cause{Kind: cause.Remembered})
 }
 
 // renewalTime dates a renewal, never before the last one. The store's clock may be uncertain, or set back. A waiter would

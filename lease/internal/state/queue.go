@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -162,8 +163,10 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time,
 // whose tick or id would be dropped asks again until it has started, or its place has run out. Any run asks again if the waiter
 // needs other keys too, because it moves on to their queues if it cannot have them.
 func (p *Place) HeldError(r backends.Request, at Moment) *backends.HeldError {
-	return &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
+	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
+
+	return cause.With(no, cause.Cause{Kind: cause.Waiter})
 }
 
 // RefusalInQueue is why r would get no lease now, apart from the waiters ahead. own is its place, or nil if it has none.

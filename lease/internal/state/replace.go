@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 )
 
 // A replacer asks holders to stop, and then runs. Replacers are ranked by their tickets, and the key's document has the
@@ -124,7 +125,7 @@ func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldErro
 		return nil
 	}
 
-	no := l.heldError(d.Key, "", l.Expires, at)
+	no := cause.With(l.heldError(d.Key, "", l.Expires, at), cause.Cause{Kind: cause.Job})
 	no.Unstoppable, no.MayObey = true, d.obedienceOf(&l) == mayObey
 	return no
 }

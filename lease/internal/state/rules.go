@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 )
 
 // FindSlot returns the first slot that matches, or nil.
@@ -145,8 +146,7 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 
 // fullError names the slot that will be free first.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
-	no := first.heldError(d.Key, "", first.until(at), at)
-	no.Reason = first.reason(at)
+	no := cause.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
 
 	for _, l := range d.Slots {
 		if l.occupied(at) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
@@ -119,6 +120,18 @@ func (l *Slot) reason(at Moment) string {
 		parts = append(parts, reason.For(l.Job))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// cause is the counterpart of reason for code.
+func (l *Slot) cause(at Moment) cause.Cause {
+	c := cause.Cause{For: l.Job}
+	switch {
+	case l.Live(at):
+		c.Kind = cause.Job
+	case l.holdReason() == backends.MinimumHold:
+		c.Kind = cause.MinimumHold
+	}
+	return c
 }
 
 // Grant is what the holder is told about its lease.

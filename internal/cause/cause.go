@@ -1,0 +1,47 @@
+// Package cause says why a run was refused, in a form that code can act on. The text of a refusal is for people: it may have
+// an operator's words, or the name of a store.
+//
+// A refusal is a backends.HeldError, and each exported field of that is promised for ever. So it embeds [Hidden] under an
+// unexported name, and only this package can reach what is in there.
+package cause
+
+// Kind is what stands in a run's way.
+type Kind int
+
+// Pauses, drains and final refusals have fields of their own in backends.HeldError. They are Other here.
+const (
+	Other       Kind = iota
+	Job              // another job runs under the key
+	MinimumHold      // a job has ended, and its --hold-at-least lasts
+	Waiter           // the key is free, but a run that came earlier waits for it
+	Remembered       // the store has lost a lease that this run has seen, and its job may still run
+	Unreported       // see backends.Caution
+	Empty            // see backends.Caution
+	Unordered        // see backends.Caution
+)
+
+// Cause is why a run was refused.
+type Cause struct {
+	Kind Kind
+	For  string // the job that has the key as a further key; "" if the lease is the key's own
+}
+
+// IsDoubt reports whether the refusal comes from a backends.Caution.
+func (c Cause) IsDoubt() bool { return c.Kind == Unreported || c.Kind == Empty || c.Kind == Unordered }
+
+// Hidden holds a Cause inside an exported type.
+type Hidden struct{ cause Cause }
+
+func (h *Hidden) reveal() *Cause { return &h.cause }
+
+// Refusal is a *backends.HeldError.
+type Refusal interface{ reveal() *Cause }
+
+// Of returns the cause of a refusal.
+func Of(r Refusal) Cause { return *r.reveal() }
+
+// With gives a refusal its cause, and returns it.
+func With[R Refusal](r R, c Cause) R {
+	*r.reveal() = c
+	return r
+}

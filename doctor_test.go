@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -37,7 +38,7 @@ func TestDoctor(t *testing.T) {
 		}
 	}
 	invoke(t, unreachable, nil, "doctor").wantRows(t, codeNo, "FAILED sqlite open cannot open: nobody there; start it", "host clock")
-	if got := invoke(t, openBackend, nil, "doctor", "--backend", "nosuch://u:geheim@h/"); got.code != codeUsage || strings.Contains(got.err+got.out, "geheim") || !strings.Contains(got.err, "no store called nosuch") {
+	if got := invoke(t, drivers.Open, nil, "doctor", "--backend", "nosuch://u:geheim@h/"); got.code != codeUsage || strings.Contains(got.err+got.out, "geheim") || !strings.Contains(got.err, "no store called nosuch") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -3,10 +3,10 @@ package main
 import (
 	"errors"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/verbs"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/client/run"
 )
 
 // lockrun's own exit codes. They follow sysexits.h, timeout(1) and the shell where possible. The command's code is passed on
@@ -45,39 +45,29 @@ var exitCodes = []config.ExitCode{
 // codeNamed is the code that has this name.
 func codeNamed(name string) int { return config.CodeNamed(exitCodes, name) }
 
-// exitAs applies --exit-code to one of lockrun's own codes. Never call it with the command's.
-func exitAs(cfg *config.Config, code int) int {
-	for _, e := range exitCodes {
-		if to, ok := cfg.ExitCodes[e.Name]; ok && e.Code == code {
-			return to
-		}
+// exitCode returns the code that lockrun exits with. --exit-code changes lockrun's own codes, and never the command's.
+func exitCode(cfg *config.Config, e run.Ending) int {
+	if to, ok := cfg.ExitCodes[string(e.Exit)]; ok {
+		return to
 	}
-	return code
+	return usualCode(e)
 }
 
-// codeOf returns the exit code for an error. Only a definite refusal is a skip; an unknown answer never is.
-func codeOf(err error) int {
-	var sig interrupted
+// usualCode is exitCode without --exit-code.
+func usualCode(e run.Ending) int {
+	var sig call.Signalled
+
 	switch {
-	case err == nil:
-		return codeOK
-	case errors.As(err, &sig):
+	case errors.As(e.Refusal, &sig):
 		return 128 + int(sig)
-	case panics.Is(err):
-		return codeInternal
-	case errors.As(err, new(*backends.HeldError)):
-		return codeSkipped
-	case errors.As(err, new(*backends.DoneError)):
-		return codeDone
-	case errors.As(err, new(*backends.UsageError)):
-		return codeUsage
-	case errors.Is(err, backends.ErrLost):
-		return codeLost
-	case errors.Is(err, backends.ErrNotHeld):
+	case e.Exit == run.No:
 		return codeNo
-	default:
-		return codeUnavailable
+	case e.Exit != run.JobsOwn:
+		return codeNamed(string(e.Exit))
+	case e.Job.ExitCode != nil:
+		return *e.Job.ExitCode
 	}
+	return codeOK
 }
 
 // explainedCode returns the exit code of a command of package verbs, if there is nothing left to say about its end.
@@ -99,12 +89,4 @@ func explainedCode(err error) (code int, explained bool) {
 		return codeSkipped, true
 	}
 	return 0, false
-}
-
-// exitCode returns the code that lockrun exits with.
-func (e ending) exitCode(cfg *config.Config) int {
-	if e.code == 0 {
-		return *e.ExitCode
-	}
-	return exitAs(cfg, e.code)
 }

@@ -27,30 +27,37 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/cli/crashorders"
 	"github.com/lockrun/lockrun/internal/cli/help"
+	"github.com/lockrun/lockrun/internal/cli/script"
 	"github.com/lockrun/lockrun/internal/cli/verbs"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/drivers"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
 	"github.com/lockrun/lockrun/internal/report/observe"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 func main() {
 	silenceLibraries()
 
-	std := IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}
+	c := newCall(call.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
+
 	var err error
 	switch os.Args[0] {
 	case observe.HookHelper:
 		err = observe.HookMain()
 	case guard.Name:
-		err = followCrashOrders(guard.Orders())
-	case renewerName:
-		err = renewerMain(std)
+		err = crashorders.Follow(guard.Orders(), c.Stores)
+	case script.RenewerName:
+		err = script.RenewerMain(c)
 	default:
-		os.Exit(dispatch(os.Args[1:], std, openBackend))
+		os.Exit(dispatch(os.Args[1:], c.IO, drivers.Open))
 	}
 	if err != nil { // the parent of this helper process has died, so nobody is there to be told
 		os.Exit(codeUsage)
@@ -64,93 +71,79 @@ func silenceLibraries() {
 	logging.Disable()
 }
 
-// IO is what an invocation inherits from its parent.
-type IO struct {
-	In, Out, Err *os.File
-	Env          []string
-}
-
-// call is one invocation of a verb.
-type call struct {
-	cfg  *config.Config
-	io   IO
-	ui   *ui.Printer
-	open opener
+// newCall returns an invocation that has no options yet.
+func newCall(std call.IO, open drivers.Opener) *call.Call {
+	return &call.Call{IO: std, Stores: open.Stores, CodeOf: exitCode}
 }
 
 // leaseVerbs are the commands that take, renew or release a lease. Package verbs has the others.
-var leaseVerbs = map[string]func(*call) int{
+var leaseVerbs = map[string]func(*call.Call) int{
 	"run":     doRun,
-	"acquire": doAcquire,
-	"renew":   doRenew,
-	"release": doRelease,
+	"acquire": script.Acquire,
+	"renew":   script.Renew,
+	"release": script.Release,
 }
 
 // dispatch carries out a command line, without the program's name, and returns the exit code.
-func dispatch(argv []string, std IO, open opener) (code int) {
-	c := &call{cfg: &config.Config{}, io: std, ui: ui.New(std.Err, ui.Options{}), open: open}
-	defer func() { c.ui.Flush() }()
-	defer panics.Catch(func(bug error) { code = c.failed(bug) })
+func dispatch(argv []string, std call.IO, open drivers.Opener) (code int) {
+	c := newCall(std, open)
+	c.Configure(&config.Config{}) // so that a bug in reading the options can be printed
+
+	defer func() { c.UI.Flush() }()
+	defer panics.Catch(func(bug error) { code = c.Failed(bug) })
+
 	cfg, problems := config.Read(verbs.AllRows(), argv, std.Env, exitCodes)
-	c.cfg, c.ui = cfg, newUI(cfg, std.Err)
+	c.Configure(cfg)
+
 	switch {
 	case cfg.Help:
-		return c.delegate(verbs.Explain)
+		return delegate(c, open, verbs.Explain)
 	case len(problems) > 0:
-		return c.reject(problems)
+		return reject(c, problems)
 	}
+
 	for _, text := range cfg.Warnings {
-		c.ui.Notice("%s", text)
+		c.UI.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
 		if verbs.AllRows().Find(cfg.Verb).RunOptions != config.ExaminesRun { // doctor shows them as findings
-			c.ui.Alarm("%s", text)
+			c.UI.Alarm("%s", text)
 		}
 	}
 
 	if do, ok := leaseVerbs[cfg.Verb]; ok {
 		return do(c)
 	}
-	return c.delegate(verbs.Do)
+	return delegate(c, open, verbs.Do)
 }
 
 // delegate carries out a command of package verbs, and returns the exit code.
-func (c *call) delegate(do func(*verbs.Call) error) int {
+func delegate(c *call.Call, open drivers.Opener, do func(*verbs.Call) error) int {
 	err := do(&verbs.Call{
-		Cfg: c.cfg, In: c.io.In, Out: c.io.Out, Err: c.io.Err, Env: c.io.Env, UI: c.ui,
-		Manual: manual(), Stores: c.stores, Open: c.openOne,
+		Cfg: c.Cfg, In: c.In, Out: c.Out, Err: c.Err, Env: c.Env, UI: c.UI, Manual: manual(),
+		Stores: func() *storeset.Set { return open.Stores(c.Cfg) },
+		Open:   func(st config.Store) (full.Backend, error) { return open.One(c.Cfg, st) },
 	})
 
 	if code, explained := explainedCode(err); explained {
 		return code
 	}
-	return c.failed(err)
-}
-
-// failed prints an error and returns its exit code.
-func (c *call) failed(err error) int {
-	if c.cfg.Key != "" {
-		c.ui.Err("%s (key %q)", storeFailure(err), c.cfg.Key)
-	} else {
-		c.ui.Err("%s", storeFailure(err))
-	}
-	return exitAs(c.cfg, codeOf(err))
-}
-
-func newUI(cfg *config.Config, f *os.File) *ui.Printer {
-	return ui.New(f, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
+	return c.Failed(err)
 }
 
 // reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
-func (c *call) reject(problems []config.Problem) int {
-	code := codeConfig
+func reject(c *call.Call, problems []config.Problem) int {
+	exit := problems[0].Exit
 	for _, p := range problems {
-		c.ui.Err("%s", p.Text)
-		code = min(code, codeNamed(p.Exit))
+		c.UI.Err("%s", p.Text)
+		if codeNamed(p.Exit) < codeNamed(exit) {
+			exit = p.Exit
+		}
 	}
-	code = exitAs(c.cfg, code)
+
 	// The result file of an earlier run must not pass for this one's.
-	c.writeResult(backends.Record{Key: c.cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
+	code := c.Code(run.Exit(exit))
+	c.WriteResult(backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
 	return code
 }
 

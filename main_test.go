@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"log"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/report/observe"
@@ -32,6 +35,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+type opener = drivers.Opener
+
 // spoken is the exit code and the output of an invocation.
 type spoken struct {
 	code     int
@@ -41,7 +46,7 @@ type spoken struct {
 // invoke carries out a command line in this process. A job can read what lockrun has said so far in the file $SAID.
 func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
 	dir := t.TempDir()
-	std := IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
+	std := call.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
 	defer std.Out.Close()
 	defer std.Err.Close()
 	code := dispatch(argv, std, open)
@@ -244,7 +249,7 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 		{"", "-b sqlite://" + t.TempDir() + "/x.db --on-unavailable fallback --fallback redis://h/?colour=red", "--fallback: redis URL: unknown parameter"},
 		{"LOCKRUN_FALLBACK=redis://h:x/", "--on-unavailable fallback -b sqlite:///nosuch/x.db", "LOCKRUN_FALLBACK: redis URL: the port"},
 	} {
-		got := invoke(t, openBackend, []string{c.env}, append(strings.Fields(c.args), "--key", "k", "--", "true")...)
+		got := invoke(t, drivers.Open, []string{c.env}, append(strings.Fields(c.args), "--key", "k", "--", "true")...)
 		if got.code != codeUsage || !strings.HasPrefix(got.err, "lockrun: "+c.says) {
 			t.Errorf("%s %s: %d %s", c.env, c.args, got.code, got.err)
 		}
@@ -273,4 +278,18 @@ func TestCautionsNeedNoTerminal(t *testing.T) {
 	_, open := inMemory()
 
 	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "acquire", "--key", "k").want(t, 0, "warning: using the embedded store")
+}
+
+// net/http logs stray bytes from a server through the standard logger.
+func TestLibrariesStayOffStderr(t *testing.T) {
+	var logged strings.Builder
+	log.SetOutput(&logged)
+	defer log.SetOutput(os.Stderr)
+
+	silenceLibraries()
+	log.Print("Unsolicited response received on idle HTTP channel")
+
+	if logged.Len() > 0 {
+		t.Errorf("it logged %q", logged.String())
+	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -163,17 +164,17 @@ func TestStatusNamesALocalStore(t *testing.T) {
 func TestARunHasOneIdentityInAllStores(t *testing.T) {
 	a, b := "sqlite://"+t.TempDir()+"/a.db", "sqlite://"+t.TempDir()+"/b.db"
 	for _, stores := range [][]string{{"-b", a}, {"-b", b}, {"-b", a, "-b", b}, {"-b", a, "--record", b}} {
-		invoke(t, openBackend, nil, append(stores, "--key", "k", "--", "true")...).want(t, 0)
+		invoke(t, drivers.Open, nil, append(stores, "--key", "k", "--", "true")...).want(t, 0)
 	}
 
-	got := invoke(t, openBackend, nil, "history", "--json", "-b", a, "-b", b)
+	got := invoke(t, drivers.Open, nil, "history", "--json", "-b", a, "-b", b)
 	if strings.Count(got.out, "\n") != 4 || strings.Contains(got.out, "owner") {
 		t.Errorf("four runs are shown as %+v", got)
 	}
 
-	invoke(t, openBackend, nil, "acquire", "--key", "held", "-b", a).want(t, 0)
-	invoke(t, openBackend, nil, "acquire", "--key", "held", "-b", b).want(t, 0)
-	got = invoke(t, openBackend, nil, "status", "held", "--json", "-b", a, "-b", b)
+	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", a).want(t, 0)
+	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", b).want(t, 0)
+	got = invoke(t, drivers.Open, nil, "status", "held", "--json", "-b", a, "-b", b)
 	if strings.Count(got.out, "\n") != 2 || strings.Contains(got.out, "owner") {
 		t.Errorf("two holders are shown as %+v", got)
 	}

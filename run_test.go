@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -13,10 +14,11 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/proc/supervise"
 )
 
 // faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
@@ -172,27 +174,6 @@ func TestPanicInAVerb(t *testing.T) {
 	invoke(t, faulty{faults: faults{"open": panicking}}.open, nil, "status").want(t, codeInternal, "internal error, please report it: oops")
 }
 
-// holding returns a claim that has the lease of k.
-func holding(t *testing.T, open opener, options string) *contender {
-	t.Helper()
-
-	cfg, problems := config.Read(manual().Verbs, strings.Fields("--key k "+options+" -- true"), nil, exitCodes)
-	c := newContender(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
-	if err := c.acquire(); err != nil || len(problems) > 0 {
-		t.Fatal(err, problems)
-	}
-	return c
-}
-
-func TestUnkillableJobKeepsTheLease(t *testing.T) {
-	_, open := inMemory()
-	r := &runner{contender: holding(t, open, "--on-lost continue")}
-	if e := r.release(r.exited(try{number: 1})); e.exitCode(r.cfg) != codeLost || !strings.Contains(e.Reason, "cannot kill the command") {
-		t.Errorf("%+v", e)
-	}
-	invoke(t, open, nil, "status", "k").want(t, 0)
-}
-
 func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 	store, open := inMemory()
 	term := func(ctx context.Context) error {
@@ -218,40 +199,10 @@ func TestScheduleSurvivesABriefOutage(t *testing.T) {
 func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 	store, open := inMemory()
 	ran(t, store, "k", backends.End{Outcome: backends.Succeeded, Duration: time.Hour}, backends.End{Outcome: backends.Failed, Duration: 2 * time.Hour})
-	if got := holding(t, open, "--ttl auto").lease.Timing; got.TTL != 90*time.Minute || got.Heartbeat != got.TTL/3 || got.Grace != 10*time.Second {
+
+	_, r := holding(t, open, "--ttl auto")
+	if got := r.Lease.Timing; got.TTL != 90*time.Minute || got.Heartbeat != got.TTL/3 || got.Grace != 10*time.Second {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
-	var quarters [4]int
-	for i := range 400 {
-		host := fmt.Sprintf("web-%d", i)
-		d := splayOf("k", host, 8*time.Minute)
-		if d < 0 || d >= 8*time.Minute || d != splayOf("k", host, 8*time.Minute) {
-			t.Fatalf("%s waits %v", host, d)
-		}
-		quarters[d/(2*time.Minute)]++
-	}
-	for _, n := range quarters {
-		if n < 70 || n > 130 {
-			t.Errorf("hosts bunch up: %v", quarters)
-		}
-	}
-	if splayOf("k", "web-1", time.Hour) == splayOf("l", "web-1", time.Hour) {
-		t.Error("another key waits as long")
-	}
-}
-
-// TestSplayDoesNotChangeTheTick starts before a tick and asks for the lease after it.
-func TestSplayDoesNotChangeTheTick(t *testing.T) {
-	_, open := withClock(func() time.Time { return time.Date(2026, 12, 1, 1, 3, 0, 0, time.UTC) })
-	cfg, _ := config.Read(manual().Verbs, []string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 * * * *", "--", "true"}, nil, exitCodes)
-	c := newContender(&call{cfg: cfg, ui: newUI(cfg, nil), open: open})
-	c.splayed = 4 * time.Minute
-
-	if err := c.ask(t.Context()); err != nil || c.req.RunID != "2026-12-01T00:00:00Z" {
-		t.Errorf("%s, %v", c.req.RunID, err)
 	}
 }
 
@@ -287,14 +238,102 @@ func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
 	}
 }
 
+// holding returns a command whose run has the lease of k.
+func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
+	t.Helper()
+
+	cfg, problems := config.Read(manual().Verbs, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
+	c, signals := newCall(call.IO{}, open), call.Listen()
+	c.Configure(cfg)
+
+	r := c.NewRun(signals, "")
+	if err := r.Ask(run.Unprepared{}); err != nil || len(problems) > 0 {
+		t.Fatal(err, problems)
+	}
+	return newCommand(c, r, signals, nil), r
+}
+
 // On an overloaded host, a renewal can succeed after the supervisor has seen the deadline pass.
 func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
 	_, open := inMemory()
-	r := &runner{contender: holding(t, open, ""), starter: new(supervise.Starter)}
-	beat := &heartbeat{lease: r.lease}
-	beat.deadline.Set(0, 0)
+	cmd, _ := holding(t, open, "")
+	cmd.deadline.Set(0, 0)
+	must(0, cmd.Check())
 
-	if e, _ := r.execute("/bin/true", beat); e.code != codeLost {
-		t.Errorf("it ended with %d: %s", e.code, e.Reason)
+	cmd.Work(func() { t.Error("it has started") }, func(result run.Result) {
+		if result != (run.Result{Cause: run.LeaseLost}) {
+			t.Errorf("it ended with %+v", result)
+		}
+	})
+}
+
+func TestAnyFailureToStartIs126(t *testing.T) {
+	if exit := startError(errors.New("no descriptor is left")).Exit; usualCode(run.Ending{Exit: exit}) != 126 {
+		t.Errorf("the exit is %q", exit)
 	}
+}
+
+// The simulator judges these names. Users' scripts go by the numbers.
+func TestEachExitHasItsNumber(t *testing.T) {
+	for exit, code := range map[run.Exit]int{
+		run.No: 1, run.Usage: 64, run.Unavailable: 69, run.Internal: 70, run.Skipped: 75, run.Done: 76, run.Lost: 79,
+		run.Stopped: 80, run.Timeout: 124, run.CannotExecute: 126, run.NotFound: 127, run.JobsOwn: 3,
+	} {
+		if got := usualCode(run.Ending{Exit: exit, Job: run.Result{ExitCode: new(3)}}); got != code {
+			t.Errorf("%q is %d, want %d", exit, got, code)
+		}
+	}
+}
+
+// The result file of an earlier run must not pass for that of a rejected command line.
+func TestARefusedCommandLineHasAResult(t *testing.T) {
+	bad := tempFile(t, "nonsense = 1\n")
+	named := tempFile(t, "[jobs.k]\nexit_code = { usage = 9 }\n")
+	for _, c := range []struct {
+		line string // FILE is the result file, @ in the variable
+		env  string
+		code int // 0: the file is left alone, since it may be COMMAND's
+	}{
+		{"--key k --ttl 0 --result-file FILE -- true", "", codeUsage},
+		{"--result-file FILE -- true", "", codeUsage},
+		{"--key k --result-file FILE --nonsense -- true", "", codeUsage},
+		{"--key k --result-file=FILE --ttl", "", codeUsage},
+		{"--key k --nonsense -- true", "LOCKRUN_RESULT_FILE=@", codeUsage},
+		{"--key k --exit-code usage=9 --result-file FILE --nonsense -- true", "", 9},
+		{"--key k --result-file FILE --nonsense -- true", "LOCKRUN_EXIT_CODE=usage=9", 9},
+		{"--key k --config " + named + " --nonsense -- true", "LOCKRUN_RESULT_FILE=@", 9},
+		{"", "LOCKRUN_RESULT_FILE=@", codeUsage},
+		{"--key k --nonsense --exit-code usage=9 -- true", "LOCKRUN_RESULT_FILE=@", codeUsage},
+		{"--key k --config " + bad + " --result-file FILE -- true", "", codeConfig},
+		{"--key k --exit-code config=9 --config " + bad + " --result-file FILE -- true", "", 9},
+		{"--key k --nonsense job --result-file FILE", "", 0},
+		{"--ttl 0 -- job --result-file FILE", "", 0},
+	} {
+		file := tempFile(t, `{"outcome":"succeeded"}`)
+		line := strings.Fields(strings.ReplaceAll(c.line, "FILE", file))
+		said := invoke(t, untouched(t), []string{strings.ReplaceAll(c.env, "@", file)}, line...)
+		got := resultOf(t, file)
+		switch {
+		case c.code == 0:
+			if got.Outcome != "succeeded" {
+				t.Errorf("%s: wrote %+v", c.line, got)
+			}
+		case got.Code != c.code || said.code != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(said.err, got.Message) || got.Message == "":
+			t.Errorf("%s: %d, %+v, having said %s", c.line, said.code, got, said.err)
+		}
+	}
+}
+
+type resultFile struct {
+	Outcome backends.Outcome
+	Message string
+	Code    int `json:"lockrun_exit_code"`
+	Ended   any `json:"ended_at"`
+}
+
+func resultOf(t *testing.T, path string) (r resultFile) {
+	if err := json.Unmarshal(must(os.ReadFile(path)), &r); err != nil {
+		t.Fatal(err)
+	}
+	return r
 }

@@ -10,10 +10,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -49,7 +50,8 @@ const connections = 10
 // Client uses one store. It is safe for concurrent use. All its runs share at most 10 connections to each server, and
 // renewals go before other requests.
 type Client struct {
-	store full.Backend
+	store  full.Backend
+	stores *storeset.Set // that store alone
 }
 
 // Open returns a client for the store at url, written as for lockrun --backend. driver is the Open function of that store's
@@ -66,7 +68,8 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 		return nil, err
 	}
 
-	return &Client{store: full.Of(lease.New(store, options))}, nil
+	backend := full.Of(lease.New(store, options))
+	return &Client{store: backend, stores: storeset.New(storeset.Opened(storeset.Backend, backend))}, nil
 }
 
 // Close frees the connections. Call it after the last Run has returned.
@@ -76,125 +79,47 @@ func (c *Client) Close() error { return c.store.Close() }
 //
 // fn's context ends with ctx, when the lease is about to be lost, or when somebody stops the run; [context.Cause] says which.
 // The lease is renewed until fn returns, even after that. A panic of fn is recorded as a failure, and goes on.
-func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) error, options ...Option) (err error) {
-	s, err := newSettings(key, options)
+func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) error, options ...Option) error {
+	spec, err := newSpec(key, options)
 	if err != nil {
 		return err
 	}
-
-	held, err := c.acquire(ctx, s)
-	if err != nil {
-		return err
+	if outer := scopeOf(ctx); outer != nil {
+		spec.Enclosure = outer
 	}
 
-	this := newRun(ctx, c, s, held)
-	defer this.ended.Store(true)
+	job := &function{fn: fn, shutdown: run.ContextShutdown{Context: ctx}}
+	job.run = run.New(spec, c.stores, boottime.Now, &job.shutdown)
+	job.ctx, job.cancel = context.WithCancelCause(ctx)
+	defer job.cancel(nil)
 
-	// ended is apart from ctx, so that a loss is known even if the caller has cancelled first.
-	ended, end := context.WithCancelCause(context.Background())
-	defer end(nil)
-
-	keeper := keepSoon(ended, held, end)
-	defer keeper.cancel()
-
-	work, cancel := context.WithCancelCause(context.WithValue(ctx, runKey{}, this))
-	defer cancel(nil)
-	context.AfterFunc(ended, func() { cancel(context.Cause(ended)) })
-
-	began := time.Now()
-	err = errPanicked // unless it returns
-	defer func() {
-		keeper.settle()
-		defer context.AfterFunc(ctx, held.Hurry)()
-
-		interrupted := ctx.Err() != nil || err == errPanicked
-		end := backends.End{Tries: 1, Duration: time.Since(began), Interrupted: interrupted}
-		err = release(held, end, err, context.Cause(ended))
-	}()
-
-	return fn(work)
-}
-
-var errPanicked = errors.New("the function has panicked")
-
-// acquire returns a lease that has enough time left to begin.
-func (c *Client) acquire(ctx context.Context, s *settings) (*holder.Lease, error) {
-	ownKey, nested := c.blockedByEnclosingRun(ctx, s)
-	if nested { // the store still decides: another client's store may have the same name
-		s.options.Wait, s.options.Standby = 0, 0
+	e := job.run.Do(job)
+	if e.Refusal != nil {
+		return refusalOf(e)
 	}
 
-	if s.request.Schedule != "" {
-		tick, err := holder.FindTick(ctx, c.store, s.request.Schedule, 0, s.options)
-		if err != nil {
-			return nil, refusalOf(ctx, err)
-		}
-		s.request.RunID, s.request.Zone, s.request.LatestTick = tick.RunID(), tick.Zone, true
+	own := job.errorOf(e)
+	if own == nil || errors.Is(job.err, own) {
+		return job.err
 	}
-
-	answer, err := holder.Acquire(ctx, c.store, s.request, s.options)
-	switch {
-	case nested && errors.As(err, new(*backends.HeldError)):
-		return nil, fmt.Errorf("%w: %q is held by the run that this one is part of; give the inner one another key", ErrHeld, ownKey)
-	case err != nil:
-		return nil, refusalOf(ctx, err)
-	case answer.Lease.Overdue():
-		return nil, errors.Join(lossOf(answer.Lease), answer.Lease.Abandon())
-	}
-
-	return answer.Lease, nil
+	return errors.Join(own, job.err)
 }
 
 // refusalOf returns the error of a run that did not get its lease.
-func refusalOf(ctx context.Context, err error) error {
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case errors.As(err, new(*backends.HeldError)):
-		return fmt.Errorf("%w: %w", ErrHeld, err)
-	case errors.As(err, new(*backends.DoneError)):
-		return fmt.Errorf("%w: %w", ErrDone, err)
-	case !backends.Positive(err):
-		return fmt.Errorf("%w: %w", ErrUnavailable, err)
-	}
-	return err
-}
-
-func lossOf(held *holder.Lease) error {
-	if cause := held.Cause(); !errors.Is(cause, ErrLost) {
-		return fmt.Errorf("%w: %v", ErrLost, cause)
-	}
-	return ErrLost
-}
-
-// release records how the run has ended. result is the function's, and cause is why it was told to stop, if it was.
-func release(held *holder.Lease, end backends.End, result, cause error) error {
-	if held.StopRenewing() == holder.Lost {
-		cause = lossOf(held)
+func refusalOf(e run.Ending) error {
+	if nested, ok := errors.AsType[*run.NestedError](e.Refusal); ok {
+		return fmt.Errorf("%w: %q is held by the run that this one is part of; give the inner one another key", ErrHeld, nested.Key)
 	}
 
-	// The function's error may hold secrets, so its text stays out of the history.
-	end.Outcome = backends.Succeeded
-	switch {
-	case errors.Is(cause, ErrLost):
-		end.Outcome, end.Reason = backends.Lost, cause.Error()
-	case cause != nil:
-		end.Outcome, end.Reason = backends.Stopped, cause.Error()
-	case result != nil:
-		end.Outcome, end.Reason = backends.Failed, "the function has failed"
+	switch e.Exit {
+	case run.Interrupted:
+		return errors.Unwrap(e.Refusal) // that of the context
+	case run.Skipped:
+		return fmt.Errorf("%w: %w", ErrHeld, e.Refusal)
+	case run.Done:
+		return fmt.Errorf("%w: %w", ErrDone, e.Refusal)
+	case run.Unavailable, run.Internal:
+		return fmt.Errorf("%w: %w", ErrUnavailable, e.Refusal)
 	}
-
-	_, err := held.Release(context.Background(), end)
-	switch {
-	case err == nil, end.Outcome == backends.Lost:
-	case errors.Is(err, ErrLost):
-		cause = err
-	default:
-		cause = errors.Join(cause, fmt.Errorf("%w: %w", ErrUnrecorded, err))
-	}
-
-	if cause == nil || errors.Is(result, cause) {
-		return result
-	}
-	return errors.Join(cause, result)
+	return e.Refusal
 }

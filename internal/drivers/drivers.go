@@ -1,4 +1,4 @@
-// Package drivers links all stores into the command.
+// Package drivers links all stores into the command, and opens those that a configuration names.
 //
 // It is a package of its own to shorten the first build. Go compiles a program's imports in the order of their paths. Package
 // main imports only the embedded store by its own path, so SQLite's C starts early, and not last and alone.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -74,7 +73,7 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 			job.Key, job.Holder, show.WhyCrashed)
 		return true
 	case storeset.Unstoppable:
-		c.UI.Err(unstoppable, job.Key, job.Holder, show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token))
+		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job.Key, job.Holder, job.Token))
 	case storeset.Unlocked:
 		c.UI.Err("the lease of %q was %s meanwhile, so the job may still run; look on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
@@ -85,11 +84,4 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 	}
 
 	return false
-}
-
-const unstoppable = "%q is held on %s by a script, or by a lockrun too old to obey a stop; end it there, or break its lock: %s"
-
-// Unstoppable explains a holder that does not look for requests to stop.
-func Unstoppable(key, holder string, token int64) string {
-	return fmt.Sprintf(unstoppable, key, holder, show.Adviser{}.Unlock(key, token))
 }

@@ -8,13 +8,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/duration"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // A start between ticks may have nothing to do, although its tick is not done. Its refusal then has one of these causes.
@@ -31,7 +30,7 @@ const holdSlack = 10 * time.Second
 // An older tick may become owed while the run waits, as when the job that it waits for crashes. The run then gives the
 // lease back unused, and asks for that tick.
 func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
-	request, options, began := c.Request, c.Options, boottime.Now()-c.Delay
+	request, options, began := c.Request, c.Options, c.Options.Now()-c.Delay
 
 	for {
 		if err := c.Take(ctx); err != nil || !s.passesOwedTick(ctx, c) {
@@ -45,7 +44,7 @@ func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 		}
 
 		request.Waited = c.Request.Waited
-		c.Request, c.Options, c.Delay = request, options, boottime.Now()-began
+		c.Request, c.Options, c.Delay = request, options, c.Options.Now()-began
 	}
 }
 
@@ -165,7 +164,7 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b boo
 	case beforeSchedule:
 		return decline(ctx, c, ErrNotOwed, reason.NewSchedule(c.Request.RunID))
 	case s.tooOld():
-		return decline(ctx, c, ErrTooOld, fmt.Sprintf("tick %s is older than --catch-up %s", c.Request.RunID, ui.Duration(s.window)))
+		return decline(ctx, c, ErrTooOld, fmt.Sprintf("tick %s is older than --catch-up %s", c.Request.RunID, duration.Text(s.window)))
 	case b.excused(s.current.At, s.current.Started):
 		return decline(ctx, c, ErrNotOwed, fmt.Sprintf("tick %s came during a pause, so it is not owed", c.Request.RunID))
 	case s.open && c.Request.Attempts == 0:

@@ -47,7 +47,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	a := &asker{Options: o, store: withKeys(store, o.With), req: req, limit: o.Wait}
 	a.delays = backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}
 	a.contact = cmp.Or(o.contact, new(contact))
-	a.began = o.now() - req.Waited // the wait for another store counts
+	a.began = o.Now() - req.Waited // the wait for another store counts
 
 	answer, err := detached(ctx, AbandonTime+200*time.Millisecond, func(ctx context.Context) (Answer, error) {
 		lease, err := a.acquire(ctx)
@@ -132,7 +132,7 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 	for {
 		lease, err := a.ask(ctx)
 		kind, refusal := kindOf(err)
-		a.outage.note(kind == unanswered, a.now())
+		a.outage.note(kind == unanswered, a.Now())
 
 		mayHoldLease := kind == granted || kind == unanswered
 		if ctx.Err() != nil && mayHoldLease {
@@ -185,7 +185,7 @@ func (a *asker) awaitTurn(ctx context.Context, refusal *backends.HeldError) bool
 // that an unanswered request has taken.
 func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
 	if a.waiting || a.outage.reported {
-		a.req.Waited = a.now() - a.began
+		a.req.Waited = a.Now() - a.began
 	}
 
 	// For a standby or a replacer the limit depends on what is in the way, and that may have changed during the wait.
@@ -214,17 +214,17 @@ func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
 func (a *asker) askOnce(ctx context.Context) (*Lease, error) {
 	a.req.Caution, _ = a.caution()
 	if a.req.Caution.Unordered { // the ticket follows from it
-		a.req.Waited = a.now() - a.began
+		a.req.Waited = a.Now() - a.began
 	}
 
-	sentAt := a.now()
+	sentAt := a.Now()
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
-	a.contact.note(err, a.now())
+	a.contact.note(err, a.Now())
 	if err != nil {
 		return nil, err
 	}
 
-	took, grant := a.now()-sentAt, lease.Grant()
+	took, grant := a.Now()-sentAt, lease.Grant()
 	if took >= grant.TTL-grant.Drift {
 		slow := fmt.Errorf("the answer took %s, longer than the lease of %s", took.Round(time.Millisecond), grant.TTL)
 		return nil, &backends.Error{Op: "take the lease", Backend: a.store.Name(), Err: slow, Remedy: "use a longer TTL"}
@@ -237,7 +237,7 @@ func (a *asker) askOnce(ctx context.Context) (*Lease, error) {
 func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
 	switch {
 	case a.waitsOnlyForStop() && !refusal.Paused && !a.isFurther(refusal):
-		return a.replacer.limitFor(refusal, a.now()-a.began)
+		return a.replacer.limitFor(refusal, a.Now()-a.began)
 	case a.req.Replace:
 		return a.Wait
 	case sameRun(refusal):
@@ -248,7 +248,7 @@ func (a *asker) limitFor(refusal *backends.HeldError) time.Duration {
 
 // mayStandBy reports whether the run would still wait if it met its own tick or run id. Then it sends no request as its last:
 // the store would end the run with whatever is in the way by then.
-func (a *asker) mayStandBy() bool { return !a.req.Replace && a.now()-a.began < a.Standby }
+func (a *asker) mayStandBy() bool { return !a.req.Replace && a.Now()-a.began < a.Standby }
 
 // isFurther reports whether a refusal comes from a further key.
 func (a *asker) isFurther(refusal *backends.HeldError) bool {
@@ -262,7 +262,7 @@ func (a *asker) left() time.Duration {
 	if a.limit == Forever {
 		return Forever
 	}
-	return max(a.limit-(a.now()-a.began), 0)
+	return max(a.limit-(a.Now()-a.began), 0)
 }
 
 // wait returns when the key may be free, the wait is over, or ctx ends. If the store fails, it sleeps for a moment.
@@ -309,7 +309,7 @@ func (a *asker) waitInQueue(ctx context.Context) error {
 	}
 
 	req := a.request(a.req)
-	req.Caution, req.Waited = caution, a.now()-a.began
+	req.Caution, req.Waited = caution, a.Now()-a.began
 	if a.mayWaitInReserve() {
 		req.OnReserve = a.pauseInReserve
 	}
@@ -321,7 +321,7 @@ func (a *asker) waitInQueue(ctx context.Context) error {
 		return nil
 	}
 
-	a.contact.note(err, a.now())
+	a.contact.note(err, a.Now())
 	return err
 }
 
@@ -331,7 +331,7 @@ func (a *asker) outwait(ctx context.Context, refusal *backends.HeldError) bool {
 
 	a.refusal = refusal
 	a.timeUp = false // what comes next may be worth a longer wait
-	if a.now()-a.began-a.limit > longestTransient {
+	if a.Now()-a.began-a.limit > longestTransient {
 		return false
 	}
 
@@ -385,7 +385,7 @@ func (a *asker) withdraw() error {
 		return err
 	}
 
-	a.req.Waited = a.now() - a.began
+	a.req.Waited = a.Now() - a.began
 	record := a.req.Refused(a.refusal, time.Time{})
 	record.Reason = reason.Interrupted(record.Reason)
 	_ = a.store.Record(ctx, record) // nothing depends on it

@@ -75,7 +75,7 @@ func (a *attempt) Acquire(ctx context.Context) (Answer, error) {
 }
 
 func askFor(b full.Backend, ttl, wait time.Duration) *attempt {
-	return &attempt{Backend: b, Options: Options{Wait: wait, clock: virtualClock()},
+	return &attempt{Backend: b, Options: Options{Wait: wait, Clock: virtualClock()},
 		Request: backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: ttl, Slots: 1}}
 }
 
@@ -140,8 +140,8 @@ func TestUnknownAnswer(t *testing.T) {
 			a := askFor(b, 900*time.Millisecond, Forever)
 			a.OnOutage = func(error) { t.Fatal("it waits for a store that has never answered") }
 			_, err := a.Acquire(t.Context())
-			if !isUnanswered(err) || !strings.Contains(err.Error(), says) || a.now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
-				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.now(), b.n, b.abandoned)
+			if !isUnanswered(err) || !strings.Contains(err.Error(), says) || a.Now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
+				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.Now(), b.n, b.abandoned)
 			}
 			wantFree(t, b)
 		})
@@ -162,8 +162,8 @@ func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 		if _, err := a.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if a.now() != 90*time.Second || told.Load() != 2 { // at the start, and after a minute
-			t.Errorf("granted after %v, told %d times", a.now(), told.Load())
+		if a.Now() != 90*time.Second || told.Load() != 2 { // at the start, and after a minute
+			t.Errorf("granted after %v, told %d times", a.Now(), told.Load())
 		}
 	})
 }
@@ -176,8 +176,8 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 		a := askFor(b, time.Minute, 3*time.Minute)
 		a.Request.Waited = time.Minute // for another store
 		_, err := a.Acquire(t.Context())
-		if !errors.As(err, new(*backends.HeldError)) || a.now() != 2*time.Minute {
-			t.Errorf("%v after %v, want a skip after two minutes", err, a.now())
+		if !errors.As(err, new(*backends.HeldError)) || a.Now() != 2*time.Minute {
+			t.Errorf("%v after %v, want a skip after two minutes", err, a.Now())
 		}
 		if b.n < 120 || b.n > 270 {
 			t.Errorf("asked %d times in two minutes, want about once a second", b.n)
@@ -215,10 +215,10 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 			told := 0
 			a.OnOutage = func(error) { told++ }
 			if _, err := a.Acquire(t.Context()); err != nil {
-				t.Fatalf("wait %v: %v after %v", wait, err, a.now())
+				t.Fatalf("wait %v: %v after %v", wait, err, a.Now())
 			}
-			if a.now() < 2*time.Minute || a.now() > 2*time.Minute+10*time.Second || told != 1 || b.abandoned != 0 {
-				t.Errorf("granted after %v, told %d times, abandoned %d times", a.now(), told, b.abandoned)
+			if a.Now() < 2*time.Minute || a.Now() > 2*time.Minute+10*time.Second || told != 1 || b.abandoned != 0 {
+				t.Errorf("granted after %v, told %d times, abandoned %d times", a.Now(), told, b.abandoned)
 			}
 		})
 	}
@@ -232,8 +232,8 @@ func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
 		a := askFor(b, time.Minute, time.Minute)
 		a.OnOutage = func(error) {}
 		_, err := a.Acquire(t.Context())
-		if !isUnanswered(err) || !errors.Is(err, errSilence) || a.now() < time.Minute || a.now() > 66*time.Second || b.abandoned != 1 {
-			t.Errorf("%v after %v, abandoned %d times", err, a.now(), b.abandoned)
+		if !isUnanswered(err) || !errors.Is(err, errSilence) || a.Now() < time.Minute || a.Now() > 66*time.Second || b.abandoned != 1 {
+			t.Errorf("%v after %v, abandoned %d times", err, a.Now(), b.abandoned)
 		}
 	})
 }
@@ -266,8 +266,8 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 				a.OnOutage = func(error) {}
 			}
 			_, err := a.Acquire(ctx)
-			if !errors.Is(err, c.why) || a.now() > c.within || b.abandoned != 1 {
-				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.now(), b.abandoned)
+			if !errors.Is(err, c.why) || a.Now() > c.within || b.abandoned != 1 {
+				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.Now(), b.abandoned)
 			}
 		})
 	}
@@ -280,8 +280,8 @@ func TestCancelEndsTheWaitAtOnce(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(10*time.Second, cancel)
 		a := askFor(store.Open(), time.Minute, Forever)
-		if _, err := a.Acquire(ctx); !errors.As(err, new(*backends.HeldError)) || a.now() != 10*time.Second {
-			t.Errorf("%v after %v", err, a.now())
+		if _, err := a.Acquire(ctx); !errors.As(err, new(*backends.HeldError)) || a.Now() != 10*time.Second {
+			t.Errorf("%v after %v", err, a.Now())
 		}
 
 		if rec := lastRecord(t, store); rec.Outcome != backends.Skipped || rec.Waited != 10*time.Second {
@@ -340,8 +340,8 @@ func TestStandbyWaitsOnlyForItsOwnRunID(t *testing.T) {
 			standby.Request.RunID = "tonight"
 			_, err := standby.Acquire(t.Context())
 
-			if !errors.As(err, new(*backends.HeldError)) || standby.now() != wait || lastRecord(t, store).Outcome != backends.Skipped {
-				t.Errorf("while %s runs: %v after %v", running, err, standby.now())
+			if !errors.As(err, new(*backends.HeldError)) || standby.Now() != wait || lastRecord(t, store).Outcome != backends.Skipped {
+				t.Errorf("while %s runs: %v after %v", running, err, standby.Now())
 			}
 		})
 	}
@@ -360,8 +360,8 @@ func TestReplacerWithoutAWaitGivesUpInAnOutage(t *testing.T) {
 		replacer.Request.Replace = true
 		replacer.OnOutage = func(error) {}
 
-		if _, err := replacer.Acquire(t.Context()); !isUnanswered(err) || replacer.now() > time.Minute {
-			t.Errorf("%v after %v", err, replacer.now())
+		if _, err := replacer.Acquire(t.Context()); !isUnanswered(err) || replacer.Now() > time.Minute {
+			t.Errorf("%v after %v", err, replacer.Now())
 		}
 	})
 }

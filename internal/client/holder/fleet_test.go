@@ -31,7 +31,7 @@ func TestWaiterStandsByOnceAnotherHasBegunItsRun(t *testing.T) {
 		second := standbyFor(store.Open(), "tonight", 30*time.Second)
 		answer, err := second.Acquire(t.Context())
 		if err != nil || answer.Lease.Attempt != 2 {
-			t.Errorf("no takeover: %v after %v", err, second.now())
+			t.Errorf("no takeover: %v after %v", err, second.Now())
 		}
 	})
 }
@@ -87,8 +87,8 @@ func TestReplacerGivesUpWhenTheKeyIsPaused(t *testing.T) {
 		_, err := replacer.Acquire(t.Context())
 
 		refusal, held := errors.AsType[*backends.HeldError](err)
-		if !held || !refusal.Paused || replacer.now() > 30*time.Second {
-			t.Errorf("got %v after %v, want a prompt skip", err, replacer.now())
+		if !held || !refusal.Paused || replacer.Now() > 30*time.Second {
+			t.Errorf("got %v after %v, want a prompt skip", err, replacer.Now())
 		}
 	})
 }

@@ -55,12 +55,14 @@ type Options struct {
 	// Others are the job's stores besides the first. Each has a [Veto] before every request for the lease.
 	Others []full.Backend
 
+	// Clock is that of the deadlines. If it is nil, that is the boot clock.
+	Clock func() time.Duration
+
 	// AwaitingStore sets these.
 	reachBy time.Duration // on the boot clock; the run waits for its store until then
 	onDown  func(error)
 	contact *contact // shared by all requests of the run, from the first
 
-	clock func() time.Duration // tests replace the boot clock
 }
 
 func (o Options) timeout() time.Duration {
@@ -70,9 +72,10 @@ func (o Options) timeout() time.Duration {
 	return o.Timeout
 }
 
-func (o Options) now() time.Duration {
-	if o.clock != nil {
-		return o.clock()
+// Now reads the clock.
+func (o Options) Now() time.Duration {
+	if o.Clock != nil {
+		return o.Clock()
 	}
 	return boottime.Now()
 }

@@ -96,7 +96,7 @@ func (l *Lease) lastSent() time.Duration {
 
 // State returns the state. An expiry counts as a loss, even if no renewal has noticed yet.
 func (l *Lease) State() State {
-	if l.options.now() >= l.Deadlines().Expiry {
+	if l.options.Now() >= l.Deadlines().Expiry {
 		l.enter(Lost, errExpired)
 	}
 
@@ -108,7 +108,7 @@ func (l *Lease) State() State {
 
 // Overdue reports whether the work must stop, or must not begin.
 func (l *Lease) Overdue() bool {
-	return l.options.now() >= l.Deadlines().Stop || l.State() >= Lost
+	return l.options.Now() >= l.Deadlines().Stop || l.State() >= Lost
 }
 
 // AwaitOverdue returns true as soon as the deadline for stopping has passed, or false if ctx ends first. It asks no store.

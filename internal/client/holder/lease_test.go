@@ -33,7 +33,7 @@ func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
 type keptLease struct {
 	*Lease
 	lease   *scripted
-	suspend atomic.Int64 // added to the clock: what a suspend adds to boot time and not to Go's timers
+	suspend atomic.Int64 // added to the Clock: what a suspend adds to boot time and not to Go's timers
 
 	mu     sync.Mutex
 	states []State
@@ -58,7 +58,7 @@ func keep(t *testing.T, cfg settings, renew func(ctx context.Context, n int) err
 	b := &keptLease{lease: &scripted{ttl: cfg.TTL, renew: renew}}
 	start := time.Now()
 	now := func() time.Duration { return time.Since(start) + time.Duration(b.suspend.Load()) }
-	options := Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, Timeout: cfg.BackendTimeout, clock: now}
+	options := Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, Timeout: cfg.BackendTimeout, Clock: now}
 	b.Lease = newLease(nil, backends.Request{}, b.lease, 0, options)
 
 	t.Cleanup(b.Keep(Listener{State: b.logState, Deadlines: b.logDeadlines}))
@@ -218,7 +218,7 @@ func TestShortSuspendKeepsTheLease(t *testing.T) {
 			b.suspend.Store(int64(c.lasts))
 			pass(c.cfg.Heartbeat / 4)
 			term := b.Deadlines().Stop
-			if now := b.options.now(); b.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
+			if now := b.options.Now(); b.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
 				t.Errorf("suspended for %v after %v: %d renewals since, TERM is due in %v", c.lasts, c.awake, b.lease.n-beats, term-now)
 			}
 			b.wantStates(t)

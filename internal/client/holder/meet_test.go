@@ -97,8 +97,8 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 			_, err = replacer.Acquire(t.Context())
 
 			refusal, held := errors.AsType[*backends.HeldError](err)
-			if obeys && err != nil || !obeys && (!held || !refusal.Unstoppable || replacer.now() > time.Minute) {
-				t.Errorf("obeys: %t; got %v after %v", obeys, err, replacer.now())
+			if obeys && err != nil || !obeys && (!held || !refusal.Unstoppable || replacer.Now() > time.Minute) {
+				t.Errorf("obeys: %t; got %v after %v", obeys, err, replacer.Now())
 			}
 		})
 	}

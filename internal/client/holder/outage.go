@@ -102,7 +102,7 @@ func (a *asker) lastSeen() *backends.HeldError {
 		return nil
 	}
 
-	surelyOver := !seen.Until.IsZero() && a.now() >= a.outage.since+seen.Left
+	surelyOver := !seen.Until.IsZero() && a.Now() >= a.outage.since+seen.Left
 	if surelyOver {
 		return nil
 	}

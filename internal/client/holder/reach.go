@@ -36,7 +36,7 @@ func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error
 		limit = min(limit, untilNextTick(expr, ago))
 	}
 
-	o.reachBy = o.now() + min(limit, Forever/2)
+	o.reachBy = o.Now() + min(limit, Forever/2)
 	o.onDown, o.contact = onDown, new(contact)
 	return o
 }
@@ -60,7 +60,7 @@ func untilNextTick(expr string, ago time.Duration) time.Duration {
 func (o Options) AwaitsStore() bool { return o.onDown != nil }
 
 // untilReachBy returns how much longer to wait for the store.
-func (o Options) untilReachBy() time.Duration { return max(o.reachBy-o.now(), 0) }
+func (o Options) untilReachBy() time.Duration { return max(o.reachBy-o.Now(), 0) }
 
 // mayPass reports whether an error may be an outage, rather than a mistake that somebody has to correct.
 func mayPass(err error) bool {
@@ -70,7 +70,7 @@ func mayPass(err error) bool {
 // Reach calls ask, which takes no lease, until the store answers or the wait for it is over. It returns how long it has
 // waited, which is 0 unless the store was down.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
-	began := o.now()
+	began := o.Now()
 	delays := backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}
 
 	err = ask(ctx)
@@ -83,11 +83,11 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 		err = ask(bounded)
 		cancel()
 
-		waited = o.now() - began
+		waited = o.Now() - began
 	}
 
 	if o.contact.wasDown() { // perhaps only during the first call
-		waited = o.now() - began
+		waited = o.Now() - began
 	}
 	return waited, err
 }
@@ -124,7 +124,7 @@ func (a *asker) requestTime() time.Duration {
 func (a *asker) noteReached(refusal *backends.HeldError) {
 	firstAnswerAfterOutage := a.reaching() && a.refusal == nil && a.req.Waited > 0
 	if firstAnswerAfterOutage && a.Wait < a.Standby {
-		a.limit = min(a.Standby, a.now()-a.began+max(a.Wait, settling))
+		a.limit = min(a.Standby, a.Now()-a.began+max(a.Wait, settling))
 	}
 
 	a.outage.reached = a.outage.reached || !refusal.Transient

@@ -62,7 +62,7 @@ func TestHowLongAReleaseIsTried(t *testing.T) {
 			lease := mustAcquire(t, newStore().Open(), time.Minute, c.runID)
 			lease.granted = downUntil{Lease: lease.granted, back: began.Add(c.outage), err: cmp.Or(c.err, errSilence)}
 
-			c.options.clock = lease.options.clock
+			c.options.Clock = lease.options.Clock
 			lease.options = c.options
 
 			_, err := lease.Release(t.Context(), c.end)

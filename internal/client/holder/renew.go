@@ -79,7 +79,7 @@ func (l *Lease) renewLoop(ctx context.Context) {
 			delays = firstDelays
 			due = l.lastSent() + every
 		default:
-			due = l.options.now() + delays.Next()
+			due = l.options.Now() + delays.Next()
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (l *Lease) renewLoop(ctx context.Context) {
 // lease does not.
 func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 	for {
-		left := due - l.options.now()
+		left := due - l.options.Now()
 		if left <= 0 {
 			return ctx.Err() == nil
 		}
@@ -100,7 +100,7 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 
 // renew sends one renewal. The new deadlines count from before the request, because the store may count from any later moment.
 func (l *Lease) renew(ctx context.Context) error {
-	sentAt := l.options.now()
+	sentAt := l.options.Now()
 	ctx, cancel := context.WithTimeout(backends.ForRenewal(ctx), l.renewalTimeout(sentAt))
 	defer cancel()
 
@@ -141,7 +141,7 @@ func (l *Lease) extend(sentAt time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if l.state >= Lost || l.options.now() >= l.Timing.Deadlines(l.sentAt).Expiry {
+	if l.state >= Lost || l.options.Now() >= l.Timing.Deadlines(l.sentAt).Expiry {
 		return false
 	}
 

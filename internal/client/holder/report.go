@@ -40,7 +40,7 @@ type delivery struct {
 }
 
 func newReport(l *Lease, end backends.End) *report {
-	return &report{Lease: l, end: end, endedAt: l.options.now()}
+	return &report{Lease: l, end: end, endedAt: l.options.Now()}
 }
 
 // deliver returns when the store has answered, the time for the report is over, or ctx ends.
@@ -134,7 +134,7 @@ func (r *report) send(ctx context.Context) (result delivery) {
 		}
 	}
 
-	result.repeated, result.err = r.granted.Report(ctx, end, r.options.now()-r.endedAt)
+	result.repeated, result.err = r.granted.Report(ctx, end, r.options.Now()-r.endedAt)
 	return result
 }
 
@@ -143,7 +143,7 @@ func (r *report) mayBeLate() bool { return r.req.RunID != "" && r.end.Outcome.St
 
 func (r *report) isLate() bool { return r.mayBeLate() && (r.silence.Load() || r.expired()) }
 
-func (r *report) expired() bool { return r.options.now() >= r.Deadlines().Expiry }
+func (r *report) expired() bool { return r.options.Now() >= r.Deadlines().Expiry }
 
 // worthRepeating reports whether to go on after a try that has ended with err.
 func (r *report) worthRepeating(ctx context.Context, err error) bool {
@@ -175,7 +175,7 @@ func (r *report) timeLeft() time.Duration {
 		limit = min(shortestReport, r.Deadlines().Expiry-r.endedAt)
 	}
 
-	return max(r.endedAt+limit-r.options.now(), 0)
+	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
 // Hurry says that the caller wants to exit. From then on a report is tried only for a success, and only while the lease lasts.

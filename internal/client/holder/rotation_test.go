@@ -26,8 +26,8 @@ func TestAWaiterOutlastsARotation(t *testing.T) {
 			a := askFor(b, time.Minute, Forever)
 			a.OnOutage = func(error) {}
 
-			if _, err := a.Acquire(t.Context()); err != want || a.now() > 3*time.Minute || b.n > 30 {
-				t.Errorf("the file lags by %v: %v after %v and %d logins", lag, err, a.now(), b.n)
+			if _, err := a.Acquire(t.Context()); err != want || a.Now() > 3*time.Minute || b.n > 30 {
+				t.Errorf("the file lags by %v: %v after %v and %d logins", lag, err, a.Now(), b.n)
 			}
 		})
 	}

@@ -38,22 +38,22 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		return Tick{}, answer, &backends.UsageError{What: "the schedule", Why: "it " + err.Error()}
 	}
 
-	began := o.now()
+	began := o.Now()
 	type reading struct {
 		answer  T
 		started time.Time
 		took    time.Duration
 	}
 	read := func(ctx context.Context) (reading, error) {
-		sent := o.now()
+		sent := o.Now()
 		answer, err := ask(ctx)
 		if o.contact != nil {
-			o.contact.note(err, o.now())
+			o.contact.note(err, o.Now())
 		}
 		if err != nil {
 			return reading{}, err
 		}
-		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.now() - sent}, nil
+		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.Now() - sent}, nil
 	}
 
 	// A slow answer may show the clock at any moment of the wait, and so lead to the next tick.

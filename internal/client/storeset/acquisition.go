@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
@@ -27,11 +26,9 @@ type Acquisition struct {
 	// and may change Request and Options, or refuse. It is called once Store is open, and again after an outage.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
-	// Prepare may change Request and Options, once Store is open and the run has its name. It may be nil.
+	// Prepare may ask the store, and change Request and Options. It is called once Store is open and the run has its name.
+	// It may be nil.
 	Prepare func(context.Context)
-
-	// PrepareAsks says that Prepare asks the store. So a run that waits for the store does that first.
-	PrepareAsks bool
 
 	// OnStoreDown hears once that a run which may wait waits for a store that is down at its start. If it is nil, no run does.
 	OnStoreDown func(error)
@@ -65,7 +62,7 @@ func IsOutage(err error) bool {
 // If a backend is down and the job may run all the same, it is left out, and the others are asked again. So their leases,
 // pauses and done-marks still count.
 func (c *Acquisition) Take(ctx context.Context) error {
-	c.began = boottime.Now() - c.Delay
+	c.began = c.Options.Now() - c.Delay
 	fallback := c.Set.One(Fallback)
 	c.Options.GoesOn = c.Anyway || fallback != nil
 	if c.OnStoreDown != nil && !c.Options.GoesOn {
@@ -142,7 +139,7 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	// Prepare does not wait for a store that is down. So ask the store here, unless naming the run has just done that.
 	askedClock := !c.Tick.At.IsZero()
-	if err == nil && c.PrepareAsks && c.Options.AwaitsStore() && !askedClock {
+	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Retry(ctx, cmp.Or(c.Options.Timeout, backends.DefaultTimeout), c.Store.Now)
 	}
 
@@ -190,6 +187,9 @@ func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 
 // openWithin gives up when ctx ends. Opening takes long if the embedded store has to be migrated.
 func openWithin(ctx context.Context, m *Member) (full.Backend, error) {
+	if store := m.opened(); store != nil {
+		return store, nil
+	}
 	return holder.Call(ctx, holder.Forever, func(context.Context) (full.Backend, error) { return m.Open() })
 }
 
@@ -222,10 +222,10 @@ func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 	case c.Request.Schedule == "" || c.Request.RunID != "":
 		return nil
 	case c.Name != nil:
-		return c.Name(ctx, c, boottime.Now()-c.began)
+		return c.Name(ctx, c, c.Options.Now()-c.began)
 	}
 
-	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, boottime.Now()-c.began, c.Options)
+	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, c.Options.Now()-c.began, c.Options)
 	if err != nil {
 		return err
 	}

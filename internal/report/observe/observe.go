@@ -8,28 +8,30 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Observers are the hooks and pings of one run. They work in the background, so they cannot delay a kill, a renewal or the
-// release. --hook-timeout limits each of them. Only Ended blocks, and only Lost may be called from another goroutine.
+// release. --hook-timeout limits each of them. Only Wait blocks.
 type Observers struct {
 	cfg *config.Config
 	ui  *ui.Printer
 	env func(more ...string) []string // the job's environment, with more variables
 
+	crashEnv []string // made beforehand, because a crash is found while the run still changes what env reads
+
 	ctx       context.Context
 	stop      context.CancelCauseFunc
-	running   atomic.Pointer[backends.Record] // the record at the start of the command
-	startedAt time.Time                       // when that was, by this host's clock
+	startedAt time.Time // when the command was started, by this host's clock
 
 	startPing     <-chan struct{} // closed when it is over; nil if there was none
 	stopStartPing context.CancelFunc
@@ -44,7 +46,12 @@ type Observers struct {
 // New returns the observers that cfg asks for, which may be none.
 func New(cfg *config.Config, u *ui.Printer, env func(more ...string) []string) *Observers {
 	ctx, stop := context.WithCancelCause(context.Background())
-	return &Observers{cfg: cfg, ui: u, env: env, ctx: ctx, stop: stop, hooks: map[string][]<-chan struct{}{}}
+	o := &Observers{cfg: cfg, ui: u, env: env, ctx: ctx, stop: stop, hooks: map[string][]<-chan struct{}{}}
+
+	if o.Hears(run.EventProblem) {
+		o.crashEnv = o.hookEnv(config.EventProblem, backends.Record{Outcome: backends.Crashed})
+	}
+	return o
 }
 
 // start calls do in the background, and turns its failure into a warning.
@@ -60,8 +67,21 @@ func (o *Observers) start(ctx context.Context, what string, do func(context.Cont
 	})
 }
 
-// Event starts the hooks of an event that happens before the run ends.
-func (o *Observers) Event(event string, rec backends.Record) { o.startHooks(event, rec, nil) }
+// Hears reports whether an event has a hook.
+func (o *Observers) Hears(event run.Event) bool { return len(o.cfg.Hooks[string(event)]) > 0 }
+
+// Event starts the hooks of an event that stands alone.
+func (o *Observers) Event(event run.Event, rec backends.Record) {
+	var earlier []<-chan struct{}
+	if event == run.EventRecovered {
+		earlier = o.startedHooks()
+	}
+
+	o.startHooks(string(event), rec, earlier)
+	if event == run.EventStarted {
+		o.pingStart(rec)
+	}
+}
 
 // startHooks starts the hooks of an event, once in a run. They wait for the earlier ones, for half of their time at most.
 func (o *Observers) startHooks(event string, rec backends.Record, earlier []<-chan struct{}) {
@@ -93,27 +113,15 @@ func (o *Observers) runHooks(event string, env []string, rec backends.Record, ea
 	return done
 }
 
-// CrashReporter returns a function that reports another run's crash as a problem. That may be called from any goroutine.
-func (o *Observers) CrashReporter() func(crash backends.Record) {
-	if len(o.cfg.Hooks[config.EventProblem]) == 0 {
-		return func(backends.Record) {}
+// Crash reports another run's crash as a problem.
+func (o *Observers) Crash(crash backends.Record) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	name := fmt.Sprint("the crash of ", crash.Token) // the run may have a problem of its own too
+	if o.hooks[name] == nil && o.Hears(run.EventProblem) {
+		o.hooks[name] = o.runHooks(config.EventProblem, o.crashEnv, crash, nil)
 	}
-	env := o.hookEnv(config.EventProblem, backends.Record{Outcome: backends.Crashed})
-
-	return func(crash backends.Record) {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-
-		name := fmt.Sprint("the crash of ", crash.Token) // the run may have a problem of its own too
-		if o.hooks[name] == nil {
-			o.hooks[name] = o.runHooks(config.EventProblem, env, crash, nil)
-		}
-	}
-}
-
-// Recovered reports that a run is the first to succeed after a problem. It must come before Ended.
-func (o *Observers) Recovered(rec backends.Record) {
-	o.startHooks(config.EventRecovered, rec, o.startedHooks())
 }
 
 func (o *Observers) startedHooks() []<-chan struct{} {
@@ -127,11 +135,8 @@ func recordJSON(rec backends.Record) []byte {
 	return text
 }
 
-// Started reports that the command was started.
-func (o *Observers) Started(rec backends.Record) {
-	o.running.Store(&rec)
+func (o *Observers) pingStart(rec backends.Record) {
 	o.startedAt = time.Now()
-	o.Event(config.EventStarted, rec)
 	if o.cfg.Ping == "" {
 		return
 	}
@@ -142,17 +147,8 @@ func (o *Observers) Started(rec backends.Record) {
 	})
 }
 
-// Lost reports that the command keeps running although the lease is lost.
-func (o *Observers) Lost(cause error) {
-	if running := o.running.Load(); running != nil {
-		rec := *running
-		rec.Outcome, rec.Reason = backends.Lost, cause.Error()
-		o.Event(config.EventLost, rec)
-	}
-}
-
-// PingEnd starts the ping of the end, with path appended to its URL. It must come before Ended.
-func (o *Observers) PingEnd(rec backends.Record, path string) {
+// pingEnd starts the ping of the end, with path appended to its URL.
+func (o *Observers) pingEnd(rec backends.Record, path string) {
 	if o.cfg.Ping == "" {
 		return
 	}
@@ -167,13 +163,34 @@ func (o *Observers) PingEnd(rec backends.Record, path string) {
 	})
 }
 
-// Ended reports the end of the run, and waits for all observers. A signal that asks lockrun to exit leaves them one more second.
-func (o *Observers) Ended(rec backends.Record, signals *supervise.Signals) {
-	earlier := o.startedHooks() // the hooks of the end may need what the hook for started has made
-	o.startHooks(eventOf(rec.Outcome), rec, earlier)
-	if rec.Outcome.Bad() {
-		o.startHooks(config.EventProblem, rec, earlier)
+// Ended starts the ping and the hooks of a run's end. code is its exit code, before --exit-code.
+func (o *Observers) Ended(e run.Ending, code int, rec backends.Record, events []run.Event) {
+	// The run that has the tick reports it, and a ping from every host would exceed the service's rate limit.
+	if !e.Taken() {
+		o.pingEnd(rec, pingPath(e, code))
 	}
+
+	earlier := o.startedHooks() // the hooks of the end may need what the hook for started has made
+	for _, event := range events {
+		o.startHooks(string(event), rec, earlier)
+	}
+}
+
+// pingPath translates an ending to the Healthchecks protocol.
+func pingPath(e run.Ending, code int) string {
+	switch {
+	case e.Outcome == backends.Succeeded:
+		return ""
+	case e.Outcome == backends.Skipped, e.Exit == run.Skipped:
+		return "/log"
+	case e.Outcome == backends.Lost, e.Outcome == backends.Unavailable:
+		return "/fail"
+	}
+	return "/" + strconv.Itoa(code)
+}
+
+// Wait waits for all observers. A signal that asks lockrun to exit leaves them one more second.
+func (o *Observers) Wait(signals *supervise.Signals) {
 	pending := o.startedHooks()
 	for _, done := range []<-chan struct{}{o.measured, o.endPing, o.traced} {
 		if done != nil {
@@ -185,14 +202,4 @@ func (o *Observers) Ended(rec backends.Record, signals *supervise.Signals) {
 			time.AfterFunc(time.Second, func() { o.stop(errSignalled) })
 		}
 	}
-}
-
-func eventOf(o backends.Outcome) string {
-	switch o {
-	case backends.NotStarted:
-		return config.EventFailed
-	case backends.Unlocked:
-		return config.EventLost
-	}
-	return string(o)
 }

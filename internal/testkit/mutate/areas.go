@@ -56,7 +56,7 @@ var areas = []area{
 	{guardArea, "internal/proc/guard/*.go", slices.Concat([]suite{{pkg: "./internal/proc/guard"}, {pkg: "./internal/proc/supervise"}},
 		scripts("kill9", "frozen_lockrun", "descendants_guarded"))},
 
-	{"outcome", "outcome.go", slices.Concat([]suite{{pkg: "."}},
+	{"run", "internal/client/run/*.go", slices.Concat(clientTests, simulator,
 		scripts("exit_start", "expired", "frozen_lockrun", "lost_at_release", "result_file", "retries_gone", "run_id", "standby", "stop",
 			"unavailable", "unlock"))},
 }

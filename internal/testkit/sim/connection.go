@@ -109,6 +109,8 @@ func (c *connection) Swap(ctx context.Context, name, version string, data []byte
 		it, err := c.server.swap(name, version, data)
 		if err != nil {
 			c.p.w.log(c.server.name, "%s conflicts with %s@%s", c.p.name, name, it.Version)
+		} else {
+			c.p.noteCopy(c.server, name, data)
 		}
 		reply(reading{items: []backends.Item{it}, now: c.server.clock()}, err)
 	})
@@ -134,6 +136,7 @@ func (c *connection) CreateIf(ctx context.Context, name string, data []byte, oth
 
 		c.p.w.reach("a key is written unread")
 		it, err := c.server.swap(name, "", data)
+		c.p.noteCopy(c.server, name, data)
 		reply(reading{items: []backends.Item{it}, now: c.server.clock()}, err)
 	})
 	if err != nil {

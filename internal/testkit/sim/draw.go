@@ -202,6 +202,7 @@ func (d *drawing) run() Run {
 	r.Stubborn = d.uses("stubborn")
 	r.Script = d.uses("script")
 	r.Anyway = !r.Script && d.uses("anyway")
+	r.Hooks = r.At%(2*time.Millisecond) == 0 // any half will do
 
 	if d.ids > 0 || !d.uses("no run id") {
 		d.name(&r)

@@ -1,10 +1,12 @@
 package sim
 
 import (
+	"syscall"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
 // job stands for the command, its supervisor and its guard. They enforce the deadlines that the real holder publishes.
@@ -14,10 +16,11 @@ type job struct {
 	deadlines holder.Deadlines
 	grace     time.Duration
 
-	cause   backends.Outcome // why it was told to stop
-	signal  string
-	outcome backends.Outcome
-	ended   chan struct{}
+	cause    backends.Outcome // why it was told to stop
+	signal   string
+	outcome  backends.Outcome
+	finished bool // it has come to its own end
+	ended    chan struct{}
 }
 
 func (j *job) running() bool { return j.ran.has(now()) }
@@ -25,9 +28,7 @@ func (j *job) running() bool { return j.ran.has(now()) }
 // begin starts the job, unless it would have to be stopped at once.
 func (j *job) begin() {
 	if now() >= j.deadlines.Stop || j.cause == backends.Lost {
-		j.r.w.reach("a lease is too old to start the job")
-		j.outcome = backends.Lost
-		close(j.ended)
+		j.neverBegins()
 		return
 	}
 
@@ -40,6 +41,15 @@ func (j *job) begin() {
 
 	if j.cause != "" || j.signal != "" {
 		j.terminate()
+	}
+}
+
+// neverBegins ends a job whose lease is too old.
+func (j *job) neverBegins() {
+	if j.outcome == "" {
+		j.r.w.reach("a lease is too old to start the job")
+		j.outcome = backends.Lost
+		close(j.ended)
 	}
 }
 
@@ -122,7 +132,7 @@ func (j *job) end(finished bool) {
 		j.outcome = backends.Failed
 	}
 
-	j.ran.to = now()
+	j.ran.to, j.finished = now(), finished
 	j.r.w.log(j.r.name, "the job ends: %s", j.outcome)
 	close(j.ended)
 }
@@ -140,6 +150,34 @@ func (j *job) die() {
 		j.outcome = j.cause
 		close(j.ended)
 	}
+}
+
+// exitCode is that of a job that has ended.
+func (j *job) exitCode() int {
+	switch {
+	case !j.finished:
+		return 128 + int(syscall.SIGTERM)
+	case j.r.Fails:
+		return 3
+	}
+	return 0
+}
+
+// result is what the supervisor would say of a job that has ended.
+func (j *job) result() product.Result {
+	causes := map[backends.Outcome]product.Cause{backends.Lost: product.LeaseLost, backends.Stopped: product.StopAsked}
+
+	result := product.Result{Cause: causes[j.outcome], Signal: j.signal, Signalled: j.signal != ""}
+	if !j.r.started() {
+		return result
+	}
+
+	result.Tries, result.StartedAt, result.Duration = 1, j.ran.from, j.ran.length()
+	result.ExitCode, result.Failed = new(j.exitCode()), j.exitCode() != 0
+	if j.r.Fails {
+		result.Output = "it went wrong"
+	}
+	return result
 }
 
 // conclusive reports whether the job itself or an operator ended it without success.

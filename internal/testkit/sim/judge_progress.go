@@ -67,9 +67,13 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 			w.violate(TrueRefusals, "%s is told that %q is done", r.name, r.RunID)
 		}
 
+	case interrupted:
+		if r.mishap.Harm != Term || r.harmedAt > r.refusedAt {
+			w.violate(TrueRefusals, "%s ends for a signal that nobody has sent", r.name)
+		}
+
 	case backends.Skipped:
-		interrupted := r.mayWait() && r.mishap.Harm == Term && r.harmedAt <= r.refusedAt
-		if interrupted || r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) {
+		if r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) {
 			return
 		}
 		if !slices.ContainsFunc(r.parts(), w.inTheWay) {

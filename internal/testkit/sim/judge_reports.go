@@ -73,7 +73,8 @@ func (w *world) judgeReport(r *run) {
 		w.violateUnless(limits, Reports, "%s is lost, although its job has ended under its lease", r.name)
 	}
 
-	if r.released() && r.copiedAt == never && !r.troubledDuring(span{r.releasedAt, r.life.to}) {
+	hasRecordStore := slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })
+	if hasRecordStore && r.released() && r.copiedAt == never && !r.troubledDuring(span{r.job.ran.to, r.life.to}) {
 		w.violate(Reports, "%s has not told the record store", r.name)
 	}
 }
@@ -91,9 +92,10 @@ func (w *world) judgeOutage(r *run) {
 }
 
 // mayGoOn reports whether the run has --on-unavailable run or fallback. A script has no fallback.
-func (w *world) mayGoOn(r *run) bool {
-	hasFallback := slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
-	return r.Anyway || (hasFallback && !r.Script)
+func (w *world) mayGoOn(r *run) bool { return r.Anyway || (w.hasFallback() && !r.Script) }
+
+func (w *world) hasFallback() bool {
+	return slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
 }
 
 // judgeCommands checks that an operator's command fails only after a fault. A pause that has failed promises nothing.

@@ -34,6 +34,7 @@ func (w *world) judgeRuns() {
 			w.judgeReturn(r, rivals)
 		}
 
+		w.judgeAnswer(r, rivals)
 		w.judgeAttempts(r, rivals)
 		w.judgeStoreWait(r)
 		w.judgeTickOfStart(r)

@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 // This file judges what the stores have in the end. It asks them as a user would.
@@ -192,4 +194,11 @@ func (w *world) written(s *server, it backends.Item) {
 	}
 
 	w.observeWrite(s, it)
+}
+
+// noteCopy notes when the record store first has the record of a run. It goes by the write, and not by what the run says.
+func (p *process) noteCopy(s *server, name string, data []byte) {
+	if s.Role == storeset.Record && strings.HasPrefix(name, "k/") && bytes.Contains(data, []byte(`"holder":"`+p.name+`"`)) {
+		p.copiedAt = min(p.copiedAt, now())
+	}
 }

@@ -31,7 +31,7 @@ func (r *run) parts() []*run {
 	for i, key := range r.further() {
 		part := &run{process: r.process, whole: r, job: r.job, guard: guard{heir: r.guard.heir}, outage: r.outage,
 			waitingAt: r.waitingAt, refusedAt: r.refusedAt, askedAt: r.askedAt, grantedAt: r.grantedAt,
-			outcome: r.outcome, releasedAt: r.releasedAt, copiedAt: never}
+			outcome: r.outcome, releasedAt: r.releasedAt}
 		part.Run = Run{Key: key.Name, Slots: key.Slots, TTL: r.TTL, Delay: r.Delay, Wait: max(r.Wait, r.Standby), Script: r.Script}
 
 		if i < len(r.furtherGrants) {

@@ -4,6 +4,7 @@ package sim
 const (
 	inCatchup  = "internal/client/catchup"
 	inHolder   = "internal/client/holder"
+	inRun      = "internal/client/run"
 	inStoreset = "internal/client/storeset"
 	inLease    = "lease"
 	inCleanup  = "lease/internal/cleanup"
@@ -61,6 +62,10 @@ var mistakes = []mistake{
 	{"a renewal comes too late", UndisturbedRun, inHolder, `every := «l.Timing.Heartbeat»`, `l.Timing.TTL`},
 	{"a replacer is never overtaken", NewestWins, inState, `p.Ticket < d.Queue.Replacer`, `false`},
 	{"a holder does not look for a stop", StopsWork, inHolder, `l.listener.Stop == nil`, `true`},
+
+	{"a stopped job exits with its own code", TrueAnswers, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
+	{"an outage is no problem", TrueEvents, inRun, `if «e.Outcome.Bad()» {`, `e.Outcome == backends.Failed`},
+	{"no job ever recovers", TrueEvents, inRun, `if «r.recovered(e)» {`, `false`},
 
 	{"each run is recorded as a success", TrueHistory, inState, `= «end.Outcome», end.Reason`, `backends.Succeeded`},
 	{"a lease in only one store hides a missed tick", EachTick, inState, `i]; «!l.Provisional»`, `true`},

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"context"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/full"
 )
 
 // A job may start a nested run. A pause or a drain that also covers that job does not refuse the nested run, and any other does.
@@ -21,13 +24,14 @@ func (r *run) startStep() {
 	r.w.startTurn(Run{At: now(), Host: r.Host, Key: r.Step, Holder: r.Holder}, turn{outer: r})
 }
 
-// enclosing stands for what lockrun finds when it looks up the run around this one.
-func (r *run) enclosing() *backends.EnclosingRun {
-	if r.outer == nil {
-		return nil
-	}
-	return &backends.EnclosingRun{Key: r.outer.Key, Holder: r.outer.name}
+// enclosure stands for what lockrun finds when it looks up the run around a nested one. That never has the nested run's key.
+type enclosure struct{ outer *run }
+
+func (e enclosure) Runs(context.Context, full.Backend) *backends.EnclosingRun {
+	return &backends.EnclosingRun{Key: e.outer.Key, Holder: e.outer.name}
 }
+
+func (enclosure) Blocks(context.Context, full.Backend, holder.Key) bool { return false }
 
 // spares reports whether a pause must let a run start, because it covers the job around that run.
 func (c *command) spares(r *run) bool { return r.outer != nil && c.covers(r.outer.Key) }

@@ -36,7 +36,7 @@ func (d *drawing) failures() {
 // failuresInTurn draws a job that fails at every other run. It must never pause itself.
 func (d *drawing) failuresInTurn() {
 	for n := range 4 {
-		d.add(Run{At: d.from + time.Duration(n)*3*time.Second, Key: failingKey, PauseAfter: 2, Fails: n%2 == 0})
+		d.add(Run{At: d.from + time.Duration(n)*3*time.Second, Key: failingKey, PauseAfter: 2, Fails: n%2 == 0, Hooks: true})
 	}
 }
 

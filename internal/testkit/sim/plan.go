@@ -67,6 +67,8 @@ type Run struct {
 	Rerun      bool
 	Replace    bool
 	Anyway     bool // --on-unavailable run, unless there is a fallback
+	Continues  bool // --on-lost continue
+	Hooks      bool // it has one for the event recovered too
 	Script     bool // lockrun acquire --while-pid, and lockrun release
 	Old        bool // it drops the fields that 388f6f7 does not know; it must not wait or replace
 

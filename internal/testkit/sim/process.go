@@ -42,6 +42,7 @@ type process struct {
 	faults     []span        // each bad request, and its harm
 	mishaps    []span        // those of them that are not due to an outage
 	harmedAt   time.Duration
+	copiedAt   time.Duration    // the record store has its record
 	missed     map[*server]bool // the servers with which it had trouble
 	bid        bool             // it has sent a write that would give it a lease
 }
@@ -67,6 +68,7 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 		frozen:     span{never, never},
 		troubledAt: never,
 		harmedAt:   never,
+		copiedAt:   never,
 		missed:     map[*server]bool{},
 	}
 	p.ctx, p.interrupt = context.WithCancel(context.Background())

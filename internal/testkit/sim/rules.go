@@ -39,6 +39,8 @@ const (
 	Remembers      Rule = "a waiter remembers the lease that it saw"
 	NewestWins     Rule = "the newest replacer runs last"
 	StopsWork      Rule = "a stop ends the job"
+	TrueAnswers    Rule = "outcome and exit code say what happened"
+	TrueEvents     Rule = "hooks hear of each problem and each recovery"
 	TrueHistory    Rule = "the history is what happened"
 	OneFate        Rule = "every tick has exactly one fate, and the history tells it"
 	CatchesUp      Rule = "--catch-up runs what is owed, in order"

@@ -2,14 +2,13 @@ package sim
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	product "github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
@@ -18,7 +17,7 @@ const (
 	defaultTTL = 6 * time.Second
 )
 
-// run plays a Run as the command would, and keeps what a user could have seen of it. Times are never until they come.
+// run plays a Run with package run, as the command does, and keeps what a user could have seen of it. Times are never until they come.
 type run struct {
 	*process
 	Run
@@ -46,8 +45,10 @@ type run struct {
 	stoppedAt  time.Duration
 
 	outcome    backends.Outcome // that it reported
-	releasedAt time.Duration    // the store confirmed the release
-	copiedAt   time.Duration    // and the record store its copy
+	exit       product.Exit
+	exitCode   *int // of its job
+	events     []fired
+	releasedAt time.Duration // the store confirmed the release
 }
 
 func (spec Run) play(w *world) {
@@ -66,8 +67,8 @@ func (w *world) startTurn(spec Run, t turn) *run {
 	spec.Slots = max(spec.Slots, 1)
 
 	r := &run{process: newProcess(w, "run", spec.Host, spec.Mishap), Run: spec, turn: t,
-		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never, copiedAt: never}
-	r.job = job{r: r, ran: span{never, never}, ended: make(chan struct{})}
+		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never}
+	r.job = job{r: r, ran: span{never, never}, deadlines: holder.Deadlines{Stop: never}, ended: make(chan struct{})}
 	r.storeDownAt, r.namedByClock = never, spec.Schedule != "" && spec.RunID == "" && t.series == nil
 	r.name, r.old = cmp.Or(spec.Holder, r.name), spec.Old
 	r.joinProgram()
@@ -76,235 +77,68 @@ func (w *world) startTurn(spec Run, t turn) *run {
 	w.runs = append(w.runs, r)
 	w.log(r.name, "%s", literal(spec))
 
-	request := r.request()
+	options := r.spec()
 	r.onDeath = func() {
 		r.job.die()
-		r.guard.outlive(r, request.Owner)
+		r.guard.outlive(r, options.Owner)
 	}
-	r.launch(func(set *storeset.Set) { r.main(set, request) })
+	r.launch(func(set *storeset.Set) { r.main(set, options) })
 
 	return r
 }
 
-func (r *run) request() backends.Request {
-	req := backends.Request{
-		Key:         r.Key,
-		Owner:       fmt.Sprintf("%016x%016x", uint64(now()), r.random.Uint64()),
-		Holder:      r.name,
-		Host:        r.host,
-		PID:         len(r.w.processes),
-		TTL:         r.TTL,
-		HoldAtLeast: r.Hold,
-		LockDelay:   r.Delay,
-		RunID:       r.RunID,
-		Schedule:    r.Schedule,
-		Slots:       r.Slots,
-		Attempts:    r.Attempts,
-		PauseAfter:  r.PauseAfter,
-		Rerun:       r.Rerun,
-		Replace:     r.Replace,
-		Stoppable:   !r.Script && !r.Old,
-		Loose:       r.Script,
-		Minded:      r.Script,
-		Enclosing:   r.enclosing(),
+// spec stands for the command line.
+func (r *run) spec() product.Spec {
+	s := product.Spec{
+		Key: r.Key, With: r.further(), Slots: r.Slots,
+		Owner: fmt.Sprintf("%016x%016x", uint64(now()), r.random.Uint64()), Holder: r.name, Host: r.host, PID: len(r.w.processes),
+		TTL: r.TTL, Grace: r.Grace, HoldAtLeast: r.Hold, LockDelay: r.Delay,
+		RunID: r.RunID, Schedule: r.Schedule, Attempts: r.Attempts, PauseAfter: r.PauseAfter, Rerun: r.Rerun, Replace: r.Replace,
+		Wait: r.Wait, Standby: r.Standby, CatchUp: r.CatchUp,
+		ContinueIfLost: r.Continues, Script: r.Script, AutoRenewed: r.Script, Noun: "the job",
 	}
+
 	if r.Schedule != "" {
-		req.Zone = "UTC"
+		s.Zone = "UTC"
 	}
-
-	return req
+	if r.Anyway && !r.w.hasFallback() {
+		s.OnUnavailable = product.RunAnyway
+	}
+	if r.outer != nil {
+		s.Enclosure = enclosure{r.outer}
+	}
+	return s
 }
 
-func (r *run) main(set *storeset.Set, req backends.Request) {
-	c := r.claim(set, req)
-	defer r.endTurn(c)
-
-	c.Options.OnFree = func() { r.guard.willed.Store(true) }
-
-	err := r.take(r.ctx, c)
-	if err == nil && r.ctx.Err() != nil {
-		err = r.ctx.Err()
-		if c.Lease != nil {
-			_ = c.Lease.Abandon() // or it expires
-		}
-	}
-
-	r.sync(func() { r.answered(c, err) })
-	if err != nil {
-		return
-	}
-
-	if c.Lease != nil {
-		defer c.Lease.Keep(r.listener())()
-	}
-
-	r.sync(r.job.begin)
-	<-r.job.ended
-
-	r.finish(c)
-}
-
-func (r *run) claim(set *storeset.Set, req backends.Request) *storeset.Acquisition {
+func (r *run) main(set *storeset.Set, spec product.Spec) {
 	if r.Script { // acquire has no fallback
 		set = storeset.New(set.With(storeset.Backend | storeset.Record)...)
 	}
 
-	c := &storeset.Acquisition{Set: set, Request: req, Anyway: r.Anyway && set.One(storeset.Fallback) == nil}
-	c.Options = holder.Options{With: r.further(), Wait: r.Wait, Standby: r.Standby, CatchUp: r.CatchUp, Grace: r.Grace, OnOutage: func(error) {}}
-	c.Options.OnWait = func(*backends.HeldError) {
-		r.post("waits", func() { r.waitingAt = min(r.waitingAt, now()) })
-	}
-	c.OnStoreDown = func(error) {
-		r.post("waits for the store", func() { r.storeDownAt = now() })
-	}
-	c.Prepare = func(context.Context) {
-		r.sync(func() { r.named(c) })
+	u := &user{r: r, shutdown: product.ContextShutdown{Context: r.ctx}}
+	u.run = product.New(spec, set, now, &u.shutdown)
+	u.run.Listener, u.run.Observer, u.run.Series = u, u, r.series
+
+	if r.Script {
+		u.playScript()
+		return
 	}
 
-	return c
+	r.endTurn(u.run, u.run.Do(u))
 }
 
-func (r *run) answered(c *storeset.Acquisition, err error) {
-	r.outage = c.Outage != nil
-	if r.series != nil { // it may have been refused with its name
-		r.named(c)
-	}
+// interrupted is the outcome of a run that got TERM before its job could start.
+const interrupted backends.Outcome = "interrupted"
 
+// outcomeOf returns the outcome that a user takes from an ending.
+func outcomeOf(e product.Ending) backends.Outcome {
 	switch {
-	case err != nil:
-		r.refusal, r.refusedAt = err, now()
-		r.outcome = outcomeOf(err)
-		r.w.log(r.name, "ends as %s", r.outcome)
-
-	case c.Lease == nil:
-		r.askedAt, r.grantedAt = now(), now()
-		r.job.deadlines.Stop = never
-		r.w.log(r.name, "runs without a lock")
-
-	default:
-		r.grant, r.askedAt, r.grantedAt = c.Lease.Grant, c.Lease.AskedAt, now()
-		r.furtherGrants = c.Lease.Further()
-		r.job.grace = c.Lease.Timing.Grace
-		r.guard.willed.Store(true)
-		r.w.log(r.name, "has token %d, slot %d, attempt %d of %q", r.grant.Token, r.grant.Slot, r.grant.Attempt, r.RunID)
-	}
-}
-
-func outcomeOf(refusal error) backends.Outcome {
-	switch {
-	case backends.IsDrained(refusal):
+	case e.Exit == product.Interrupted:
+		return interrupted
+	case backends.IsDrained(e.Refusal):
 		return drained
-	case errors.As(refusal, new(*backends.HeldError)):
-		return backends.Skipped
-	case errors.As(refusal, new(*backends.DoneError)):
-		return backends.Done
 	}
-	return backends.Unavailable
-}
-
-func (r *run) listener() holder.Listener {
-	l := holder.Listener{
-		Deadlines: func(d holder.Deadlines) {
-			r.post("deadlines", func() { r.job.setDeadlines(d) })
-		},
-		State: func(s holder.State, _ error) {
-			if s == holder.Lost {
-				r.post("lost", func() { r.job.stop(backends.Lost) })
-			}
-		},
-	}
-
-	if !r.Script && !r.Old {
-		l.Stop = func(reason string) {
-			r.post("stop", func() { r.obey(reason) })
-		}
-	}
-	return l
-}
-
-func (r *run) obey(reason string) {
-	if r.job.running() {
-		r.stopReason, r.stoppedAt = reason, now()
-		r.w.log(r.name, "is asked to stop: %s", reason)
-	}
-
-	r.job.stop(backends.Stopped)
-}
-
-// finish releases the lease, and tells the record store.
-func (r *run) finish(c *storeset.Acquisition) {
-	var end backends.End
-	r.sync(func() { end = r.ending() })
-
-	released := c.Lease != nil && r.release(c, &end)
-	r.sync(func() {
-		r.outcome = end.Outcome
-		if released {
-			r.releasedAt = now()
-		}
-		r.w.log(r.name, "ends as %s; released: %t", r.outcome, released)
-	})
-
-	if released {
-		r.shareTicks(c)
-	}
-	r.copy(c, end.Outcome)
-}
-
-// copy tells the record store.
-func (r *run) copy(c *storeset.Acquisition, outcome backends.Outcome) {
-	if err := c.Set.Copy(context.Background(), recordOf(c, outcome)); err == nil {
-		r.sync(func() { r.copiedAt = min(r.copiedAt, now()) })
-	}
-}
-
-func (r *run) release(c *storeset.Acquisition, end *backends.End) bool {
-	if c.Lease.StopRenewing() == holder.Lost {
-		end.Outcome = backends.Lost
-	}
-
-	copyEarly := sync.OnceFunc(func() { r.copy(c, end.Outcome) })
-	c.Lease.OnLateReport = func(error, bool) { copyEarly() }
-
-	var err error
-	if r.Script && end.Outcome != backends.Lost {
-		_, err = holder.ReleaseDetached(context.Background(), c.Store, r.Key, c.Lease.Token, *end, holder.Options{})
-	} else {
-		_, err = c.Lease.Release(context.Background(), *end)
-	}
-
-	if errors.Is(err, backends.ErrLost) {
-		end.Outcome = backends.Lost
-
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		_ = c.Store.Record(ctx, recordOf(c, end.Outcome)) // without it the run stays crashed or unlocked
-	}
-
-	return err == nil
-}
-
-func (r *run) ending() backends.End {
-	end := backends.End{Outcome: r.job.outcome, Signal: r.job.signal, Reason: r.stopReason}
-	if r.started() {
-		end.Tries, end.Duration = 1, r.job.ran.to-r.job.ran.from
-	}
-	if r.Fails {
-		end.Output = "it went wrong"
-	}
-
-	return end
-}
-
-func recordOf(c *storeset.Acquisition, outcome backends.Outcome) backends.Record {
-	req := c.Request
-	rec := backends.Record{Key: req.Key, RunID: req.RunID, Schedule: req.Schedule, Zone: req.Zone,
-		Owner: req.Owner, Holder: req.Holder, Host: req.Host, PID: req.PID, Outcome: outcome}
-
-	if l := c.Lease; l != nil {
-		rec.Token, rec.Slot, rec.Attempt, rec.StartedAt = l.Token, &l.Slot, l.Attempt, l.AcquiredAt
-	}
-	return rec
+	return e.Outcome
 }
 
 func (r *run) granted() bool  { return r.grantedAt != never }
@@ -328,7 +162,7 @@ func (w *world) isDone(r *run) (done bool) {
 	p.launch(func(set *storeset.Set) {
 		store, _ := set.Main().Open()
 		err := holder.Probe(p.ctx, store, backends.Request{Key: r.Key, RunID: r.RunID, Slots: 1}, holder.Options{})
-		p.sync(func() { done = outcomeOf(err) == backends.Done })
+		p.sync(func() { done = errors.As(err, new(*backends.DoneError)) })
 	})
 
 	w.settle(time.Minute)

@@ -2,13 +2,12 @@ package sim
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/catchup"
-	"github.com/lockrun/lockrun/internal/client/storeset"
+	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
 // turn is the part of a run that belongs to a start with --catch-up, or to a job around it. It is zero for any other run.
@@ -50,38 +49,15 @@ func startSeries(w *world, spec Run) {
 	}()
 }
 
-// take asks for the lease. With --catch-up, the series chooses the tick.
-func (r *run) take(ctx context.Context, c *storeset.Acquisition) error {
-	if r.series == nil {
-		return c.Take(ctx)
-	}
-
-	c.Name = r.series.Name
-	return r.series.Take(ctx, c)
-}
-
-// shareTicks follows the release of a scheduled run, unless it makes up for a tick.
-func (r *run) shareTicks(c *storeset.Acquisition) {
-	behind := r.series != nil && r.series.Behind()
-	if r.Schedule != "" && c.Outage == nil && !behind && !r.Script && !r.Old {
-		_ = c.Set.ShareTicks(context.Background(), r.Key) // the next run tries again
-	}
-}
-
-// named notes the run id that the job would be given.
-func (r *run) named(c *storeset.Acquisition) { r.RunID = c.Request.RunID }
-
 // endTurn tells the series how the run has ended, unless it was killed.
-func (r *run) endTurn(c *storeset.Acquisition) {
+func (r *run) endTurn(ended *product.Run, e product.Ending) {
 	if r.series == nil {
 		return
 	}
 	defer close(r.closed)
 
-	stopped := r.series.StopRequested(c.Lease)
-	r.sync(func() {
-		r.end = catchup.End{Outcome: r.outcome, Refusal: r.refusal, Halt: stopped || r.ctx.Err() != nil}
-	})
+	end, _ := ended.EndOfTurn(e)
+	r.sync(func() { r.end = end })
 }
 
 // declined reports whether the run was refused since its tick is not to be made up for.

@@ -1,4 +1,4 @@
-// Package sim is a deterministic simulator. It runs the real code of packages storeset, holder and lease for several
+// Package sim is a deterministic simulator. It runs the real code of package run, and all below it, for several
 // hosts and an operator, over simulated stores and on simulated time. Then it judges what happened by the manual.
 //
 // A [Plan] says who does what, and which faults occur. [Draw] makes one from a seed, [Play] carries it out, and [Shrink]

@@ -24,6 +24,7 @@ var (
 var rareCases = []string{
 	"a guess is wrong",
 	"a gap stays after a later run",
+	"a job recovers",
 	"a key is removed",
 	"a key is written unread",
 	"a lease is taken over",

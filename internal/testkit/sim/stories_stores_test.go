@@ -193,7 +193,7 @@ func TestStoriesOfReplacers(t *testing.T) {
 				Run{At: 2 * s, Slots: 2, Replace: true},
 			}}},
 
-		{"a replacer that gives up holds nobody up", "succeeded skipped succeeded",
+		{"a replacer that gives up holds nobody up", "succeeded interrupted succeeded",
 			Plan{Steps: []Step{
 				Run{Script: true, Job: 3 * s},
 				Run{At: 1 * s, Replace: true, Wait: 60 * s, Mishap: Mishap{Harm: Term, After: 1 * s}},

@@ -11,13 +11,13 @@ var mutants = []mutant{
 		{"lease/internal/state/rules.go", `l.Owner == owner && l.Live(at)`, `owner != "" && l.Live(at)`},
 	}},
 	{name: "token from the host's clock", store: "sqlite", fault: "none", rules: []string{ruleToken}, edits: []edit{
-		{"run.go", `FormatInt(rec.Token, 10)`, `FormatInt(time.Now().Unix(), 10)`},
+		{"command.go", `FormatInt(rec.Token, 10)`, `FormatInt(time.Now().Unix(), 10)`},
 	}},
 	{name: "expiry by the host's clock", store: "redis", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
 		{"lease/internal/storage/read.go", `early, late := v.Now, v.Now`, `early, late := time.Now(), v.Now`},
 	}},
 	{name: "skip on error", store: "sqlite", fault: "locked", rules: []string{ruleSkip}, edits: []edit{
-		{"outcome.go", `endWith(codeUnavailable, `, `endWith(codeSkipped, `},
+		{"internal/client/run/exit.go", `return Unavailable`, `return Skipped`},
 	}},
 	{name: "release before the tree is gone", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/proc/supervise/stop.go", `t.left = t.countLeft()`, `t.left = 0`},
@@ -63,7 +63,7 @@ var mutants = []mutant{
 		{"lease/internal/state/rules.go", `min(limit, l.Limit)`, `max(limit, l.Limit)`},
 	}},
 	{name: "a failure is recorded as a success", store: "sqlite", fault: "none", rules: []string{ruleHistory}, edits: []edit{
-		{"outcome.go", `case last.Code != 0:`, `case last.Code < 0:`},
+		{"command.go", `Failed: t.Code != 0,`, `Failed: t.Code < 0,`},
 	}},
 	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
 		{"lease/internal/history/reporter.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; backends.Sleep(ctx, 1e8)`},

@@ -1,4 +1,4 @@
-package main
+package drivers
 
 import (
 	"context"
@@ -13,20 +13,19 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
 
-// opener opens the backend that a configuration names. It does not use the network. Tests bring their own.
-type opener func(cfg *config.Config) (full.Backend, error)
+// Opener opens the first store that a configuration names. It does not use the network. Tests bring their own.
+type Opener func(cfg *config.Config) (full.Backend, error)
 
-// stores returns the stores that the configuration names. None of them is open yet.
-func (c *call) stores() *storeset.Set {
-	set := &storeset.Set{Timeout: c.cfg.BackendTimeout}
+// Stores returns the stores that a configuration names. None of them is open yet.
+func (open Opener) Stores(cfg *config.Config) *storeset.Set {
+	set := &storeset.Set{Timeout: cfg.BackendTimeout}
 	add := func(st config.Store, roles storeset.Role) {
-		m := storeset.Lazy(roles, func() (full.Backend, error) { return c.openMember(st, roles) })
+		m := storeset.Lazy(roles, func() (full.Backend, error) { return open.One(cfg, st) })
 		m.Shown, m.Embedded = backends.Redact(st.URL), st.URL == ""
 		if m.Embedded {
 			m.Shown = "sqlite"
@@ -37,11 +36,11 @@ func (c *call) stores() *storeset.Set {
 		set.Add(m)
 	}
 
-	for _, st := range c.cfg.Backends {
+	for _, st := range cfg.Backends {
 		add(st, storeset.Backend)
 	}
 
-	record, fallback := c.cfg.Record, c.cfg.Fallback
+	record, fallback := cfg.Record, cfg.Fallback
 	if record != nil && fallback != nil && record.Same(*fallback) {
 		add(*record, storeset.Record|storeset.Fallback)
 		return set
@@ -56,28 +55,19 @@ func (c *call) stores() *storeset.Set {
 	return set
 }
 
-// openMember opens one store of the set.
-func (c *call) openMember(st config.Store, _ storeset.Role) (full.Backend, error) {
-	return c.openOne(st)
+// One opens a store with the settings of a configuration.
+func (open Opener) One(cfg *config.Config, st config.Store) (full.Backend, error) {
+	alone := *cfg
+	alone.Backends, alone.Record, alone.Fallback = []config.Store{st}, nil, nil
+
+	return open(&alone)
 }
 
-// openOne opens one of the stores that the configuration names.
-func (c *call) openOne(st config.Store) (full.Backend, error) {
-	cfg := *c.cfg
-	cfg.Backends, cfg.Record, cfg.Fallback = []config.Store{st}, nil, nil
-
-	return c.open(&cfg)
-}
-
-// openBackend opens the first store that cfg names.
-func openBackend(cfg *config.Config) (full.Backend, error) {
-	return openStore(cfg, cfg.Backends[0])
-}
-
-// openStore opens one store. If its URL is wrong, the error says where the URL was written.
-func openStore(cfg *config.Config, st config.Store) (_ full.Backend, err error) {
+// Open is the Opener of the command. If its URL is wrong, the error says where the URL was written.
+func Open(cfg *config.Config) (_ full.Backend, err error) {
+	st := cfg.Backends[0]
 	defer func() {
-		if st.From != "" && codeOf(err) == codeUsage {
+		if st.From != "" && errors.As(err, new(*backends.UsageError)) {
 			err = fmt.Errorf("%s: %w", st.From, err)
 		}
 	}()
@@ -85,11 +75,11 @@ func openStore(cfg *config.Config, st config.Store) (_ full.Backend, err error) 
 	if err != nil {
 		return nil, err
 	}
-	open, ok := drivers.ByScheme[u.Scheme]
+	open, ok := ByScheme[u.Scheme]
 	if !ok {
 		return nil, &backends.UsageError{
 			What: u.String(), Why: "there is no store called " + u.Scheme,
-			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(drivers.ByScheme)), ", "),
+			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(ByScheme)), ", "),
 		}
 	}
 	if !u.HasPassword {
@@ -116,14 +106,4 @@ func urlOf(st config.Store) (*backends.URL, error) {
 	}
 	path, err := sqlite.DefaultPath(os.Getenv, os.Geteuid())
 	return &backends.URL{Scheme: "sqlite", Path: path}, err
-}
-
-// storeFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
-// taking the lease just then is only a detail.
-func storeFailure(err error) string {
-	failure, ofStore := errors.AsType[*backends.Error](err)
-	if !ofStore || failure.Permanent || errors.Is(err, backends.ErrLocal) {
-		return err.Error()
-	}
-	return "the store does not answer: " + err.Error()
 }

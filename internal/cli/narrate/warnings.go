@@ -1,7 +1,6 @@
-package main
+package narrate
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,11 +8,10 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
-	"github.com/lockrun/lockrun/internal/cli/pod"
-	"github.com/lockrun/lockrun/internal/cli/verbs"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -21,21 +19,15 @@ import (
 // A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
 // the cases in which a run is dropped or doubled instead. Each returns a warning, or "".
 
-// warn prints a warning, if there is one. --quiet keeps it.
-func (c *call) warn(warning string) {
-	if warning != "" {
-		c.ui.Alarm("%s", warning)
-	}
-}
-
 // refusalWarning explains a refusal that the user cannot have meant.
-func (c *contender) refusalWarning(err error) string {
+func (n *Narrator) refusalWarning(e run.Ending) string {
+	req, err := n.run.Request, e.Refusal
 	done, isDone := errors.AsType[*backends.DoneError](err)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
-	scheduled := c.req.Schedule != "" && c.cfg.RunID == "" // and not a backfill
+	scheduled := req.Schedule != "" && n.Cfg.RunID == "" // and not a backfill
 
 	switch {
-	case isHeld && errors.As(err, new(nestedError)):
+	case isHeld && errors.As(err, new(*run.NestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", held.Key)
 	case isHeld && cause.Of(held).Kind == cause.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still run; "+
@@ -43,37 +35,37 @@ func (c *contender) refusalWarning(err error) string {
 	case isHeld && cause.Of(held).Kind == cause.Empty:
 		return fmt.Sprintf("nothing ran: the store came back without %q, so it may have lost the lease of a job that still runs; "+
 			"wait longer than --ttl", held.Key)
-	case c.behind(): // another host was quicker
+	case n.run.Behind(): // another host was quicker
 		return ""
-	case isHeld && len(c.cfg.With) > 0 && held.Key != c.req.Key: // a further key knows nothing of ticks, and replaces nobody
+	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
 		return ""
-	case isHeld && c.req.Attempts > 0 && held.Attempts >= c.req.Attempts:
-		return c.spentWarning(held)
-	case isHeld && c.req.Replace && held.Unstoppable:
-		return "nothing ran: " + verbs.Unstoppable(c.req.Key, held.Holder, held.Token)
-	case isHeld && c.req.Replace && c.cfg.Wait > 0 && !held.Final && !held.Paused:
+	case isHeld && req.Attempts > 0 && held.Attempts >= req.Attempts:
+		return n.spentWarning(e)
+	case isHeld && req.Replace && held.Unstoppable:
+		return "nothing ran: " + show.AdviserFor(n.Cfg).Unstoppable(req.Key, held.Holder, held.Token)
+	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
 		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
-			"with --replace, wait longer or leave --wait out", c.req.Key, ui.Duration(c.cfg.Wait))
-	case isHeld && scheduled && c.droppedByHold(held):
+			"with --replace, wait longer or leave --wait out", req.Key, ui.Duration(n.Cfg.Wait))
+	case isHeld && scheduled && n.droppedByHold(held):
 		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because the --hold-at-least of an earlier run lasts %s longer; "+
-			"make it well shorter than the time between ticks, or leave it out", c.req.RunID, c.req.Key, ui.Duration(held.Left))
-	case isHeld && held.Final && held.SameRun && scheduled && c.cfg.Standby > 0 && c.series == nil:
-		return offTickWarning(c.req, c.tick, "has already been tried (--standby 0 tries it again)")
+			"make it well shorter than the time between ticks, or leave it out", req.RunID, req.Key, ui.Duration(held.Left))
+	case isHeld && held.Final && held.SameRun && scheduled && n.Cfg.Standby > 0 && n.run.Series == nil:
+		return offTickWarning(req, n.run.Tick, "has already been tried (--standby 0 tries it again)")
 	case isDone && scheduled:
-		return c.doneTickWarning(done)
-	case isDone && exitAs(c.cfg, codeDone) == codeOK:
-		return fmt.Sprintf("nothing ran: %v; %s", done, onlyRerun)
+		return n.doneTickWarning(done)
+	case isDone && n.Code(run.Done) == 0:
+		return fmt.Sprintf("nothing ran: %v; %s", done, run.OnlyRerun)
 	}
 	return ""
 }
 
 // droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
 // A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
-func (c *contender) droppedByHold(refusal *backends.HeldError) bool {
+func (n *Narrator) droppedByHold(refusal *backends.HeldError) bool {
 	byHold := cause.Of(refusal) == cause.Cause{Kind: cause.MinimumHold} && !refusal.SameRun
-	meantForEachTick := c.req.HoldAtLeast > 0 && c.req.HoldAtLeast <= c.tick.Next.Sub(c.tick.At)
+	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
 
-	return byHold && meantForEachTick && c.series == nil
+	return byHold && meantForEachTick && n.run.Series == nil
 }
 
 // startsApart is the least time between two starts by cron, which may be slow.
@@ -81,45 +73,32 @@ const startsApart = 50 * time.Second
 
 // spentWarning is for a run without an attempt left. After a crash, nobody else would say that the job was not done.
 // With --catch-up a line may fire each minute, so only a start at the tick warns.
-func (c *contender) spentWarning(refusal *backends.HeldError) string {
-	if c.series != nil && c.tick.Started.Sub(c.tick.At) >= startsApart {
+func (n *Narrator) spentWarning(e run.Ending) string {
+	if n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart {
 		return ""
 	}
-	return fmt.Sprintf("nothing ran: %v; %s", refusal, c.howToRunAgain(refusal))
-}
-
-// onlyRerun is said of a run that has succeeded. It is no advice, since that would be to do the work twice.
-const onlyRerun = "only --rerun would run it a second time"
-
-// howToRunAgain is the advice for a run id whose earlier attempts are in the way. It may be followed after another attempt
-// has succeeded, so it has to leave the done-mark in force.
-func (c *contender) howToRunAgain(refusal *backends.HeldError) string {
-	switch {
-	case c.req.Attempts > 0 && refusal.Attempts >= c.req.Attempts:
-		return fmt.Sprintf("to allow one more, use --attempts %d, which unlike --rerun repeats no success", refusal.Attempts+1)
-	case c.series != nil:
-		return "to run it again, add --standby 0 --run-id " + c.req.RunID
-	}
-	return "to run it again, use --standby 0"
+	return "nothing ran: " + e.Reason
 }
 
 // doneTickWarning looks for signs that the scheduler and --schedule disagree.
-func (c *contender) doneTickWarning(done *backends.DoneError) string {
-	if done.Schedule != "" && !schedule.Same(done.Schedule, c.req.Schedule) {
+func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
+	req := n.run.Request
+
+	if done.Schedule != "" && !schedule.Same(done.Schedule, req.Schedule) {
 		return fmt.Sprintf("nothing ran: tick %s of %q was done by a run with the schedule %q, and this one has %q; "+
-			"give each job a key of its own, and each host the same schedule", c.req.RunID, c.req.Key, done.Schedule, c.req.Schedule)
+			"give each job a key of its own, and each host the same schedule", req.RunID, req.Key, done.Schedule, req.Schedule)
 	}
-	if warning := zoneWarning(c.req, done.Zone); warning != "" {
+	if warning := zoneWarning(req, done.Zone); warning != "" {
 		return "nothing ran: " + warning
 	}
-	if c.series != nil { // a start between ticks is normal
+	if n.run.Series != nil { // a start between ticks is normal
 		return ""
 	}
-	if warning := offTickWarning(c.req, c.tick, "is done"); warning != "" {
+	if warning := offTickWarning(req, n.run.Tick, "is done"); warning != "" {
 		return warning
 	}
 
-	return c.startedTwiceWarning()
+	return n.startedTwiceWarning()
 }
 
 // offTickWarning is for a start so far from its tick that it was probably meant as a run of its own.
@@ -135,34 +114,23 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 
 // startedTwiceWarning is for a scheduler that fires again minutes after the tick. That looks like a host that is late, unless
 // this very host has done the tick. A punctual start asks the store nothing.
-func (c *contender) startedTwiceWarning() string {
-	if c.tick.Started.Sub(c.tick.At) < startsApart {
+func (n *Narrator) startedTwiceWarning() string {
+	if n.run.Tick.Started.Sub(n.run.Tick.At) < startsApart {
 		return ""
 	}
 
-	runs, _ := successes(context.Background(), c.store, c.req.Key, 1, time.Second)
-	for _, run := range runs {
-		here := run.Host == c.req.Host && run.Holder == c.req.Holder
-		if here && run.RunID == c.req.RunID && c.tick.Started.Sub(run.StartedAt) >= startsApart {
+	req := n.run.Request
+	successes, _ := n.run.History(backends.Query{Key: req.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: 1})
+
+	for _, last := range successes {
+		here := last.Host == req.Host && last.Holder == req.Holder
+		if here && last.RunID == req.RunID && n.run.Tick.Started.Sub(last.StartedAt) >= startsApart {
 			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; "+
-				"make --schedule %q match the times at which it is started", c.req.Key, c.req.RunID, c.req.Schedule)
+				"make --schedule %q match the times at which it is started", req.Key, req.RunID, req.Schedule)
 		}
 	}
 
 	return ""
-}
-
-// recentHistory returns the key's latest runs and refusals, newest first, or none if the store does not answer.
-func (c *contender) recentHistory() (records []backends.Record) {
-	read := func(ctx context.Context) ([]backends.Record, error) {
-		return c.store.History(ctx, backends.Query{Key: c.req.Key, Limit: 200})
-	}
-
-	_ = c.signals.withShutdownGrace(func(ctx context.Context) (err error) {
-		records, err = holder.Call(ctx, c.cfg.BackendTimeout, read)
-		return err
-	})
-	return records
 }
 
 // changedLineWarning is for a host that has left a schedule by which others still run the job. Jobs may also share a
@@ -215,28 +183,4 @@ func zoneWarning(req backends.Request, other string) string {
 
 	return fmt.Sprintf("%q last ran by the time zone %s, but this host reads its schedule in %s, so it may run once in each; "+
 		"give all hosts one zone, or begin --schedule with CRON_TZ=ZONE", req.Key, other, req.Zone)
-}
-
-// waiting says who is in the way.
-func (c *contender) waiting(held *backends.HeldError) {
-	if held.Place == 0 {
-		c.progress("waiting: %v", held)
-	} else {
-		c.progress("waiting: %v; this run has place %d in the queue", held, held.Place)
-	}
-}
-
-// watched reports whether somebody follows the messages as they come: on a terminal, or in a log.
-func (c *call) watched() bool { return c.ui.Watched() || c.logged() }
-
-// logged reports whether this runs in CI or in a pod. Nothing is mailed there, and the log is all that a person sees.
-func (c *call) logged() bool { return config.Variable(c.io.Env, "CI") != "" || pod.Inside(c.io.Env) }
-
-// progress says why a run waits or does nothing. Unlike other notices, it goes into a log too.
-func (c *call) progress(format string, a ...any) {
-	if c.logged() {
-		c.ui.Announce(format, a...)
-	} else {
-		c.ui.Notice(format, a...)
-	}
 }

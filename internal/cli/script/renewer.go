@@ -1,7 +1,6 @@
-package main
+package script
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,16 +12,18 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/proc/process"
 )
 
-// renewerName is the name of the background process that takes and renews a lease for --while-pid.
+// RenewerName is the name of the background process that takes and renews a lease for --while-pid.
 //
 // The holder is the script, which relies on the lease whatever happens to the renewer. So the renewer ignores signals, and if it
 // is killed the lease lasts until it expires.
-const renewerName = "lockrun-minder" // people see it in ps, so it stays
+const RenewerName = "lockrun-minder" // people see it in ps, so it stays
 
 // renewerOrders are followed by a confirmation once the token is printed. Without that, the renewer abandons the lease.
 type renewerOrders struct {
@@ -31,42 +32,42 @@ type renewerOrders struct {
 }
 
 // startRenewer has a renewer take the lease, and prints the token.
-func startRenewer(c *contender) acquireResult {
-	orders := renewerOrders{Config: *c.cfg, ScriptStart: process.StartOf(c.cfg.WhilePID)}
+func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
+	orders := renewerOrders{Config: *c.Cfg, ScriptStart: process.StartOf(c.Cfg.WhilePID)}
 	if orders.ScriptStart == "" {
-		return failAcquire(&c.call, exitAs(c.cfg, codeUsage),
-			"--while-pid %d: there is no such process; use $$ for the script itself", c.cfg.WhilePID)
+		return failAcquire(c, run.Usage,
+			"--while-pid %d: there is no such process; use $$ for the script itself", c.Cfg.WhilePID)
 	}
 
 	process.HideFiles()
-	cmd := &exec.Cmd{Args: []string{renewerName, c.cfg.Key}, Env: c.io.Env, Stderr: c.io.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+	cmd := &exec.Cmd{Args: []string{RenewerName, c.Cfg.Key}, Env: c.Env, Stderr: c.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 
 	var answer *acquireResult
 	renewer, err := process.Start(cmd, orders, &answer)
 	if err != nil {
-		return failAcquire(&c.call, exitAs(c.cfg, codeInternal), "cannot start the background process: %v", err)
+		return failAcquire(c, run.Internal, "cannot start the background process: %v", err)
 	}
 
 	dismiss := func(a acquireResult) acquireResult {
 		renewer.HangUp()
-		c.signals.Await(renewer.Exited, time.After(holder.AbandonTime))
+		signals.Await(renewer.Exited, time.After(holder.AbandonTime))
 		return a
 	}
 	died := func() acquireResult {
-		return failAcquire(&c.call, exitAs(c.cfg, codeInternal),
+		return failAcquire(c, run.Internal,
 			"the background process died, so nobody renews the lease; see lockrun status")
 	}
 
-	switch sig := c.signals.Await(renewer.Answered, nil); {
+	switch sig := signals.Await(renewer.Answered, nil); {
 	case sig != 0:
-		return dismiss(refuseScript(c, interrupted(sig)))
+		return dismiss(refuse(c, newRun(c, signals), &run.InterruptedError{Request: call.Signalled(sig)}))
 	case answer == nil:
 		return died()
 	case !answer.granted():
 		return *answer // the renewer has said why
 	}
 
-	a := c.handOver(answer.Record)
+	a := handOver(c, answer.Record)
 	if !a.granted() {
 		return dismiss(a)
 	}
@@ -76,8 +77,8 @@ func startRenewer(c *contender) acquireResult {
 	return a
 }
 
-// renewerMain is the main function of the renewer.
-func renewerMain(std IO) error {
+// RenewerMain is the main function of the renewer. The call gets its options from lockrun acquire.
+func RenewerMain(c *call.Call) error {
 	var o renewerOrders
 	orders := process.Orders()
 	if err := orders.Decode(&o); err != nil {
@@ -85,10 +86,10 @@ func renewerMain(std IO) error {
 	}
 	_ = os.Chdir("/") // so that it keeps no file system busy
 
-	c := &call{cfg: &o.Config, io: std, ui: newUI(&o.Config, std.Err), open: openBackend}
-	refusal := takeAndRenew(newContender(c), orders, o.ScriptStart)
+	c.Configure(&o.Config)
+	refusal := takeAndRenew(c, orders, o.ScriptStart)
 
-	c.ui.Flush()
+	c.UI.Flush()
 	if refusal != nil {
 		process.Answer(refusal)
 	}
@@ -97,8 +98,8 @@ func renewerMain(std IO) error {
 
 // takeAndRenew takes the lease, and keeps it if lockrun acquire confirms that it has printed the token. It returns the refusal, if
 // there is one to report.
-func takeAndRenew(c *contender, orders *json.Decoder, scriptStart string) *acquireResult {
-	defer c.close()
+func takeAndRenew(c *call.Call, orders *json.Decoder, scriptStart string) *acquireResult {
+	call.Listen() // and ignore them
 
 	var confirmed bool
 	ctx, cancel := context.WithCancel(context.Background())
@@ -107,71 +108,68 @@ func takeAndRenew(c *contender, orders *json.Decoder, scriptStart string) *acqui
 		_ = orders.Decode(&confirmed)
 	}()
 
-	err := c.ask(ctx)
+	r := newRun(c, &run.ContextShutdown{Context: ctx})
+	defer r.Close()
+
+	err := r.Ask(noJob{})
 	if err != nil && ctx.Err() != nil {
 		return nil // lockrun acquire has hung up
 	}
 	if err != nil {
-		return new(refuseScript(c, err))
+		return new(refuse(c, r, err))
 	}
 
-	script := process.Follow(c.cfg.WhilePID, scriptStart)
-	c.ui.Flush()
-	process.Answer(acquireResult{Record: c.record("", "")})
+	script := process.Follow(c.Cfg.WhilePID, scriptStart)
+	c.UI.Flush()
+	process.Answer(acquireResult{Record: r.SoFar()})
 
 	<-ctx.Done()
 	if !confirmed {
-		_ = c.lease.Abandon()
+		_ = r.Lease.Abandon()
 		return nil
 	}
 
 	process.Detach()
-	renewWhile(c, script.Working)
+	renewWhile(r, c.Cfg.WhilePID, script.Working)
 	return nil
 }
 
 // renewWhile renews the lease until it is gone, or the script and its children are. A script that exits without a release has
 // crashed.
-func renewWhile(c *contender, working func() bool) {
-	defer c.lease.Keep(holder.Listener{})()
+func renewWhile(r *run.Run, pid int, working func() bool) {
+	defer r.Lease.Keep(holder.Listener{})()
 
 	held, ended := context.WithCancel(context.Background())
 	defer ended()
 	go func() {
 		defer ended()
-		awaitRelease(held, c)
+		awaitRelease(held, r)
 	}()
 
 	for working() {
-		if c.lease.State() == holder.Lost || !backends.Sleep(held, 200*time.Millisecond) {
+		if r.Lease.State() == holder.Lost || !backends.Sleep(held, 200*time.Millisecond) {
 			return
 		}
 	}
 
 	end := backends.End{
 		Outcome:  backends.Crashed,
-		Reason:   fmt.Sprintf("process %d ended without releasing the lease", c.cfg.WhilePID),
-		Duration: boottime.Now() - c.lease.AskedAt,
+		Reason:   fmt.Sprintf("process %d ended without releasing the lease", pid),
+		Duration: boottime.Now() - r.Lease.AskedAt,
 	}
-	_, err := c.lease.Release(context.Background(), end)
-	if err != nil || c.cfg.Record == nil {
-		return
-	}
-
-	// There is no such record if the script has released the lease itself.
-	if rec, crashed := holder.FindRecord(c.store, c.req.Key, c.lease.Token, c.cfg.BackendTimeout, backends.Crashed); crashed {
-		c.copyRecord(context.Background(), c.set, rec)
+	if _, err := r.Lease.Release(context.Background(), end); err == nil {
+		_ = r.CopyScriptRecord(r.Lease.Token, backends.Crashed) // there is none if the script has released the lease itself
 	}
 }
 
 // awaitRelease returns when the store says that the lease is gone, or ctx ends. The next heartbeat would notice too, but may be
 // minutes away. It looks often at first, so that a loop of short leases leaves no crowd of renewers.
-func awaitRelease(ctx context.Context, c *contender) {
+func awaitRelease(ctx context.Context, r *run.Run) {
 	began := time.Now()
 
 	for backends.Sleep(ctx, min(max(time.Since(began)/4, 100*time.Millisecond), 3*time.Second)) {
-		_, err := holder.Call(ctx, cmp.Or(c.cfg.BackendTimeout, backends.DefaultTimeout), func(ctx context.Context) (backends.Lease, error) {
-			return c.store.Attach(ctx, c.req.Key, c.lease.Token)
+		_, err := holder.Call(ctx, r.Spec.Timeout(), func(ctx context.Context) (backends.Lease, error) {
+			return r.Store.Attach(ctx, r.Spec.Key, r.Lease.Token)
 		})
 		if errors.Is(err, backends.ErrLost) {
 			return

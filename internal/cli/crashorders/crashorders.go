@@ -1,4 +1,5 @@
-package main
+// Package crashorders lets the guard end the lease of a lockrun that was killed, once it has seen the whole job die.
+package crashorders
 
 import (
 	"context"
@@ -12,15 +13,14 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
 )
 
 // expireTimeout is how long the guard tries a store that is down.
 const expireTimeout = 5 * time.Second
 
-// crashOrders are what the guard needs to end the lease of a killed lockrun. They have the stores as they were resolved at the
+// orders are what the guard needs to end the lease of a killed lockrun. They have the stores as they were resolved at the
 // start, so the config files no longer matter.
-type crashOrders struct {
+type orders struct {
 	Key, Owner       string
 	With             []string
 	Backends         []config.Store
@@ -29,9 +29,9 @@ type crashOrders struct {
 	HasLockDelay     bool
 }
 
-// crashOrdersOf returns the encoded orders for the guard of a run, or "" if it needs none.
-func crashOrdersOf(cfg *config.Config, set *storeset.Set, owner string) string {
-	o := crashOrders{
+// Of returns the encoded orders for the guard of a run, or "" if it needs none.
+func Of(cfg *config.Config, set *storeset.Set, owner string) string {
+	o := orders{
 		Key: cfg.Key, Owner: owner, With: holder.Names(cfg.With), HasLockDelay: cfg.LockDelay > 0,
 		Backends: cfg.Backends, Record: cfg.Record, Fallback: cfg.Fallback, Keep: cfg.Keep,
 	}
@@ -45,41 +45,45 @@ func crashOrdersOf(cfg *config.Config, set *storeset.Set, owner string) string {
 
 // needsExpire reports whether a store has to be told of a crash. SQLite sees by itself that lockrun and the guard have
 // let go of their file. But it cannot see when they did, which a lock delay counts from.
-func (o crashOrders) needsExpire(m *storeset.Member) bool {
+func (o orders) needsExpire(m *storeset.Member) bool {
 	return o.HasLockDelay || !strings.HasPrefix(m.Shown, "sqlite")
 }
 
-// followCrashOrders is the main function of a guard that has seen lockrun and the whole job die.
-func followCrashOrders(encoded string) error {
-	var o crashOrders
+// Follow is the main function of a guard that has seen lockrun and the whole job die. stores finds those of a configuration.
+func Follow(encoded string, stores func(*config.Config) *storeset.Set) error {
+	var o orders
 	if err := json.Unmarshal([]byte(encoded), &o); err != nil {
 		return err
 	}
 
-	err := o.expire(openBackend)
+	err := o.expire(stores)
 	if errors.Is(err, backends.ErrLogin) { // in a rotation, the password file may change before the server does
-		err = o.expire(openWithFirstPassword)
+		o.useFirstPasswords()
+		err = o.expire(stores)
 	}
 	return err
 }
 
-func (o crashOrders) expire(open opener) error {
-	cfg := &config.Config{
+func (o orders) expire(stores func(*config.Config) *storeset.Set) error {
+	set := stores(&config.Config{
 		Backends: o.Backends, Record: o.Record, Fallback: o.Fallback,
 		Keep: o.Keep, KeepLayout: true, BackendTimeout: expireTimeout,
-	}
-
-	set := (&call{cfg: cfg, open: open}).stores()
+	})
 	defer set.Close()
 
 	set.Members = slices.DeleteFunc(set.Members, func(m *storeset.Member) bool { return !o.needsExpire(m) })
 	return set.Expire(context.Background(), o.Key, o.Owner, expireTimeout, o.With...)
 }
 
-// openWithFirstPassword uses the password that the run began with.
-func openWithFirstPassword(cfg *config.Config) (full.Backend, error) {
-	st := cfg.Backends[0]
-	st.PasswordFile = ""
+// useFirstPasswords goes back to the passwords that the run began with.
+func (o orders) useFirstPasswords() {
+	for i := range o.Backends {
+		o.Backends[i].PasswordFile = ""
+	}
 
-	return openStore(cfg, st)
+	for _, st := range []*config.Store{o.Record, o.Fallback} {
+		if st != nil {
+			st.PasswordFile = ""
+		}
+	}
 }

@@ -1,0 +1,283 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/cli/call"
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/cli/crashorders"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/nested"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/proc/output"
+	"github.com/lockrun/lockrun/internal/proc/shellline"
+	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// command is the run.Job of lockrun run: COMMAND with all its processes, started again if --retries says so.
+type command struct {
+	*call.Call
+	*heartbeat
+
+	run     *run.Run
+	signals *call.Signals
+	span    *observe.Span // nil without --trace
+
+	path          string // of the program
+	starter       supervise.Starter
+	instructGuard func()
+	output        output.Tail
+}
+
+func newCommand(c *call.Call, r *run.Run, signals *call.Signals, span *observe.Span) *command {
+	cmd := &command{Call: c, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
+
+	owner := r.Request.Owner
+	cmd.instructGuard = sync.OnceFunc(func() {
+		cmd.starter.Prepare()
+		cmd.starter.SetCrashOrders(crashorders.Of(c.Cfg, r.Stores, owner))
+	})
+	return cmd
+}
+
+// Check finds the program.
+func (c *command) Check() (err error) {
+	c.path, err = supervise.Find(c.Cfg.Command[0], c.Env)
+	if line := c.Cfg.ShellLine(); line != "" && err == nil {
+		err = shellline.Check(c.path, line, c.Env)
+	}
+
+	if err != nil {
+		return startError(err)
+	}
+	return nil
+}
+
+// startError chooses between 126 and 127, like a shell.
+func startError(err error) *run.StartError {
+	if start, ok := errors.AsType[*supervise.StartError](err); ok && start.Code == codeNotFound {
+		return &run.StartError{Err: err, Exit: run.NotFound}
+	}
+	return &run.StartError{Err: err, Exit: run.CannotExecute}
+}
+
+// Expect starts the guard while the run still waits. A skip comes before that, and so starts no process.
+func (c *command) Expect() { c.starter.Prepare() }
+
+// Prepare starts the guard while the store writes, and tells it how to end the lease if lockrun is killed.
+func (c *command) Prepare() { c.instructGuard() }
+
+// Work runs the command, again if --retries says so.
+func (c *command) Work(started func(), ended func(run.Result)) {
+	began := boottime.Now()
+	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
+
+	var last try
+	for n := 1; ; n++ {
+		startedAt := boottime.Now()
+		tree, err := c.starter.Start(c.job(n, timeLeft(c.Cfg.Timeout, began)), c.signals.Signals, &c.deadline)
+		c.output.Started()
+		if err != nil {
+			ended(c.notStarted(last, err))
+			return
+		}
+		if n == 1 {
+			started()
+		}
+
+		last = try{number: n, startedAt: startedAt, Result: c.wait(tree)}
+		c.output.Drain()
+
+		if !c.awaitRetry(&last, delays.Next(), timeLeft(c.Cfg.Timeout, began)) {
+			c.awaitShutdown(&last)
+			ended(c.exited(last))
+			tree.Close() // after the release, which need not wait for it
+			return
+		}
+		tree.Close() // or the next try would count this guard as a process of the job
+	}
+}
+
+// try is one start of the command.
+type try struct {
+	supervise.Result
+	number    int
+	startedAt time.Duration // on the boot clock
+}
+
+// resultOf returns what is known of a try.
+func (c *command) resultOf(t try) run.Result {
+	result := run.Result{
+		Tries: t.number, StartedAt: t.startedAt, Duration: boottime.Now() - t.startedAt,
+		Failed: t.Code != 0, Cause: stopCauses[t.Cause], RanOn: t.RanOn, Survivors: !t.Gone,
+		Signal: strings.TrimPrefix(unix.SignalName(t.Signal), "SIG"), Signalled: t.Cause == supervise.CauseSignal,
+		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(),
+	}
+
+	if t.Ended {
+		result.ExitCode = &t.Code
+	}
+	if result.KeepsOutput {
+		result.OutputFile = crontab.OutputFile(c.Cfg.ShellLine())
+	}
+	return result
+}
+
+// exited returns the result of the last try.
+func (c *command) exited(last try) run.Result {
+	result := c.resultOf(last)
+	if last.Ended {
+		c.UI.Info("the command exited with %d after %s", last.Code, ui.Duration(result.Duration))
+	}
+
+	switch err := c.output.Err(); {
+	case result.Cause == run.TimeIsUp:
+		result.Detail = "--timeout " + ui.Duration(c.Cfg.Timeout)
+	case err != nil && !result.Failed && result.Cause == run.NotStopped: // without lockrun, the command would have failed
+		result.Failed, result.Exit, result.Detail = true, run.No, "cannot write what the command printed: "+err.Error()
+	}
+	return result
+}
+
+// notStarted returns the result if a try cannot start. After an earlier try the command has run, so that is a failure.
+func (c *command) notStarted(earlier try, err error) run.Result {
+	switch {
+	case errors.Is(err, supervise.ErrTooLate), c.run.Overdue():
+		return run.Result{Cause: run.LeaseLost}
+	case earlier.number == 0:
+		return startError(err).Result()
+	}
+
+	result := c.resultOf(earlier)
+	result.Exit, result.Detail = startError(err).Exit, "cannot try again: "+err.Error()
+	return result
+}
+
+var descendantPolicies = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}
+
+func (c *command) job(try int, timeout time.Duration) supervise.Job {
+	job := supervise.Job{
+		Path:        c.path,
+		Argv:        c.Cfg.Command,
+		Env:         c.environment(),
+		Owner:       c.run.Request.Owner,
+		Grace:       c.Cfg.WithTTL(c.run.Request.TTL).Grace,
+		Timeout:     timeout,
+		Descendants: descendantPolicies[c.Cfg.Descendants],
+		Retried:     try <= c.Cfg.Retries,
+		Warn:        func(s string) { c.UI.Warn("%s", s) },
+		Notice:      func(s string) { c.UI.Notice("%s", s) },
+	}
+
+	if lease := c.run.Lease; lease != nil {
+		job.Grace = lease.Timing.Grace
+		job.Keep = lease.Files()
+	}
+	if c.Cfg.KeepOutput > 0 {
+		job.Stdout, job.Stderr = c.output.Capture(int(c.Cfg.KeepOutput), c.Out, c.Err, c.UI)
+	}
+
+	return job
+}
+
+// environment returns the job's environment. Hooks get it too, with more variables.
+func (c *command) environment(more ...string) []string {
+	rec := c.run.SoFar()
+
+	token, slot, attempt := "", "0", ""
+	if rec.Token != 0 {
+		token = strconv.FormatInt(rec.Token, 10)
+	}
+	if rec.Slot != nil {
+		slot, attempt = strconv.Itoa(*rec.Slot), strconv.Itoa(rec.Attempt)
+	}
+
+	own := []string{
+		"LOCKRUN_KEY=" + rec.Key,
+		"LOCKRUN_TOKEN=" + token,
+		"LOCKRUN_OWNER=" + rec.Owner,
+		"LOCKRUN_SLOT=" + slot,
+		"LOCKRUN_RUN_ID=" + rec.RunID,
+		"LOCKRUN_ATTEMPT=" + attempt,
+		"LOCKRUN_HELD=" + c.heldKeys(),
+		"LOCKRUN_STORE=" + rec.Backend,
+	}
+	return config.ChildEnv(c.Env, slices.Concat(own, nested.Variables(c.Env, c.run.Spec), c.span.Variables(), more))
+}
+
+// heldKeys returns a line "TOKEN SLOT KEY" for each key of --with and --with-slot. While a store is down, the token is 0, since
+// those of the other stores cannot be compared with its own.
+func (c *command) heldKeys() string {
+	if c.run.Lease == nil {
+		return ""
+	}
+
+	var lines []string
+	for i, grant := range c.run.Lease.Further() {
+		if c.run.Outage != nil {
+			grant.Token = 0
+		}
+		lines = append(lines, fmt.Sprintf("%d %d %s", grant.Token, grant.Slot, c.Cfg.With[i].Name))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// timeLeft returns the rest of a timeout, or 0 if there is none.
+func timeLeft(timeout, began time.Duration) time.Duration {
+	if timeout == 0 {
+		return 0
+	}
+	return max(timeout-(boottime.Now()-began), time.Millisecond)
+}
+
+// awaitRetry reports whether to run the command again, after waiting for the delay. A signal, a request to stop or a lost lease
+// ends the retries; the first two are noted in last.
+func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
+	failed := last.Gone && last.Cause == supervise.CauseNone && last.Code != 0
+	if !failed || last.number > c.Cfg.Retries {
+		return false
+	}
+
+	if killed := last.Code > 128; killed { // its work may go on elsewhere, and must not meet the next try either
+		delay = max(delay, c.Cfg.LockDelay)
+	}
+	if timeLeft > 0 && timeLeft <= delay {
+		c.UI.Notice("the command exited with %d, and --timeout leaves no time for another try", last.Code)
+		return false
+	}
+
+	c.UI.Notice("the command exited with %d; trying again in %s (%d of %d)", last.Code, ui.Duration(delay), last.number, c.Cfg.Retries)
+
+	last.Signal = c.signals.Await(c.over.Done(), time.After(delay))
+	if last.Signal == 0 {
+		last.Signal = c.signals.Pending()
+	}
+	if c.stopped.raised() {
+		last.Cause = supervise.CauseStopped
+	}
+
+	return last.Signal == 0 && last.Cause == supervise.CauseNone && !c.run.Overdue()
+}
+
+// awaitShutdown gives lockrun's own TERM a moment to arrive, if one has killed the command. A shutdown signals all processes
+// in any order. A standby or a later --catch-up must not take it for the job's own failure, which they do not repeat.
+func (c *command) awaitShutdown(last *try) {
+	terminated := last.Code == 128+int(syscall.SIGTERM) && last.Cause == supervise.CauseNone
+	mayBeRepeated := c.Cfg.Standby > 0 || c.Cfg.Schedule != ""
+	if terminated && last.Signal == 0 && mayBeRepeated {
+		last.Signal = c.signals.Await(nil, time.After(time.Second))
+	}
+}

@@ -1,0 +1,232 @@
+// Package narrate tells a person what a run does. Cron mails whatever is printed, so most of it is about when to be silent.
+package narrate
+
+import (
+	"errors"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/call"
+	"github.com/lockrun/lockrun/internal/client/catchup"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Narrator is the run.Listener of the command.
+type Narrator struct {
+	*call.Call
+	run *run.Run
+
+	toldOfReport bool
+}
+
+// Follow makes a narrator the listener of a run, and returns the run.
+func Follow(c *call.Call, r *run.Run) *run.Run {
+	r.Listener = &Narrator{Call: c, run: r}
+	return r
+}
+
+// warn prints a warning, if there is one. --quiet keeps it.
+func (n *Narrator) warn(warning string) {
+	if warning != "" {
+		n.UI.Alarm("%s", warning)
+	}
+}
+
+func (n *Narrator) Splaying(d time.Duration) {
+	n.UI.Notice("waiting %s before the start (--splay)", ui.Duration(d))
+}
+
+func (n *Narrator) FollowsWait() bool { return n.Watched() }
+
+func (n *Narrator) Waiting(held *backends.HeldError) {
+	if held.Place == 0 {
+		n.Progress("waiting: %v", held)
+	} else {
+		n.Progress("waiting: %v; this run has place %d in the queue", held, held.Place)
+	}
+}
+
+func (n *Narrator) StoreDown(err error) {
+	n.Progress("%s; waiting for it (key %q)", call.StoreFailure(err), n.Cfg.Key)
+}
+
+func (n *Narrator) StoreLost(err error) { n.Progress("%s; still waiting", call.StoreFailure(err)) }
+
+func (n *Narrator) Granted() {
+	r := n.run
+
+	if r.Lease != nil {
+		n.UI.Info("took token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
+		n.announceTick()
+		n.warn(r.Lease.Warning)
+		n.warn(zoneWarning(r.Request, r.Lease.LastZone))
+	}
+	if r.Outage != nil {
+		n.announceOutage()
+	}
+}
+
+// announceTick says what is unusual about the tick of a run that has its lease.
+func (n *Narrator) announceTick() {
+	r, req := n.run, n.run.Request
+
+	switch {
+	case r.Behind():
+		n.UI.Notice("catching up on the tick %s", req.RunID)
+	case r.Series != nil && r.Series.FirstBetweenTicks():
+		n.UI.Alarm("this is the first start of %q, so it runs the latest tick, %s, which was %s ago",
+			req.Key, req.RunID, ui.Duration(r.Tick.Started.Sub(r.Tick.At)))
+	case n.aheadOfItsTick():
+		n.UI.Alarm("tick %s of %q has not come yet; if this run succeeds, the tick is done and will not run at its time "+
+			"(lockrun forget with this --run-id undoes that)", req.RunID, req.Key)
+	}
+
+	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
+		n.UI.Alarm("tick %s of %q and later ones may have been missed, but are not counted or made up, because the key "+
+			"ran without the schedule %q in between; give each job a key of its own",
+			tick.Format(time.RFC3339), req.Key, req.Schedule)
+	}
+}
+
+// aheadOfItsTick reports whether --run-id names a tick that is still to come, by the store's clock.
+func (n *Narrator) aheadOfItsTick() bool {
+	tick, err := time.Parse(time.RFC3339, n.Cfg.RunID)
+	return err == nil && n.Cfg.Schedule != "" && tick.After(n.run.Lease.AcquiredAt)
+}
+
+// announceOutage says loudly that the job starts although a backend is down.
+func (n *Narrator) announceOutage() {
+	outage := call.StoreFailure(n.run.Outage)
+
+	switch {
+	case n.Cfg.Fallback != nil:
+		n.UI.Alarm("%s; using the fallback (%s) instead, so another host may run this job at the same time, and there is no token",
+			outage, n.Cfg.Fallback.Shown())
+	case n.run.Lease != nil:
+		n.UI.Alarm("%s; the command runs WITHOUT A LOCK in that store (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
+	default:
+		n.UI.Alarm("%s; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
+	}
+}
+
+func (n *Narrator) Renewal(s holder.State, cause error) {
+	switch {
+	case s == holder.Doubtful:
+		n.UI.Info("a renewal failed, trying again: %v", cause)
+	case s == holder.Held:
+		n.UI.Info("renewals work again")
+	case s == holder.Lost && n.run.Spec.ContinueIfLost:
+		n.UI.Alarm("the lease is lost, but the command goes on: %v", cause)
+	case s == holder.Lost:
+		n.UI.Info("stopping the command, because the lease is lost: %v", cause)
+	}
+}
+
+// Reporting tells a person at a terminal at once why lockrun does not exit. Under cron that would be a mail, so there it waits
+// until the lease has run out. Until then no other host can repeat the job.
+func (n *Narrator) Reporting(err error, leaseExpired bool) {
+	if !n.toldOfReport && (leaseExpired || n.Watched()) {
+		n.toldOfReport = true
+		n.UI.Alarm("%s; the job has ended, and lockrun goes on reporting that (key %q)", call.StoreFailure(err), n.Cfg.Key)
+	}
+}
+
+func (n *Narrator) Ended(e run.Ending) {
+	switch {
+	case e.Refusal != nil:
+		n.refused(e)
+		return
+	case e.Outcome == backends.Succeeded:
+		n.warn(e.Reason)
+	case e.Reason != "":
+		n.UI.Err("%s", e.Reason)
+	}
+
+	if n.run.Lease != nil {
+		n.released(e)
+	}
+}
+
+// refused says why the job was not started.
+func (n *Narrator) refused(e run.Ending) {
+	err := e.Refusal
+	outage := e.Outcome == backends.Unavailable && !n.run.Spec.Script
+
+	switch {
+	case e.Exit == run.Interrupted:
+	case outage && e.Exit == run.Skipped:
+		n.UI.Alarm("%s; skipped (--on-unavailable skip) (key %q)", call.StoreFailure(err), n.Cfg.Key)
+	case outage && e.Exit == run.Unavailable:
+		n.UI.Err("%s; the command was not started (key %q)", call.StoreFailure(err), n.Cfg.Key)
+	case e.Exit != run.Skipped && e.Exit != run.Done:
+		n.Failed(err)
+	case errors.Is(err, catchup.ErrNotOwed):
+		n.Progress("nothing to do: %v; to run it, add --run-id %s", err, n.run.Request.RunID)
+	default:
+		n.skipped(e)
+	}
+}
+
+// skipped is silent under cron, unless the user cannot have meant this refusal.
+func (n *Narrator) skipped(e run.Ending) {
+	warning := n.refusalWarning(e)
+	if warning == "" {
+		warning = n.slowHolderWarning(e.Refusal)
+	}
+
+	switch {
+	case warning != "":
+		n.warn(warning)
+	case e.Exit == run.Done:
+		n.Progress("done: %v; %s", e.Refusal, run.OnlyRerun)
+	default:
+		n.Progress("skipped: %s", e.Reason)
+	}
+}
+
+// released says what went wrong with the release, or what it has shown.
+func (n *Narrator) released(e run.Ending) {
+	r, req := n.run, n.run.Request
+
+	switch {
+	case r.Lease.Repeated():
+		n.UI.Alarm("%q of %q has run twice: another attempt began before this host could report that the job %s; see lockrun history %s",
+			req.RunID, req.Key, e.Outcome.Traits().Phrase, ui.ShellWord(req.Key))
+	case e.ReleaseErr == nil, errors.Is(e.ReleaseErr, backends.ErrLost):
+	case e.Outcome == backends.Lost:
+		n.UI.Info("cannot release the lost lease either: %v", e.ReleaseErr)
+	case e.Outcome == backends.Succeeded && req.RunID != "":
+		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %s (key %q)",
+			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key)
+	default:
+		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out: %s (key %q)", call.StoreFailure(e.ReleaseErr), req.Key)
+	}
+
+	backfill := n.Cfg.RunID != ""
+	if !e.ReleasedAt.IsZero() && r.Lease.OtherSchedule && !backfill {
+		history, _ := r.History(backends.Query{Key: req.Key, Limit: 200}) // without it there is no warning
+		n.warn(changedLineWarning(req, history))
+	}
+}
+
+func (n *Narrator) PausedItself(why string) {
+	n.UI.Alarm("%q is paused now, because %s (--pause-after); to let it run again: %s", n.Cfg.Key, why, show.AdviserFor(n.Cfg).Resume(n.Cfg.Key))
+}
+
+func (n *Narrator) Missed(step run.Step, err error) {
+	switch step {
+	case run.HoldFallback:
+		n.UI.Alarm("the fallback does not answer, so a run that falls back may overlap with this one: %v", err)
+	case run.Abandon:
+		n.UI.Warn("cannot release the lock, so %q may stay taken for %s: %v", n.Cfg.Key, ui.Duration(n.run.Request.TTL), err)
+	case run.WriteRecord:
+		n.UI.Info("cannot write the run record: %v", err)
+	case run.CopyRecord:
+		n.UI.Warn("cannot copy the run to the --record store: %v (key %q)", err, n.Cfg.Key)
+	case run.ShareTicks:
+		n.UI.Info("cannot tell each store which ticks have run: %v", err)
+	}
+}

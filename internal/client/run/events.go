@@ -1,0 +1,92 @@
+package run
+
+import (
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+)
+
+// Event is something that a hook can hear of. Each outcome but not-started and unlocked is one too, under its own name.
+type Event string
+
+// The names are those of --hook.
+const (
+	EventStarted     Event = "started"
+	EventFallback    Event = "fallback"
+	EventUnavailable Event = "unavailable"
+	EventLost        Event = "lost"
+	EventFailed      Event = "failed"
+	EventProblem     Event = "problem"   // the run has gone wrong in any way
+	EventRecovered   Event = "recovered" // the first success after a problem
+)
+
+// Observer hears of a run's events. It must not block, and cannot change how the run ends.
+type Observer interface {
+	// Hears reports whether anybody is interested in an event. To know of a recovery costs a request.
+	Hears(Event) bool
+
+	// Event is one that stands alone. Any goroutine may call it.
+	Event(Event, backends.Record)
+
+	// Crash is the problem of another run, which this one has found. Any goroutine may call it.
+	Crash(backends.Record)
+
+	// Outcome is the end of the run, with the events that follow from it.
+	Outcome(Ending, backends.Record, []Event)
+}
+
+func (r *Run) started() { r.Observer.Event(EventStarted, r.SoFar()) }
+
+// tellOutage fires the event of a job that starts although a backend is down.
+func (r *Run) tellOutage() {
+	switch {
+	case r.Outage == nil:
+	case r.Stores.One(storeset.Fallback) != nil:
+		r.Observer.Event(EventFallback, r.record("", r.withOutage("")))
+	default:
+		r.Observer.Event(EventUnavailable, r.record(backends.Unavailable, r.Outage.Error()))
+	}
+}
+
+// tellCrash hears of the crashes that this run finds. Each store of a job has its own record of a crash, so only those of
+// the main store count. A crash on a further key is that of another job.
+func (r *Run) tellCrash(crash backends.Record) {
+	if crash.Key == r.Spec.Key && crash.Backend == r.Stores.Name() {
+		r.foundCrash.Store(true)
+		r.Observer.Crash(crash)
+	}
+}
+
+// conclude passes an ending on. It comes last, so that it can neither change the ending nor delay a kill.
+func (r *Run) conclude(e Ending) Ending {
+	r.Listener.Ended(e)
+	if e.needsRecord {
+		r.writeRecord(e)
+	}
+	if why := r.pausedItself(e); why != "" {
+		r.Listener.PausedItself(why)
+	}
+	if r.copiesRecord(e) {
+		r.copyRecord(e)
+	}
+
+	rec := r.Record(e)
+	if r.recovered(e) {
+		r.Observer.Event(EventRecovered, rec)
+	}
+	r.Observer.Outcome(e, rec, eventsOf(e))
+
+	return e
+}
+
+// eventsOf returns the events that follow from an ending.
+func eventsOf(e Ending) []Event {
+	event := Event(e.Outcome)
+	if e.Outcome == backends.NotStarted {
+		event = EventFailed
+	}
+
+	if e.Outcome.Bad() {
+		return []Event{event, EventProblem}
+	}
+	return []Event{event}
+}

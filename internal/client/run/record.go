@@ -1,0 +1,149 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/reason"
+)
+
+// SoFar returns the record of a run that has not ended.
+func (r *Run) SoFar() backends.Record { return r.record("", "") }
+
+// record returns a record without an end. Its time is the store's if there is a lease, and this host's otherwise.
+func (r *Run) record(outcome backends.Outcome, why string) backends.Record {
+	req := &r.Request
+	rec := backends.Record{
+		Key: req.Key, RunID: req.RunID, Schedule: req.Schedule, Zone: req.Zone, About: req.About,
+		Holder: req.Holder, Host: req.Host, PID: req.PID, Owner: req.Owner, TraceID: req.TraceID,
+		Outcome: outcome, Reason: why, Waited: req.Waited, StartedAt: time.Now().UTC(),
+	}
+
+	if r.Store != nil {
+		rec.Backend = r.Store.Name()
+	}
+	if r.Lease != nil {
+		rec.Slot = new(r.Lease.Slot)
+		rec.Attempt = r.Lease.Attempt
+		rec.StartedAt = r.Lease.AcquiredAt
+	}
+	if r.Lease != nil && r.Outage == nil { // the fallback's tokens cannot be compared with the backend's
+		rec.Token = r.Lease.Token
+	}
+
+	return rec
+}
+
+// endOf returns what the history is to say of an ending.
+func (r *Run) endOf(e Ending) backends.End {
+	job := e.Job
+	end := backends.End{
+		Outcome: e.Outcome, Reason: r.withOutage(e.Reason),
+		ExitCode: job.ExitCode, Tries: job.Tries, Duration: job.Duration, Signal: job.Signal, Interrupted: job.Panicked || job.Cancelled,
+	}
+	if e.Outcome == backends.Succeeded {
+		return end
+	}
+
+	end.Output = job.Output
+	if job.KeepsOutput && job.Tries > 0 && job.Output == "" {
+		end.Reason = reason.WithNoOutput(end.Reason, job.OutputFile)
+	}
+	return end
+}
+
+// Record returns the record of a run that has ended.
+func (r *Run) Record(e Ending) backends.Record {
+	job := e.Job
+
+	rec := r.record(e.Outcome, e.Reason)
+	rec.ExitCode, rec.Tries, rec.Signal = job.ExitCode, job.Tries, job.Signal
+	if e.unlocked {
+		rec.Outcome = backends.Unlocked
+	}
+
+	if r.Lease != nil || job.Tries > 0 {
+		end := r.endOf(e)
+		rec.Reason, rec.Output, rec.Duration = end.Reason, end.Output, &end.Duration
+	}
+
+	now := r.clock()
+	started := cmp.Or(job.StartedAt, now)
+	if r.Lease == nil {
+		rec.StartedAt = rec.StartedAt.Add(started - now)
+		rec.EndedAt = rec.StartedAt.Add(job.Duration)
+		return rec
+	}
+
+	rec.Failures = backends.FailuresAfter(r.Lease.Failures, rec.Outcome)
+
+	// On a busy host, the job starts long after the grant.
+	rec.EndedAt = cmp.Or(e.ReleasedAt, rec.StartedAt.Add(started-r.Lease.AskedAt+job.Duration))
+
+	expired := rec.StartedAt.Add(r.Lease.Deadlines().Expiry - r.Lease.AskedAt)
+	if rec.Outcome == backends.Lost && !r.Spec.ContinueIfLost && rec.EndedAt.After(expired) {
+		rec.EndedAt = expired // the guard killed the job in time, but a frozen lockrun learns it later
+	}
+
+	return rec
+}
+
+// FellBack reports whether the job runs under the lease of the fallback alone.
+func (r *Run) FellBack() bool {
+	return r.Outage != nil && r.Lease != nil && r.Stores.One(storeset.Fallback) != nil
+}
+
+// withOutage adds to a reason why the run did not have the backend's lease.
+func (r *Run) withOutage(why string) string {
+	if r.Outage == nil {
+		return why
+	}
+
+	how := "without a lease"
+	switch {
+	case r.FellBack():
+		how = storeset.FellBackNote + r.Stores.One(storeset.Fallback).Name()
+	case r.Lease != nil:
+		how = "without the lease of every store"
+	}
+
+	return strings.TrimPrefix(fmt.Sprintf("%s; %s, because: %v", why, how, r.Outage), "; ")
+}
+
+// writeRecord records a run that no release has recorded.
+func (r *Run) writeRecord(e Ending) {
+	ctx, cancel := context.WithTimeout(context.Background(), min(r.Spec.Timeout(), time.Second))
+	defer cancel()
+
+	rec := r.Record(e)
+	if r.Lease != nil {
+		rec.Token = r.Lease.Token // the fallback finds the run by its own token
+	}
+
+	if err := r.Store.Record(ctx, rec); err != nil {
+		r.Listener.Missed(WriteRecord, err)
+	}
+}
+
+// copiesRecord reports whether the run goes to the record store. If that is the fallback too, it may have the run already.
+func (r *Run) copiesRecord(e Ending) bool {
+	store := r.Stores.One(storeset.Record)
+	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {
+		return false
+	}
+
+	askedFallback := r.Lease != nil || r.Outage != nil
+	return !askedFallback || !store.Is(storeset.Fallback)
+}
+
+// copyRecord writes the run to the record store.
+func (r *Run) copyRecord(e Ending) {
+	if err := r.shutdown.Hurry(func(ctx context.Context) error { return r.Stores.Copy(ctx, r.Record(e)) }); err != nil {
+		r.Listener.Missed(CopyRecord, err)
+	}
+}

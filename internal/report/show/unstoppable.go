@@ -1,0 +1,9 @@
+package show
+
+import "fmt"
+
+// Unstoppable explains a holder that does not look for requests to stop.
+func (a Adviser) Unstoppable(key, holder string, token int64) string {
+	return fmt.Sprintf("%q is held on %s by a script, or by a lockrun too old to obey a stop; end it there, or break its lock: %s",
+		key, holder, a.Unlock(key, token))
+}

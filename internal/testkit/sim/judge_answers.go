@@ -1,0 +1,135 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file judges what a run tells its caller: its outcome, its exit code, and the events for its hooks.
+
+// exitsOfTheManual has the name of the exit code for each outcome. With any other, the job's own code is passed on.
+var exitsOfTheManual = map[backends.Outcome]string{
+	"skipped": "skipped", drained: "skipped", "done": "done", "unavailable": "unavailable", "lost": "lost", "stopped": "stopped",
+	interrupted: "interrupted",
+}
+
+// problemsOfTheManual are the outcomes that the hook problem hears of.
+var problemsOfTheManual = []backends.Outcome{"failed", "lost", "unavailable"}
+
+// judgeAnswer checks a run that has lived to its end.
+func (w *world) judgeAnswer(r *run, rivals []*run) {
+	if r.outcome == "" {
+		return
+	}
+
+	w.judgeOutcome(r)
+	w.judgeExit(r)
+
+	if !r.Script && !r.killed() {
+		w.judgeProblem(r)
+		w.judgeRecovery(r, rivals)
+	}
+}
+
+func (r *run) killed() bool {
+	return r.harmedAt != never && (r.mishap.Harm == Kill || r.mishap.Harm == KillLockrun)
+}
+
+// judgeOutcome compares the outcome with what became of the job. judgeEnd and judgeReport say when that may be lost instead.
+func (w *world) judgeOutcome(r *run) {
+	if r.started() && r.outcome != r.job.outcome && r.outcome != backends.Lost {
+		w.violate(TrueAnswers, "%s ends as %s, but its job as %s", r.name, r.outcome, r.job.outcome)
+	}
+	if !r.started() && (r.outcome == backends.Succeeded || r.outcome == backends.Failed) {
+		w.violate(TrueAnswers, "%s ends as %s without a job", r.name, r.outcome)
+	}
+}
+
+func (w *world) judgeExit(r *run) {
+	want, got := exitsOfTheManual[r.outcome], string(r.exit)
+
+	switch {
+	case r.outcome == backends.Lost && r.Continues && r.started():
+		want = ""
+	case r.declined() && got == "done": // a start between ticks that owes nothing
+		return
+	}
+
+	if want == "" {
+		want = fmt.Sprint(r.job.exitCode())
+	}
+	if got == "" && r.exitCode != nil {
+		got = fmt.Sprint(*r.exitCode)
+	}
+
+	if got != want {
+		w.violate(TrueAnswers, "%s ends as %s, and exits with %q instead of %q", r.name, r.outcome, got, want)
+	}
+}
+
+// count returns how often the run has fired an event of its own.
+func (r *run) count(event string) (n int) {
+	for _, f := range r.events {
+		if string(f.event) == event && f.crash == "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) judgeProblem(r *run) {
+	want := 0
+	if slices.Contains(problemsOfTheManual, r.outcome) {
+		want = 1
+	}
+
+	if got := r.count("problem"); got != want {
+		w.violate(TrueEvents, "%s ends as %s, and fires problem %d times", r.name, r.outcome, got)
+	}
+}
+
+// judgeRecovery checks that the event recovered follows a problem, and that the first success after a failure fires it.
+func (w *world) judgeRecovery(r *run, rivals []*run) {
+	fired := r.count("recovered")
+	if fired > 0 {
+		w.reach("a job recovers")
+	}
+
+	mayHaveGoneWrong := func(o *run) bool {
+		return o.life.from < r.life.to && (o.troubled() || w.disturbed(o.life) || (o.granted() && o.outcome != backends.Succeeded))
+	}
+	hadProblem := r.troubled() || w.disturbed(r.life) || slices.ContainsFunc(rivals, mayHaveGoneWrong)
+
+	switch {
+	case fired > 1, fired == 1 && (r.outcome != backends.Succeeded || !hadProblem):
+		w.violate(TrueEvents, "%s ends as %s, and fires recovered %d times", r.name, r.outcome, fired)
+	case fired == 0 && r.Hooks && r.outcome == backends.Succeeded && w.followsFailure(r, rivals):
+		w.violate(TrueEvents, "%s is the first success after a failure, and does not fire recovered", r.name)
+	}
+}
+
+// followsFailure reports whether the run before this one has failed, in a history that nothing has disturbed. It leaves out
+// ticks, since the success of an old one need not end the problem of a newer one.
+func (w *world) followsFailure(r *run, rivals []*run) bool {
+	all := span{0, r.life.to}
+	plain := func(o *run) bool {
+		return o.Slots == 1 && o.Schedule == "" && !o.troubled() && !o.Old && o.whole == nil
+	}
+	if !plain(r) || w.disturbed(all) || firstOf([]limit{w.forgot(r.Key, "", all), w.pruned(all), w.broken(r, r.life.to)}) != "" {
+		return false
+	}
+
+	var last *run
+	for _, o := range rivals {
+		switch {
+		case o.life.from > r.life.to:
+		case !plain(o), o.granted() && o.grantedAt > r.grantedAt && o.grantedAt < r.life.to:
+			return false
+		case o.grantedAt < r.grantedAt && (last == nil || o.grantedAt > last.grantedAt):
+			last = o
+		}
+	}
+	return last != nil && last.outcome == backends.Failed && r.life.from-last.life.to < historyAge-day
+}

@@ -1,0 +1,194 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	product "github.com/lockrun/lockrun/internal/client/run"
+)
+
+// user is where a simulated run meets package run: it is the job, the listener and the observer. The real code calls it from
+// its own goroutines, so it reaches the world only through post and sync.
+type user struct {
+	product.Silent
+
+	r        *run
+	run      *product.Run
+	shutdown product.ContextShutdown
+}
+
+// fired is an event that a hook has heard of.
+type fired struct {
+	event product.Event
+	at    time.Duration
+	crash string // the holder whose crash this run has found; "" if the event is its own
+}
+
+func (u *user) Check() error { return nil }
+func (u *user) Expect()      {}
+func (u *user) Prepare()     { u.r.guard.willed.Store(true) }
+
+func (u *user) Deadlines(d holder.Deadlines) {
+	u.r.post("deadlines", func() { u.r.job.setDeadlines(d) })
+}
+
+func (u *user) Stop(cause product.Cause, why error) {
+	r := u.r
+
+	switch {
+	case cause == product.LeaseLost:
+		r.post("lost", func() { r.job.stop(backends.Lost) })
+	case cause == product.StopAsked:
+		r.post("stop", func() { r.obey(why.Error()) })
+	}
+}
+
+func (r *run) obey(reason string) {
+	if r.job.running() {
+		r.stopReason, r.stoppedAt = reason, now()
+		r.w.log(r.name, "is asked to stop: %s", reason)
+	}
+
+	r.job.stop(backends.Stopped)
+}
+
+func (u *user) Work(started func(), ended func(product.Result)) {
+	u.r.sync(u.r.job.begin)
+	started()
+	<-u.r.job.ended
+
+	var result product.Result
+	u.r.sync(func() { result = u.r.job.result() })
+
+	if result.Signal != "" {
+		u.shutdown.TellJob()
+	}
+	ended(result)
+}
+
+// playScript is lockrun acquire --while-pid, the script, and lockrun release. A script that has lost its lease releases nothing.
+func (u *user) playScript() {
+	if err := u.run.Ask(u); err != nil {
+		u.run.Refused(err)
+		return
+	}
+
+	lease := u.run.Lease
+	defer lease.Keep(holder.Listener{
+		Deadlines: u.Deadlines,
+		State: func(s holder.State, cause error) {
+			if s == holder.Lost {
+				u.Stop(product.LeaseLost, cause)
+			}
+		},
+	})()
+
+	u.Work(func() {}, func(result product.Result) {
+		e := product.Ending{Outcome: backends.Lost, Exit: product.Lost, Job: result}
+		if lease.StopRenewing() != holder.Lost && result.Cause == product.NotStopped && result.Tries > 0 {
+			e = u.releaseScript(result)
+		}
+
+		u.Ended(e)
+	})
+}
+
+func (u *user) releaseScript(result product.Result) product.Ending {
+	e := product.Ending{Outcome: backends.Succeeded, Job: result}
+	if result.Failed {
+		e.Outcome = backends.Failed
+	}
+
+	end := backends.End{Outcome: e.Outcome, ExitCode: result.ExitCode, Signal: result.Signal}
+	_, e.ReleaseErr = u.run.ReleaseScript(u.run.Store, u.run.Lease.Token, end)
+
+	switch product.ExitOf(e.ReleaseErr) {
+	case product.JobsOwn:
+		e.ReleasedAt = time.Now()
+	case product.Lost:
+		e.Outcome, e.Exit = backends.Lost, product.Lost
+	}
+	return e
+}
+
+func (u *user) FollowsWait() bool { return true }
+
+func (u *user) Waiting(*backends.HeldError) {
+	u.r.post("waits", func() { u.r.waitingAt = min(u.r.waitingAt, now()) })
+}
+
+func (u *user) StoreDown(error) {
+	u.r.post("waits for the store", func() { u.r.storeDownAt = now() })
+}
+
+func (u *user) Granted() {
+	r, lease := u.r, u.run.Lease
+
+	r.sync(func() {
+		r.RunID, r.outage = u.run.Request.RunID, u.run.Outage != nil
+
+		if lease == nil {
+			r.askedAt, r.grantedAt = now(), now()
+			r.w.log(r.name, "runs without a lock")
+			return
+		}
+
+		r.grant, r.askedAt, r.grantedAt = lease.Grant, lease.AskedAt, now()
+		r.furtherGrants = lease.Further()
+		r.job.grace = lease.Timing.Grace
+		r.w.log(r.name, "has token %d, slot %d, attempt %d of %q", r.grant.Token, r.grant.Slot, r.grant.Attempt, r.RunID)
+	})
+}
+
+func (u *user) Ended(e product.Ending) {
+	r := u.r
+
+	// The judge needs the name even of a run that was killed while it asked, since that may have had a lease.
+	name := u.run.Request.RunID
+	r.post("asked", func() { r.RunID = name })
+
+	r.sync(func() {
+		r.outage = u.run.Outage != nil
+		r.outcome, r.exit, r.exitCode = outcomeOf(e), e.Exit, e.Job.ExitCode
+
+		if e.Refusal != nil {
+			r.refusal, r.refusedAt = e.Refusal, now()
+			r.w.log(r.name, "ends as %s", r.outcome)
+			return
+		}
+
+		if e.Job.Tries == 0 {
+			r.job.neverBegins()
+		}
+		if !e.ReleasedAt.IsZero() {
+			r.releasedAt = now()
+		}
+		r.w.log(r.name, "ends as %s; released: %t", r.outcome, r.released())
+	})
+}
+
+// Hears is true only if the plan says so, because the event recovered costs requests.
+func (u *user) Hears(product.Event) bool { return u.r.Hooks }
+
+func (u *user) Event(event product.Event, _ backends.Record) { u.fire(fired{event: event}) }
+
+func (u *user) Crash(crash backends.Record) {
+	u.fire(fired{event: product.EventProblem, crash: crash.Holder})
+}
+
+func (u *user) Outcome(_ product.Ending, _ backends.Record, events []product.Event) {
+	for _, event := range events {
+		u.fire(fired{event: event})
+	}
+}
+
+func (u *user) fire(f fired) {
+	r := u.r
+
+	// Events of one instant go by their labels, and this one has to come before "exit".
+	r.post("event "+string(f.event)+f.crash, func() {
+		f.at = now()
+		r.events = append(r.events, f)
+	})
+}

@@ -1,9 +1,12 @@
 package testscripts
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
 // TestASystemCrontabWithoutItsPlace needs a host with an /etc of its own, since lockrun looks there for files to compare with.
@@ -39,4 +42,21 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 
 	check(t, os.Mkdir(h.file("etc/cron.d/folder"), 0o755))
 	apply(lostKey, 1, "warning: cannot compare with /etc/cron.d/folder", "compared with nothing")
+}
+
+func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
+	t.Parallel()
+	need(t, "bash")
+
+	h := example(t)
+	redis := testserver.StartRedis(t, testserver.RedisConfig{Password: "a secret"})
+	write(t, h.file("password"), []byte("a secret\n"), 0o600)
+	write(t, h.file("config.toml"), fmt.Appendf(nil, "[backends.prod]\nurl = 'redis://%s'\npassword_file = %q\n", redis.Addr(), h.file("password")), 0o600)
+	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
+
+	h.lockrun(0, "-b", "prod", "--key", "backup", "--about", "pg_dump", "--", "true")
+	apply := h.bash(`echo "@daily $(id -un) mysqldump # lockrun: -b prod -k backup" | lockrun crontab --apply --system - --to wiki`).wants(1)
+	if !strings.Contains(apply.stderr(), `already knows the key "backup" as "pg_dump"`) {
+		t.Errorf("it says %s", apply.stderr())
+	}
 }

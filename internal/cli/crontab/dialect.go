@@ -27,9 +27,6 @@ func (f *filter) checkDialect(line int, refused string) {
 	}
 }
 
-// maxVariable is the longest line with a variable that Debian's cron takes.
-const maxVariable = 997
-
 // refusesVariable returns what is wrong with the line of a variable, and the remedy, or "".
 func (h Host) refusesVariable(line string) string {
 	if !h.isDebian() && h.Cron != Cronie {
@@ -42,11 +39,8 @@ func (h Host) refusesVariable(line string) string {
 	switch {
 	case isQuoted && (len(value) < 2 || strings.IndexByte(value[1:], value[0]) != len(value)-2):
 		return "a value that starts with a quote and does not end with the next; put all of it in one pair of quotes"
-	case h.Cron == Cronie:
-	case value == "":
+	case value == "" && h.Cron != Cronie:
 		return `a variable without a value; write two quotes, like MAILTO=""`
-	case len(line) > maxVariable:
-		return fmt.Sprintf("a variable of more than %d bytes; set it in a script", maxVariable)
 	}
 	return ""
 }

@@ -91,7 +91,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"0 0 L * * a": all, "0 0 * * 5L a": all, "0 0 15W * * a": all, "0 0 ? * 1 a": all, "5/10 * * * * a": all,
 		"0 0 * * monday a": all, "@DAILY a": all, "61 * * * * a # lockrun: skip": all, "*/0 * * * * a # lockrun: skip": all,
 		"0 0 * * 7 a": "busybox", "-0 0 * * * a": "debian busybox", "0~5 * * * * a # lockrun: skip": "busybox",
-		"A=": "debian", `A="b" c`: "debian cronie", `A='b`: "debian cronie", "A=" + strings.Repeat("b", 1000): "debian",
+		"A=": "debian", `A="b" c`: "debian cronie", `A='b`: "debian cronie",
 		"@reboot " + strings.Repeat("a", 1000): "debian",
 
 		"*/5 1-3,07 1-31/2 JAN-mar Mon a": "", `A = "b 'c'"`: "", `A=""`: "", `A=b "c`: "", "@reboot a": "",

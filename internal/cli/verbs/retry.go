@@ -181,7 +181,8 @@ func jobOf(c *Call, l cronLine) (installed.Job, error) {
 		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run it by hand", l, err)
 	}
 
-	job := installed.Job{Cron: l.cron, Account: account, Variables: l.cron.Variables(account, l.in, l.Variables(), c.Env)}
+	job := installed.Job{Cron: l.cron, Account: account, Umask: l.cron.Umask(account, l.in)}
+	job.Variables = l.cron.Variables(account, l.in, l.Variables(), c.Env)
 	err = checkStoreOf(c, l, job.Variables)
 
 	if !account.Usable() && !errors.Is(err, errOtherStore) {

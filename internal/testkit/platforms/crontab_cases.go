@@ -116,7 +116,7 @@ func refusedLines(t *trial, dryRun string) {
 	for _, line := range []string{
 		"0 0 L * * a", "0 0 * * 5L a", "0 0 15W * * a", "0 0 ? * 1 a", "5/10 * * * * a", "0 0 * * monday a", "@DAILY a", "-0 0 * * * a",
 		"*/5 1-3,07 1-31/2 JAN-mar Mon a", "0 0 * * 7 a", "@midnight a", "0~5 * * * * a # lockrun: skip", "61 * * * * a # lockrun: skip",
-		"A=", `A=""`, `A="b" c`, `A="b`, `A=b "c`, `A = "b c"`, "A=" + strings.Repeat("b", 995), "A=" + strings.Repeat("b", 1000),
+		"A=", `A=""`, `A="b" c`, `A="b`, `A=b "c`, `A = "b c"`, "A=" + strings.Repeat("b", 1000),
 	} {
 		h.sh("cat >/root/line <<'END'\n" + line + "\nEND").must()
 

@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
-	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -26,7 +25,7 @@ type Account struct {
 func thisAccount(env []string) Account {
 	uid := strconv.Itoa(os.Getuid())
 	if u, err := user.LookupId(uid); err == nil {
-		return Account{name: u.Username, home: u.HomeDir, uid: uid}
+		return Account{name: u.Username, home: u.HomeDir, uid: uid, gid: u.Gid}
 	}
 	return Account{name: config.Variable(env, "USER"), home: config.Variable(env, "HOME"), uid: uid}
 }
@@ -46,36 +45,42 @@ func AccountOf(name string, env []string) (Account, error) {
 
 func (a Account) isOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
 
+// hasOwnGroup reports whether the account is not root, and has a group of its own name.
+func (a Account) hasOwnGroup() bool {
+	group, err := user.LookupGroupId(a.gid)
+	return err == nil && group.Name == a.name && a.uid != "0"
+}
+
 // Usable reports whether this user can start a process of the account.
 func (a Account) Usable() bool { return !a.isOther() || os.Getuid() == 0 }
 
-// credential returns the ids that cron gives to a process of the account, or nil if that is this user.
-func (a Account) credential() (*syscall.Credential, error) {
+// credential returns the ids that cron gives to a process of the account, or nil if that is this user. id is the path of that program.
+func (a Account) credential(id string) (*syscall.Credential, error) {
 	if !a.isOther() {
 		return nil, nil
 	}
 
-	groups, err := a.groups()
+	groups, err := a.groups(id)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the groups of %s: %w", a.name, err)
 	}
 
 	var ids []uint32
 	for _, text := range append([]string{a.uid, a.gid}, groups...) {
-		id, err := strconv.ParseUint(text, 10, 32)
+		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the ids of %s: %w", a.name, err)
 		}
-		ids = append(ids, uint32(id))
+		ids = append(ids, uint32(n))
 	}
 	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
 }
 
 // groups asks the program id. Like cron it knows the groups of LDAP, while a static lockrun sees only /etc/group.
-func (a Account) groups() ([]string, error) {
+func (a Account) groups(id string) ([]string, error) {
 	const mostOnMacOS = 16 // setgroups refuses more
 
-	out, err := exec.Command(crontab.IDProgram, "-G", "--", a.name).Output()
+	out, err := exec.Command(id, "-G", "--", a.name).Output()
 	groups := strings.Fields(string(out))
 	if errors.Is(err, os.ErrNotExist) {
 		groups, err = (&user.User{Username: a.name, Uid: a.uid, Gid: a.gid}).GroupIds()

@@ -5,23 +5,55 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// pamVariables returns what pam_env sets, each time that cron's settings for PAM call it.
-func (c Cron) pamVariables(a Account) Variables {
-	service := "cron"
-	if c.Kind == crontab.Cronie {
-		service = "crond"
-		if c.pamFile("cronie") != "" { // Debian's name
-			service = "cronie"
+// pamCalls returns the arguments of each call of a module of PAM, when the cron starts a line of an account.
+func (c Cron) pamCalls(module string, a Account, in Crontab) []map[string]string {
+	switch {
+	case c.Kind == crontab.BusyBox, c.Kind == crontab.Cronie && in.Path != "" && a.uid == "0":
+		return nil
+	case c.Kind != crontab.Cronie:
+		return c.callsIn("cron", module, 0)
+	case c.pamFile("cronie") != "": // Debian's name
+		return c.callsIn("cronie", module, 0)
+	}
+	return c.callsIn("crond", module, 0)
+}
+
+// Umask returns the one that a line starts with. It is cron's own, unless pam_umask sets another.
+func (c Cron) Umask(a Account, in Crontab) int {
+	setting := func(name string) string {
+		m := regexp.MustCompile(`(?m)^\s*` + name + `\s+(\w+)`).FindStringSubmatch(c.text("etc/login.defs"))
+		if m == nil {
+			return ""
 		}
+		return m[1]
 	}
 
+	mask := 0o022
+	for _, args := range c.pamCalls("pam_umask.so", a, in) {
+		if chosen, err := strconv.ParseUint(cmp.Or(args["umask"], setting("UMASK")), 8, 9); err == nil {
+			mask = int(chosen)
+		}
+
+		_, on := args["usergroups"]
+		_, off := args["nousergroups"]
+		if (on || setting("USERGROUPS_ENAB") == "yes") && !off && a.hasOwnGroup() {
+			mask = mask&^0o070 | mask>>3&0o070 // the group gets the rights of the user
+		}
+	}
+	return mask
+}
+
+// pamVariables returns what pam_env sets.
+func (c Cron) pamVariables(a Account, in Crontab) Variables {
 	v := Variables{Values: map[string]string{}}
-	for _, args := range c.callsOfPamEnv(service, 0) {
+
+	for _, args := range c.pamCalls("pam_env.so", a, in) {
 		conf := cmp.Or(args["conffile"], "/etc/security/pam_env.conf")
 		if !readPamEnvConf(v.Values, c.text(conf), a) {
 			v.Doubt = "lockrun cannot read all of " + conf + ", so this job may lack variables that it has under cron"
@@ -41,21 +73,21 @@ func (c Cron) pamFile(name string) string {
 	return cmp.Or(c.text("etc/pam.d/"+name), c.text("usr/lib/pam.d/"+name))
 }
 
-// callsOfPamEnv returns the arguments of each call in a file of pam.d, and in those that it includes.
-func (c Cron) callsOfPamEnv(name string, depth int) (calls []map[string]string) {
+// callsIn returns the arguments of each call of a module in a file of pam.d, and in those that it includes.
+func (c Cron) callsIn(name, module string, depth int) (calls []map[string]string) {
 	const deepest = 4 // files may include each other
 
 	for _, line := range pamLines(c.pamFile(name)) {
 		words := strings.Fields(line)
-		module := slices.IndexFunc(words, func(word string) bool { return path.Base(word) == "pam_env.so" })
+		at := slices.IndexFunc(words, func(word string) bool { return path.Base(word) == module })
 		includes := words[0] == "@include" || slices.Contains(words, "include") || slices.Contains(words, "substack")
 
 		switch {
 		case includes && depth < deepest:
-			calls = append(calls, c.callsOfPamEnv(words[len(words)-1], depth+1)...)
-		case module >= 0:
+			calls = append(calls, c.callsIn(words[len(words)-1], module, depth+1)...)
+		case at >= 0:
 			args := map[string]string{}
-			for _, word := range words[module+1:] {
+			for _, word := range words[at+1:] {
 				arg, value, _ := strings.Cut(word, "=")
 				args[arg] = value
 			}

@@ -22,6 +22,7 @@ type Job struct {
 	Cron           Cron
 	Account        Account
 	Variables      Variables
+	Umask          int
 	Command, Input string
 }
 
@@ -58,7 +59,7 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 	defer signal.Stop(signals)
 
 	process.HideFiles()
-	mask := syscall.Umask(0o022) // cron's, so that the job's files get their usual modes
+	mask := syscall.Umask(j.Umask)
 	err = cmd.Start()
 	syscall.Umask(mask)
 	if err != nil {
@@ -69,7 +70,7 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 }
 
 func (j Job) command() (*exec.Cmd, error) {
-	credential, err := j.Account.credential()
+	credential, err := j.Account.credential(j.Cron.path(crontab.IDProgram))
 	if err != nil {
 		return nil, err
 	}

@@ -87,3 +87,13 @@ func TestAProcessThatStaysDoesNotKeepTheCaller(t *testing.T) {
 	check(t, err)
 	check(t, syscall.Kill(pid, syscall.SIGKILL))
 }
+
+// No directory service runs here, so a stand-in for id knows a group that /etc/group lacks.
+func TestGroupsOfADirectoryService(t *testing.T) {
+	cron := hostWith(t, crontab.Vixie, "linux")
+	write(t, cron.path(crontab.IDProgram), "#!/bin/sh\necho 1 54321\n", 0o755)
+
+	if said, _, err := runAsDaemon(t, cron, "id -G"); !strings.HasSuffix(said, " 54321\n") {
+		t.Errorf("got %q, %v", said, err)
+	}
+}

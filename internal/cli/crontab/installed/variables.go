@@ -31,10 +31,7 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 		return c.busyBoxVariables(a, ofCrontab, caller)
 	}
 
-	v := Variables{Values: map[string]string{}}
-	if skipsPAM := c.Kind == crontab.Cronie && in.Path != "" && a.uid == "0"; !skipsPAM {
-		v = c.pamVariables(a)
-	}
+	v := c.pamVariables(a, in)
 
 	// What cron sets overrides PAM, and the crontab overrides all but the user's name.
 	v.Values["SHELL"], v.Values["HOME"] = "/bin/sh", a.home
@@ -49,7 +46,13 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 		maps.Copy(v.Values, c.locale())
 	}
 
-	maps.Copy(v.Values, ofCrontab)
+	for name, value := range ofCrontab {
+		if c.Kind == crontab.Vixie && c.OS == "linux" { // Debian's cron removes these even from inside quotes
+			value = strings.TrimRight(value, " \t")
+		}
+		v.Values[name] = value
+	}
+
 	v.Values["LOGNAME"] = a.name
 	if c.Kind == crontab.Cronie || c.OS != "linux" {
 		v.Values["USER"] = a.name

@@ -44,3 +44,23 @@ func TestVariablesOfEachCron(t *testing.T) {
 		}
 	}
 }
+
+func TestUmask(t *testing.T) {
+	daemon, err := AccountOf("daemon", nil)
+	check(t, err)
+
+	for _, c := range []struct {
+		pam, defs string
+		want      int
+	}{
+		{"", "UMASK 077", 0o022},
+		{"session optional pam_umask.so", "UMASK 077", 0o077},
+		{"session optional pam_umask.so umask=027 usergroups", "UMASK 077", 0o007},
+		{"session optional pam_umask.so", "USERGROUPS_ENAB yes", 0o002},
+	} {
+		cron := hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", c.pam, "etc/login.defs", c.defs)
+		if got := cron.Umask(daemon, Crontab{}); got != c.want {
+			t.Errorf("%q with %q: got %03o", c.pam, c.defs, got)
+		}
+	}
+}

@@ -84,7 +84,8 @@ func TestOneRecipe(t *testing.T) {
 
 	recipe := regexp.MustCompile(`lockrun crontab --adopt [^>]*[^ >]`).FindString(readRepo(t, "README.md"))
 	for _, name := range []string{"docs/cron.md", "examples/crontab", "examples/ansible/playbook.yml", "testdata/help.golden"} {
-		if recipe == "" || !strings.Contains(readRepo(t, name), recipe) {
+		joined := regexp.MustCompile(`\\\n *`).ReplaceAllString(readRepo(t, name), "")
+		if recipe == "" || !strings.Contains(joined, recipe) {
 			t.Errorf("%s lacks %q", name, recipe)
 		}
 	}

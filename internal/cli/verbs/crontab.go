@@ -25,7 +25,8 @@ var crontabRow = &config.Verb{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
 	Help: "put the jobs of a crontab under locks",
 	Long: "Make a source file once, keep it in git, and apply it on each host:\n" +
-		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB >jobs.cron\n" +
+		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +
+		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
 		"    lockrun crontab --apply jobs.cron\n" +
 		"Give each application its own --prefix, and choose a --timeout above your longest job. Unless you give them, " +
 		"--adopt adds --ttl 10m and a --standby that outlasts both.\n" +

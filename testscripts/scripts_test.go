@@ -81,11 +81,13 @@ func setup(env *testscript.Env) error {
 	return nil
 }
 
-// have reports whether this machine offers what a test needs beside Go: root, the right to unshare namespaces, or a program.
+// have reports whether this machine offers what a test needs beside Go: root, cgo, the right to unshare namespaces, or a program.
 func have(what string) bool {
 	switch what {
 	case "root":
 		return os.Getuid() == 0
+	case "cgo":
+		return sandbox.WithC
 	case "unshare":
 		return exec.Command("unshare", "--mount", "--propagation", "private", "true").Run() == nil
 	case "strace":

@@ -119,9 +119,7 @@ func TestServers(t *testing.T) {
 
 // checkWrongClocks checks that a host which is ahead sees the lease of one that is behind, and that both name ticks alike.
 func (h *host) checkWrongClocks() {
-	if sandbox.WrongClock == "" {
-		testserver.Missing(h.t, "a C compiler is missing here")
-	}
+	need(h.t, "cgo")
 
 	ahead, behind := h.with("WRONG_CLOCK=13h"), h.with("WRONG_CLOCK=-13h")
 	c := behind.hold("clocks", 0)

@@ -2,6 +2,7 @@ package help
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -22,10 +23,15 @@ func bashWords(line string) (words []string) {
 	return words
 }
 
-// isolate keeps a lockrun that is installed here away from this host's store.
+// isolate gives a shell a home of its own, and a lockrun that knows no keys in place of one that is installed here.
 func isolate(t *testing.T, cmd *exec.Cmd) {
+	home := t.TempDir()
+	if err := os.Symlink("/usr/bin/true", home+"/lockrun"); err != nil {
+		t.Fatal(err)
+	}
+
 	cmd.Dir = t.TempDir()
-	cmd.Env = append(cmd.Environ(), "LOCKRUN_BACKEND=sqlite://"+cmd.Dir+"/store.db")
+	cmd.Env = []string{"HOME=" + home, "PATH=" + home + ":" + os.Getenv("PATH"), "LANG=C.UTF-8"}
 }
 
 // completions are what bash offers for the last word of a line.
@@ -103,6 +109,7 @@ func TestCompletionScriptsAreWellFormed(t *testing.T) {
 		testserver.Need(t, shell)
 		cmd := exec.Command(shell, "-n")
 		cmd.Stdin = strings.NewReader(text)
+		isolate(t, cmd)
 		if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("%s -n: %v\n%s", shell, err, out)
 		}

@@ -49,7 +49,13 @@ func (k kernel) begin(t *testing.T, p plan) *stage {
 		via = `exec "$EXE" lazy`
 	}
 
-	const copies = `for p in sleep sh; do cp "$(command -v $p)" hidden-$p; chmod 111 hidden-$p; done; `
+	// Only root may read the environment of an unreadable program. For any other user that would be a second gap.
+	mode := "755"
+	if k.hides {
+		mode = "111"
+	}
+
+	copies := `for p in sleep sh; do cp "$(command -v $p)" hidden-$p; chmod ` + mode + ` hidden-$p; done; `
 	s := newStage(t, copies+via+" "+lockrun, p)
 	s.Stderr = os.Stderr
 	if err := seccomp.Do(k.refuses, s.Start); err != nil {

@@ -44,7 +44,7 @@ func Draw(seed uint64) Plan {
 	case 1:
 		d.race()
 	case 5:
-		d.recipe()
+		d.recipeOrOrdinaryEvent()
 	case 6:
 		d.severalKeys()
 	case 3:
@@ -54,8 +54,10 @@ func Draw(seed uint64) Plan {
 	default:
 		d.crowd()
 	}
-	for range pick(d.Rand, 0, 0, 0, 1, 2) {
-		d.add(d.storeFault())
+	if !d.plan.Sturdy {
+		for range pick(d.Rand, 0, 0, 0, 1, 2) {
+			d.storeFault()
+		}
 	}
 
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
@@ -298,15 +300,38 @@ func (d *drawing) command() Command {
 	return c
 }
 
-func (d *drawing) storeFault() Step {
+func (d *drawing) storeFault() {
 	store := d.IntN(len(d.plan.Stores))
-	if d.IntN(4) == 0 {
-		return ClockStep{At: d.moment(), Store: store, By: pick[time.Duration](d.Rand, -1, -1, 1) * d.upTo(15*time.Second)}
-	}
+	o := Outage{At: d.moment(), Store: store, For: d.upTo(pick(d.Rand, time.Second, 12*time.Second))}
 
-	o := Outage{At: d.moment(), Store: store, For: d.upTo(pick(d.Rand, time.Second, 12*time.Second)), Silent: d.either()}
-	if d.IntN(3) == 0 {
-		o.Loses = pick(d.Rand, d.upTo(2*time.Second), o.At)
+	switch d.IntN(8) {
+	case 0, 1:
+		d.add(ClockStep{At: o.At, Store: store, By: pick[time.Duration](d.Rand, -1, -1, 1) * d.upTo(15*time.Second)})
+		return
+	case 2:
+		d.comingAndGoing(o.At, store, 3*o.For)
+		return
+	case 3:
+		o.ReadOnly, o.For = true, pick(d.Rand, o.For, 90*time.Second)
+	case 4:
+		o.Login = true
+	default:
+		o.Silent = d.either()
+		if d.either() {
+			o.Loses = pick(d.Rand, d.upTo(2*time.Second), o.At)
+		}
 	}
-	return o
+	d.add(o)
+}
+
+// comingAndGoing draws outages for that long, between which the store is back for a moment.
+func (d *drawing) comingAndGoing(from time.Duration, store int, length time.Duration) {
+	silent := d.either()
+
+	for at := from; at < from+length; {
+		down := min(d.upTo(pick(d.Rand, 3*time.Second, 20*time.Second, 75*time.Second)), from+length-at)
+		d.add(Outage{At: at, Store: store, For: down, Silent: silent})
+
+		at += down + d.upTo(pick(d.Rand, 2*time.Second, 6*time.Second))
+	}
 }

@@ -121,15 +121,18 @@ func (d *drawing) newcomersAtAHandover() {
 	}
 }
 
-// waitersInAnOutage starts waiters while the only store is down. It may come back empty, beside a job that still runs.
+// waitersInAnOutage starts waiters while the only store is down. It may come back empty, and the key may be new.
 func (d *drawing) waitersInAnOutage() {
 	const ttl = 3 * time.Minute // the job ends before a heartbeat can tell it of the loss
 
 	d.plan.Stores = d.plan.Stores[:1]
-	d.add(Run{TTL: ttl, Job: 50 * time.Second})
+	if d.either() {
+		d.add(Run{TTL: ttl, Job: 50 * time.Second})
+	}
 	d.add(Outage{At: time.Second, For: 17*time.Second + d.upTo(time.Second), Silent: d.either(), Loses: pick(d.Rand, 0, time.Minute, time.Minute)})
 
 	for n := range 4 {
 		d.add(Run{At: time.Duration(n+1) * 2500 * time.Millisecond, Host: d.host(), TTL: ttl, Wait: time.Hour, Job: time.Second})
 	}
+	d.add(Run{At: 5 * time.Second, Key: "web", TTL: ttl, Wait: 30 * time.Second})
 }

@@ -17,20 +17,21 @@ type recipe struct {
 
 	converts  bool          // the command is lockrun crontab, which writes the line for a job of any schedule
 	secondary time.Duration // all hosts but the first start so much later
+	sturdy    bool          // it promises to lose no run to one ordinary event
 	atBoot    bool          // hosts also start it between ticks
 }
 
 var recipes = []recipe{
-	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"},
+	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
 		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
-	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true,
+	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{converts: true, // without any option
 		line: Run{Wait: 30 * time.Second, Standby: 30 * time.Second}},
-	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true,
+	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour, Attempts: 1}},
 
-	{source: "examples/crontab", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true,
+	{source: "examples/crontab", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{source: "examples/primary/secondary.cron", marks: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
 		line: Run{Schedule: nightlyAtOne, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
@@ -50,7 +51,7 @@ var outagesAtTheEnd = []time.Duration{10 * time.Second, 70 * time.Second, 300 * 
 // recipe draws three hosts with one line, and an outage around the end of its second job. The seeds take each recipe with
 // each outage in turn.
 func (d *drawing) recipe() {
-	turn := int(d.plan.Seed / kindsOfPlans)
+	turn := int(d.plan.Seed / kindsOfPlans / 2)
 	r, down := recipes[turn%len(recipes)], outagesAtTheEnd[turn/len(recipes)%len(outagesAtTheEnd)]
 
 	d.plan.Strict = true

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -59,17 +60,40 @@ func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 // awaitsStore reports whether the run is to wait for a store that is down.
 func (w *world) awaitsStore(r *run) bool { return (r.Wait > 0 || r.Standby > 0) && !w.mayGoOn(r) }
 
+// awaitsLogin reports whether the run is to try a login again that is refused at its start.
+func (w *world) awaitsLogin(r *run) bool { return (r.Standby > 0 || r.CatchUp > 0) && !w.mayGoOn(r) }
+
+// judgeLoginWait checks a run that has given up because its login was refused.
+func (w *world) judgeLoginWait(r *run) {
+	end := r.life.from + 2*time.Minute - faultLasts
+	if c := cadenceOf(r.Schedule); c.every > 0 {
+		start := cmp.Or(r.beganAt, r.life.from)
+		end = min(end, c.tickOfStart(start)+c.every)
+	}
+
+	if w.awaitsLogin(r) && r.waitingAt == never && r.refusedAt < end {
+		w.violate(AwaitsStore, "%s gives up its login at %v, and not at %v", r.name, r.refusedAt, end)
+	}
+}
+
 // judgeStoreWait checks how long a run has waited for its store.
 func (w *world) judgeStoreWait(r *run) {
 	if r.storeDownAt != never && r.started() {
 		w.reach("a run outwaits an outage at its start")
 	}
-	if r.storeDownAt != never && !w.awaitsStore(r) {
+	if r.storeDownAt != never && !w.awaitsStore(r) && !w.awaitsLogin(r) {
 		w.violate(AwaitsStore, "%s waits for the store, although it may not", r.name)
 	}
 
 	harmless := r.mishap.Harm == "" || r.mishap.Harm == Cut
-	if r.outcome != backends.Unavailable || !w.awaitsStore(r) || !harmless {
+	if r.outcome != backends.Unavailable || !harmless {
+		return
+	}
+	if errors.Is(r.refusal, backends.ErrLogin) {
+		w.judgeLoginWait(r)
+		return
+	}
+	if !w.awaitsStore(r) {
 		return
 	}
 

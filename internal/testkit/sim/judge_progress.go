@@ -85,10 +85,13 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 
 // inTheWay reports whether anything may have kept a skipped run from the lease when it last asked.
 func (w *world) inTheWay(r *run) bool {
-	last := r.asking()
-	if !r.troubled() {
-		last.from = max(last.from, last.to-time.Second-w.reaction())
+	age := time.Second + w.reaction() // of the answer by which it went
+	if r.troubled() {
+		age += longestDelay + faultLasts + r.mishap.For
 	}
+
+	last := r.asking()
+	last.from = max(last.from, last.to-age)
 
 	count, slots := 0, r.Slots
 	for _, o := range w.rivalsOf(r) {
@@ -109,7 +112,7 @@ func (w *world) inTheWay(r *run) bool {
 		}
 	}
 
-	return w.mayBePausedFor(r, last) || w.mayDoubtEmptyKey(r)
+	return w.mayBePausedFor(r, last)
 }
 
 // mayLeave reports whether the run may be refused at that time, because another has ended its run id without success. That

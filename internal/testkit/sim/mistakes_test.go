@@ -33,7 +33,6 @@ var mistakes = []mistake{
 	{"a standby hurries to repeat", StaysFinished, inHolder, `lasts(reportTime)`, `false`},
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
-	{"an empty store is trusted at once", Remembers, inState, `r.Caution.Empty`, `false`},
 	{"waiters for the store lose their order", InOrder, inHolder, `lasts(regroup)`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +19,8 @@ const longestDelay = 8 * time.Second
 var (
 	errRefused = error(syscall.ECONNREFUSED)
 	errReset   = errors.New("connection reset")
+	errFull    = errors.New("the disk is full")
+	errLogin   = error(&backends.Error{Err: backends.ErrLogin, Permanent: true})
 	errDead    = backends.Permanent("the process is dead", "")
 )
 
@@ -115,13 +118,19 @@ func (x *exchange[T]) travel(late bool, arrive func()) {
 func (x *exchange[T]) arrive() {
 	var none T
 
+	outage := x.server.outage
+
 	switch {
-	case !x.server.down():
+	case !x.server.down(), outage.ReadOnly && !x.writes():
 		if x.finished {
 			x.p.w.reach("a request arrives after its sender gave up")
 		}
 		x.serve(x.reply)
-	case x.server.silent:
+	case outage.ReadOnly:
+		x.reply(none, errFull)
+	case outage.Login:
+		x.reply(none, errLogin)
+	case outage.Silent:
 		x.trouble("it is silent")
 		x.hang()
 	default:
@@ -129,12 +138,17 @@ func (x *exchange[T]) arrive() {
 	}
 }
 
+func (x *exchange[T]) writes() bool {
+	verb, _, _ := strings.Cut(x.what, " ")
+	return slices.Contains([]string{"swap", "create", "delete", "remove"}, verb)
+}
+
 func (x *exchange[T]) reply(value T, err error) {
 	if x.finished {
 		return
 	}
-	if errors.Is(err, errRefused) || errors.Is(err, errReset) {
-		x.trouble("it is down")
+	if slices.Contains([]error{errRefused, errReset, errFull, errLogin}, err) {
+		x.trouble(err.Error())
 	}
 
 	switch x.fate {

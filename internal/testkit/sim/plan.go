@@ -13,6 +13,7 @@ type Plan struct {
 	Stores []Store // the main store first; none means one plain backend
 	Keep   int     // history_keep
 	Strict bool    // the runs are those of a recipe, so the judge holds their options against lockrun and not against the user
+	Sturdy bool    // the recipe promises to lose no run to one ordinary event, and the plan has only one
 	Steps  []Step
 }
 
@@ -150,13 +151,15 @@ type Program struct {
 	Host string
 }
 
-// Outage stops a store, and starts it again.
+// Outage stops a store, and starts it again. A store that comes and goes has several.
 type Outage struct {
-	At     time.Duration
-	Store  int // index into Plan.Stores
-	For    time.Duration
-	Silent bool          // requests get no answer, instead of an error
-	Loses  time.Duration // the writes of so long before are undone
+	At       time.Duration
+	Store    int // index into Plan.Stores
+	For      time.Duration
+	Silent   bool          // requests get no answer, instead of an error
+	ReadOnly bool          // it still answers reads, as if its disk were full
+	Login    bool          // it refuses every request for its login, as if its password had changed
+	Loses    time.Duration // the writes of so long before are undone
 }
 
 // ClockStep sets a store's clock.

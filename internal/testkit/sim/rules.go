@@ -23,6 +23,7 @@ const (
 	StaysFinished  Rule = "a job that has ended with 0 is not started again"
 	NoPileUp       Rule = "lockruns do not pile up in an outage"
 	EachTick       Rule = "each tick of a recipe runs or is reported"
+	LosesNoRun     Rule = "a recipe loses no run to one ordinary event"
 	FewAttempts    Rule = "the starts of a run id are counted, and limited by --attempts"
 	AwaitsStore    Rule = "a run that may wait also waits for the store"
 	TrueTick       Rule = "a run has the tick of its start"

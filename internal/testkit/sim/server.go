@@ -26,7 +26,7 @@ type server struct {
 	watches  []watch
 	stepped  time.Duration // the sum of the steps of its clock
 	downTill time.Duration
-	silent   bool
+	outage   Outage // the latest
 
 	living sync.Map // the proofs of a witness, by owner; processes ask for them without a request
 }
@@ -132,12 +132,14 @@ func (s *server) watch(name, version string, reply func(backends.Item, error)) {
 // stop begins an outage.
 func (s *server) stop(o Outage) {
 	s.downTill = max(s.downTill, now()+o.For)
-	s.silent = o.Silent
+	s.outage = o
 
-	for _, w := range s.watches {
-		w.reply(backends.Item{}, errReset)
+	if !o.ReadOnly {
+		for _, w := range s.watches {
+			w.reply(backends.Item{}, errReset)
+		}
+		s.watches = nil
 	}
-	s.watches = nil
 
 	for o.Loses > 0 && len(s.journal) > 0 && s.journal[len(s.journal)-1].at >= now()-o.Loses {
 		s.put(s.journal[len(s.journal)-1].before)
@@ -146,7 +148,7 @@ func (s *server) stop(o Outage) {
 }
 
 func (o Outage) play(w *world) {
-	w.log("fault", "store %d is down for %v, and loses the writes of %v", o.Store, o.For, o.Loses)
+	w.log("fault", "%s", literal(o))
 
 	for _, s := range w.serversAt(o.Store) {
 		o.For = max(o.For, 3*s.Blur) // a restart takes longer than its clock is unsure

@@ -35,6 +35,7 @@ var rareCases = []string{
 	"a page is removed",
 	"a range of ticks is removed",
 	"a range of ticks is written",
+	"a recipe meets an ordinary event",
 	"a release stays unconfirmed",
 	"a replacer is overtaken",
 	"a replacer stops a job",

@@ -103,12 +103,13 @@ func (w *world) reach(what string) { w.reached[what]++ }
 
 // play carries out the plan, lets the faults pass, and judges.
 func (w *world) play() {
-	w.log("plan", "%s", literal(Plan{Seed: w.plan.Seed, Stores: w.plan.Stores, Keep: w.plan.Keep, Strict: w.plan.Strict}))
+	w.log("plan", "%s", literal(Plan{Seed: w.plan.Seed, Stores: w.plan.Stores, Keep: w.plan.Keep, Strict: w.plan.Strict, Sturdy: w.plan.Sturdy}))
 	w.pass(w.calmAt)
 
 	w.log("judge", "the faults are over")
 	if w.recovers() {
 		w.judgeRuns()
+		w.judgeOrdinaryEvent()
 		w.examine()
 	}
 

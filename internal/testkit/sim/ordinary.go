@@ -1,0 +1,100 @@
+package sim
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// One ordinary event must not cost a run that the cron of a single host would have finished. This file draws such an event for
+// the recipes that promise it, and judges the result.
+
+// recipeOrOrdinaryEvent gives every other seed of the recipes to an ordinary event.
+func (d *drawing) recipeOrOrdinaryEvent() {
+	if d.plan.Seed/kindsOfPlans%2 == 0 {
+		d.recipe()
+	} else {
+		d.ordinaryEvent()
+	}
+}
+
+// ordinaryEvent draws three hosts with a sturdy recipe and a job of two minutes. The event comes at the second tick, or in the
+// middle of its job.
+func (d *drawing) ordinaryEvent() {
+	const job, long = 2 * time.Minute, 5 * time.Minute
+
+	d.plan.Strict, d.plan.Sturdy = true, true
+	d.keepStoresOfARecipe()
+
+	line := pick(d.Rand, slices.DeleteFunc(slices.Clone(recipes), func(r recipe) bool { return !r.sturdy })...).line
+	line.Schedule, line.Job, line.Hooks = nightlyAtTwo, job, true
+
+	c := cadenceOf(line.Schedule)
+	tick := c.first + c.every
+	at := pick(d.Rand, tick-d.upTo(3*time.Second), tick+d.upTo(time.Second), tick+d.upTo(job), tick+job-d.upTo(2*time.Second))
+
+	var harm Harm
+	switch store := d.IntN(len(d.plan.Stores)); d.IntN(5) {
+	case 0:
+		d.add(Outage{At: at, Store: store, For: long, Silent: d.either()})
+	case 1:
+		d.add(Outage{At: at, Store: store, For: long, ReadOnly: true})
+	case 2:
+		d.comingAndGoing(at, store, long)
+	case 3:
+		d.add(Outage{At: at, Store: store, For: time.Minute, Login: true})
+	default:
+		harm = pick(d.Rand, Kill, Term)
+	}
+
+	for day := pick(d.Rand, 0, 1); day < 3; day++ { // the key may be new at the event
+		for i, host := range []string{"", "b", "c"} {
+			start := line
+			start.At, start.Host = c.first+time.Duration(day)*c.every+time.Duration(i)*d.upTo(500*time.Millisecond), host
+
+			if day == 1 && i == 0 && harm != "" {
+				start.Mishap = Mishap{Harm: harm, After: max(at-tick, time.Millisecond)}
+			}
+			d.add(start)
+		}
+	}
+}
+
+// judgeOrdinaryEvent checks that each tick has come to its end once. Only a host's own end may cut a job short. Then another
+// host starts it again, unless the line allows one attempt.
+func (w *world) judgeOrdinaryEvent() {
+	if !w.plan.Sturdy {
+		return
+	}
+	w.reach("a recipe meets an ordinary event")
+
+	type tally struct{ finished, unreported, lostAttempt int }
+	ticks := map[time.Duration]tally{}
+
+	for _, r := range w.runs {
+		tick := cadenceOf(r.Schedule).tickOfStart(r.life.from)
+		t, harmed := ticks[tick], r.harmedAt != never
+
+		switch {
+		case r.job.outcome == backends.Succeeded && r.started():
+			t.finished++
+		case r.started() && !harmed:
+			w.violate(LosesNoRun, "the job of %s ends as %s, although its host was sound", r.name, r.job.outcome)
+		case harmed && r.bid && r.Attempts == 1:
+			t.lostAttempt++
+		}
+
+		if harmed && r.job.outcome == backends.Succeeded { // the host may have died before it could report that
+			t.unreported++
+		}
+		ticks[tick] = t
+	}
+
+	for _, tick := range slices.Sorted(maps.Keys(ticks)) {
+		if t := ticks[tick]; (t.finished == 0 && t.lostAttempt == 0) || t.finished > 1+t.unreported {
+			w.violate(LosesNoRun, "the job of the tick %s has come to its end %d times", nameOf(tick), t.finished)
+		}
+	}
+}

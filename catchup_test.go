@@ -92,11 +92,11 @@ func TestCatchUpRunsNoTickBeforeItIsDue(t *testing.T) {
 
 func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 	c := newCalendar(t).at("10 02:00:00")
-	dying := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: 24*time.Hour + time.Second,
+	dying := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "ann", Slots: 1, TTL: 24*time.Hour + time.Second,
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
 	must(c.store.Open().Acquire(t.Context(), full.Plain(dying)))
 
-	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0)
+	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0, "starts again, because attempt 1 on ann was interrupted")
 }
 
 func TestNothingIsOwedFromBeforeASchedule(t *testing.T) {

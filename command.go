@@ -244,7 +244,7 @@ func timeLeft(timeout, began time.Duration) time.Duration {
 }
 
 // awaitRetry reports whether to run the command again, after waiting for the delay. A signal, a request to stop or a lost lease
-// ends the retries; the first two are noted in last.
+// ends the retries, and is noted in last.
 func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 	failed := last.Gone && last.Cause == supervise.CauseNone && last.Code != 0
 	if !failed || last.number > c.Cfg.Retries {
@@ -265,7 +265,11 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 	if last.Signal == 0 {
 		last.Signal = c.signals.Pending()
 	}
-	if c.stopped.raised() {
+
+	switch {
+	case c.lost.raised():
+		last.Cause = supervise.CauseLost
+	case c.stopped.raised():
 		last.Cause = supervise.CauseStopped
 	}
 

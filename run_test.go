@@ -75,8 +75,9 @@ func (f faulty) Renew(ctx context.Context, ttl time.Duration) error {
 	return f.before(ctx, "renew", func() error { return f.Lease.Renew(ctx, ttl) })
 }
 
-func (f faulty) Release(ctx context.Context, e backends.End) error {
-	return f.before(ctx, "release", func() error { return f.Lease.Release(ctx, e) })
+func (f faulty) Report(ctx context.Context, e backends.End, ago time.Duration) (receipt full.Receipt, err error) {
+	err = f.before(ctx, "release", func() error { receipt, err = f.Lease.Report(ctx, e, ago); return err })
+	return receipt, err
 }
 
 func (f faulty) Record(ctx context.Context, r backends.Record) error {
@@ -137,9 +138,8 @@ func TestRunOnAFaultyStore(t *testing.T) {
 		"no lock": {faults{"acquire": fails(denied)}, "--on-unavailable run -- false", 1, backends.Failed, []string{"denied; the command runs WITHOUT A LOCK"}},
 		"unwritable record": {faults{"record": fails(denied)}, "-v -- /nosuch", codeNotFound, backends.NotStarted,
 			[]string{"cannot execute /nosuch", "cannot write the run record: .*denied"}},
-		"unlocked":             {faults{"renew": unlocks}, "-- await doomsday", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
-		"unlocked, no history": {faults{"renew": unlocks, "history": timesOut}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
-		"removed":              {faults{"renew": fails(lost)}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
+		"unlocked": {faults{"renew": unlocks}, "-- await doomsday", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
+		"removed":  {faults{"renew": fails(lost)}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
 		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- await work again", 0, backends.Succeeded,
 			[]string{"took token", "a renewal failed, trying again: .*denied", "renewals work again", "exited with 0"}},
 		"timeout": {nil, "--timeout 10ms -- await doomsday", codeTimeout, backends.TimedOut, []string{"the command was stopped after --timeout 10ms"}},

@@ -143,7 +143,7 @@ func TestALineThatFiresOftenSaysOnlyAtItsTickThatNoAttemptIsLeft(t *testing.T) {
 	line := []string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 2 * * *", "--catch-up", "1d", "--attempts", "1", "--", "false"}
 
 	invoke(t, open, nil, line...).want(t, 1)
-	invoke(t, open, nil, line...).want(t, codeSkipped, "warning: nothing ran: .* no attempt left.*--rerun")
+	invoke(t, open, nil, line...).want(t, codeSkipped, "warning: not started again: .* no attempt left.*--rerun")
 
 	now = now.Add(time.Minute)
 	invoke(t, open, nil, line...).want(t, codeSkipped)

@@ -186,8 +186,12 @@ type Request struct {
 // that is, so it repeats the request without the doubt once that has passed.
 type Caution struct {
 	Unreported bool // the last attempt of the run id has no known end, and its host may be about to report one
-	Empty      bool // the store has no trace of the key, and may have lost a lease in an outage
 	Unordered  bool // other runs have waited through the outage too, and have yet to take their places in the queue
+
+	// Empty has no effect.
+	//
+	// Deprecated: a key without a document is free, also after an outage.
+	Empty bool
 }
 
 // End says how a run ended.
@@ -202,9 +206,9 @@ type End struct {
 	Reason   string        // for people; "" for none
 	Output   string        // the last bytes that COMMAND printed, if they are to be kept
 	At       *time.Time    // a successful release puts the store's time here, unless nil
-	Signal   string        // like "TERM", if a signal sent to lockrun asked the job to end
+	Signal   string        // like "TERM", if a signal sent to lockrun asked the job to end; "cancellation" for a context
 
-	Interrupted bool // something other than a signal cut the job short, like the end of its context
+	Interrupted bool // something other than a Signal cut the job short, like a panic. It only starts the lock delay
 }
 
 // Pause is an operator's hold on a key.

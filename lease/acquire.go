@@ -25,8 +25,10 @@ type acquireCall struct {
 	// What the last call of decide saw and made. d is nil if the store never answered.
 	d       *state.Document
 	at      state.Moment
-	lease   *held // nil if the write only records crashes
+	lease   *held // nil if the write only deals with crashes
 	crashes []backends.Record
+
+	wroteCrashes bool // an earlier write of this call has done so
 }
 
 func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
@@ -42,11 +44,11 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	}
 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
-	err := a.ask(ctx)
-	for err == nil && a.lease == nil { // the write has paused the key, so the next request is refused
-		a.tellCrashes(a.crashes...)
+	err := a.askAndTell(ctx)
+	for err == nil && a.lease == nil { // the write was for the crashes alone, and the next request is refused
+		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
-		err = a.ask(ctx)
+		err = a.askAndTell(ctx)
 	}
 
 	switch own := b.owners.get(r.Owner); {
@@ -62,6 +64,34 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 
 	a.refused(ctx, err)
 	return nil, b.store.Explain("take the lease", err)
+}
+
+// askAndTell is ask, and tells the caller of the crashes that it has found.
+func (a *acquireCall) askAndTell(ctx context.Context) error {
+	a.crashes = nil
+	err := a.ask(ctx)
+
+	unconfirmed := a.memory.crashes
+	if err != nil && !backends.Positive(err) {
+		if len(a.crashes) > 0 {
+			a.memory.crashes = a.crashes
+		}
+		return err
+	}
+
+	a.memory.crashes = nil
+	for _, crash := range unconfirmed {
+		foundAgain := slices.ContainsFunc(a.crashes, func(r backends.Record) bool { return r.Token == crash.Token })
+		if !foundAgain && a.d != nil && a.d.ShowsCrash(crash.Token) {
+			a.crashes = append(a.crashes, crash)
+		}
+	}
+
+	for _, crash := range a.crashes {
+		crash.Backend = a.b.Name()
+		a.r.OnCrash(crash)
+	}
+	return err
 }
 
 // ask sends the request. After a wait it begins with the document that ended the wait, so that the key passes from one
@@ -94,7 +124,7 @@ func (a *acquireCall) mayAssumeNewKey() bool {
 // decide is the storage.Decision that takes the lease. It is called again whenever another host wrote the document first.
 func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
 	b, r, turn := a.b, a.r.Request, a.turn
-	a.d, a.at, a.lease, a.turn = d, at, nil, false
+	a.d, a.at, a.lease, a.crashes, a.turn = d, at, nil, nil, false
 
 	warning, err := b.store.CheckLeaseLasts(r)
 	if err != nil {
@@ -106,12 +136,23 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 		return err
 	}
 
-	if crashes, found := d.FindCrashes(r, b.store.Settings, at); found {
-		a.crashes = crashes
+	if a.r.OnCrash != nil && !a.wroteCrashes {
+		a.crashes = d.TellCrashes(r, at)
+	}
+	if d.CountCrashes(r, b.store.Settings, at) {
 		return nil
 	}
 
-	warnings := []string{warning, unmigrated, b.store.Warning()}
+	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
+	if backends.Positive(err) && len(a.crashes) > 0 { // a refusal writes nothing, but the crashes have to be marked
+		return nil
+	}
+	return err
+}
+
+// take changes the document so that the run has its lease, or returns the refusal. turn says that nobody is ahead.
+func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
+	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
 	if !turn && d.LeaseOf(r.Owner, at) == nil {
 		if err := a.memory.see(d, r, a.waiter.ownPlace(), at); err != nil {
@@ -150,7 +191,7 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 		d.ServeReplacer(a.memory.ticket)
 	}
 
-	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.Grant()}
+	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.Grant(), interrupted: d.InterruptedBefore(l, r, at)}
 	a.lease.grant.Failures = d.Log.Failures()
 	a.lease.grant.LastZone = lastZone
 	a.lease.grant.Uncounted = uncounted
@@ -169,25 +210,10 @@ func (a *acquireCall) granted(ctx context.Context) {
 		go a.b.queue.leave(context.WithoutCancel(ctx), a.waiter)
 	}
 
-	if crash := a.d.CrashBefore(&a.lease.slot); crash != nil {
-		a.tellCrashes(*crash)
-	}
-
 	if a.lease.slot.Takeover { // old records are usually cleaned at a release, which a job that always crashes never reaches
 		ctx, cancel := context.WithTimeout(ctx, min(a.r.TTL/4, a.b.store.Timeouts.Takeover))
 		defer cancel()
 		a.b.cleaner.AfterRecord(ctx, a.d, a.at)
-	}
-}
-
-func (a *acquireCall) tellCrashes(crashes ...backends.Record) {
-	if a.r.OnCrash == nil {
-		return
-	}
-
-	for _, crash := range crashes {
-		crash.Backend = a.b.Name()
-		a.r.OnCrash(crash)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -22,6 +21,8 @@ type held struct {
 	slot  state.Slot
 	grant backends.Grant
 	asked atomic.Bool // a request to stop was seen
+
+	interrupted *backends.Record
 }
 
 func (l *held) Grant() backends.Grant { return l.grant }
@@ -31,6 +32,9 @@ func (l *held) Request() backends.Request {
 	s := &l.slot
 	return backends.Request{Key: l.key, Owner: s.Owner, Host: s.Host, PID: s.PID, RunID: s.RunID, Zone: s.Zone, With: s.With, Job: s.Job}
 }
+
+// Interrupted implements full.Lease.
+func (l *held) Interrupted() *backends.Record { return l.interrupted }
 
 func (l *held) Files() []*os.File {
 	if l.b.store.Can.Witness != nil && l.slot.Proof != "" {
@@ -90,43 +94,6 @@ func (l *held) Release(ctx context.Context, end backends.End) error {
 		err = l.finish(ctx, end, ended, d, at)
 	}
 	return l.b.store.Explain("release the lease", err)
-}
-
-// Report implements full.Lease.
-func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (repeated bool, _ error) {
-	began := boottime.Now()
-
-	var d *state.Document
-	var at state.Moment
-	var ended time.Time
-	err := l.b.store.Change(ctx, l.key, l.slot.RunID, func(current *state.Document, now state.Moment) error {
-		d, at, ended = current, now, now.Now
-		repeated = d.RepeatedAfter(&l.slot)
-
-		known, err := archive.FindRecord(ctx, l.b.store, d, l.slot.Token, l.slot.At)
-		switch {
-		case err != nil:
-			return err
-		case known != nil && known.Outcome == backends.Unlocked:
-			return backends.ErrLost
-		case known != nil && known.Outcome.Released(): // an earlier try has worked, and only its answer was lost
-			ended = known.EndedAt
-			return storage.ErrUnchanged
-		}
-
-		late := state.LateReport{Lease: l.slot, End: end, Ago: ago + boottime.Now() - began, Known: known}
-		d.Report(late, l.b.store.Settings, at, storage.OutputName)
-		ended = at.Now.Add(-late.Ago)
-		return nil
-	})
-
-	switch {
-	case errors.Is(err, backends.ErrLost):
-		l.disown()
-	case err == nil:
-		err = l.finish(ctx, end, ended, d, at)
-	}
-	return repeated, l.b.store.Explain("report the end of the job", err)
 }
 
 // finish follows the write of d, which has recorded that the run ended at that time.

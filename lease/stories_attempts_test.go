@@ -13,7 +13,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 			A ends failed
 			B takes run=r attempts=2 = attempt 2
 			wait 61s
-			C takes run=r attempts=2 = never: run "r" has no attempt left (2 of 2 used); the last ended on B: crashed
+			C takes run=r attempts=2 = never: run "r" has no attempt left (2 of 2 used); the last attempt started on B and was cut short (crashed), so its work may be half done
 			history limit=1 = skipped C
 			C takes run=r attempts=2 rerun = attempt 3, takeover
 			C ends succeeded
@@ -21,7 +21,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 		"a run without the limit counts too": `
 			A takes run=r = attempt 1
 			A ends timeout
-			B takes run=r attempts=1 = never: run "r" has no attempt left (1 of 1 used); the last ended on A: timeout`,
+			B takes run=r attempts=1 = never: run "r" has no attempt left (1 of 1 used); the last attempt started on A and was cut short (timeout), so its work may be half done`,
 		"refusals, and leases whose command did not start, do not count": `
 			A takes run=r attempts=1 = attempt 1
 			B takes run=r attempts=1 last = held by A for 1m0s: this tick or run id is already running
@@ -35,7 +35,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 			B takes run=r attempts=1 provisional=5s = attempt 1, takeover
 			B renews
 			wait 61s
-			C takes run=r attempts=1 = never: run "r" has no attempt left (1 of 1 used); the last ended on B: crashed`,
+			C takes run=r attempts=1 = never: run "r" has no attempt left (1 of 1 used); the last attempt started on B and was cut short (crashed), so its work may be half done`,
 		"nor does one that ran out while its run was still asking": `
 			A takes run=r attempts=1 = attempt 1
 			wait 61s
@@ -45,7 +45,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 			B waits run=r attempts=1 standby
 			wait 61s
 			B is woken = yes
-			B takes again = never: run "r" has no attempt left (1 of 1 used); the last ended on A: crashed`,
+			B takes again = never: run "r" has no attempt left (1 of 1 used); the last attempt started on A and was cut short (crashed), so its work may be half done`,
 		"a replacer does not stop the last attempt": `
 			A takes run=r attempts=1 = attempt 1
 			B takes run=r attempts=1 replace = never: this tick or run id is already running`,

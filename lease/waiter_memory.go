@@ -20,6 +20,9 @@ type waiterMemory struct {
 	pause  *backends.HeldError
 
 	reserve reserve
+
+	// crashes were found by a write that got no answer. If it has arrived, the next request no longer finds them.
+	crashes []backends.Record
 }
 
 // seenLease is a lease that was seen alive.

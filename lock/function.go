@@ -89,7 +89,9 @@ func (f *function) Work(_ func(), ended func(run.Result)) {
 // complete fills in the result of a function that has just ended.
 func (f *function) complete(result run.Result) run.Result {
 	result.Duration = boottime.Now() - result.StartedAt
-	result.Cancelled = f.shutdown.TellJob()
+	if f.shutdown.TellJob() {
+		result.Signal = "cancellation"
+	}
 
 	if f.err != nil || result.Panicked { // its error may hold secrets, so the text stays out of the history
 		result.Failed, result.Detail = true, "the function has failed"

@@ -236,3 +236,13 @@ func TestLockDelayFollowsAFunctionThatWasCutShort(t *testing.T) {
 	wantError(t, client.Run(ctx, "k", func(context.Context) error { cancel(); return ctx.Err() }, delay), context.Canceled)
 	wantError(t, client.Run(t.Context(), "k", nothing), lock.ErrHeld)
 }
+
+func TestAStandbyTakesOverFromACancelledFunction(t *testing.T) {
+	client, _ := newClient(t)
+	options := []lock.Option{lock.RunID("tonight"), lock.Standby(time.Minute)}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	wantError(t, client.Run(ctx, "k", func(context.Context) error { cancel(); return ctx.Err() }, options...), context.Canceled)
+
+	wantError(t, client.Run(t.Context(), "k", nothing, options...), nil)
+}

@@ -104,6 +104,8 @@ type foreignLease struct {
 
 func (l foreignLease) Request() backends.Request { return l.request }
 
+func (foreignLease) Interrupted() *backends.Record { return nil }
+
 func (l foreignLease) AwaitStop(ctx context.Context) (string, error) {
 	if stoppable, ok := l.Lease.(backends.Stoppable); ok {
 		return stoppable.AwaitStop(ctx)
@@ -117,6 +119,6 @@ func (l foreignLease) StopRequested(ctx context.Context) bool {
 }
 
 // Report can only release the lease, and so fails once that has run out.
-func (l foreignLease) Report(ctx context.Context, end backends.End, _ time.Duration) (bool, error) {
-	return false, l.Release(ctx, end)
+func (l foreignLease) Report(ctx context.Context, end backends.End, _ time.Duration) (full.Receipt, error) {
+	return full.Receipt{}, l.Release(ctx, end)
 }

@@ -8,16 +8,15 @@ package cause
 // Kind is what stands in a run's way.
 type Kind int
 
-// Pauses, drains and final refusals have fields of their own in backends.HeldError. They are Other here.
+// Pauses, drains and final refusals have fields of their own in backends.HeldError. Most are Other here.
 const (
 	Other       Kind = iota
 	Job              // another job runs under the key
 	MinimumHold      // a job has ended, and its --hold-at-least lasts
 	Waiter           // the key is free, but a run that came earlier waits for it
 	Remembered       // the store has lost a lease that this run has seen, and its job may still run
-	Unreported       // see backends.Caution
-	Empty            // see backends.Caution
-	Unordered        // see backends.Caution
+	HalfDone         // the last attempt of the run id was cut short, and this run may not repeat it
+	Doubt            // the store has answered only for a moment, see backends.Caution. It is no answer yet, and never a skip
 )
 
 // Cause is why a run was refused.
@@ -25,9 +24,6 @@ type Cause struct {
 	Kind Kind
 	For  string // the job that has the key as a further key; "" if the lease is the key's own
 }
-
-// IsDoubt reports whether the refusal comes from a backends.Caution.
-func (c Cause) IsDoubt() bool { return c.Kind == Unreported || c.Kind == Empty || c.Kind == Unordered }
 
 // Hidden holds a Cause inside an exported type.
 type Hidden struct{ cause Cause }

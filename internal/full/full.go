@@ -71,11 +71,27 @@ type Lease interface {
 	// Request returns what the lease itself says of its request: whose it is, and of which run.
 	Request() backends.Request
 
-	// Report is Release for a job that ended under its lease, so long ago. It works after the lease has run out, too, and
-	// returns backends.ErrLost only if an operator has broken the lease. repeated says that another attempt of the job's
-	// run id has begun meanwhile.
-	Report(ctx context.Context, end backends.End, ago time.Duration) (repeated bool, _ error)
+	// Interrupted returns the attempt of the same run id before this lease, if that was interrupted. Otherwise it returns nil.
+	Interrupted() *backends.Record
+
+	// Report tells the store how a job has ended, so long ago, and frees the lease. Unlike Release, it also works if the
+	// lease is gone. It returns backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
+	Report(ctx context.Context, end backends.End, ago time.Duration) (Receipt, error)
 }
+
+// Receipt is what a store has found when it took a report.
+type Receipt struct {
+	Gone     bool // the lease had run out, or the store had lost it
+	Repeated bool // another attempt of the job's run id had begun
+}
+
+// BrokenError is backends.ErrLost for a lease that an operator has broken.
+type BrokenError struct {
+	By string // the operator's words
+}
+
+func (e *BrokenError) Error() string { return backends.ErrLost.Error() }
+func (e *BrokenError) Unwrap() error { return backends.ErrLost }
 
 // Of converts what lease.New has returned, unless that is done already. It panics for any other backend, which is a bug.
 func Of(b Basics) Backend {

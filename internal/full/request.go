@@ -22,7 +22,8 @@ type Request struct {
 	// OnFree hears that the key was seen free, and that the write which takes it is next.
 	OnFree func()
 
-	// OnCrash hears of a run whose lease has ended without a release. Of all hosts, only the one that clears its slot does.
+	// OnCrash hears of a run whose lease has ended without a release. The first request with this function that
+	// finds the crash hears of it, whether it is granted or not.
 	OnCrash func(backends.Record)
 }
 

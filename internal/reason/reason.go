@@ -58,12 +58,21 @@ func Obstacle(reason string) string { return strings.TrimPrefix(reason, interrup
 // The reasons of a refusal that comes from a backends.Caution.
 const (
 	Unreported = "its lease has run out, but it may still report how the job has ended"
-	Empty      = "the store is back without this key, so it may have lost the lease of a job that still runs"
 	Unordered  = "the store is back, and the runs that have waited for it are taking their places"
 )
 
 // IsOutOfAttempts reports whether a run was refused because its run id has had all the starts that --attempts allows.
 func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, "no attempt left") }
+
+const halfDone = ", so its work may be half done"
+
+// HalfDone ends the reason of a run that was refused after an attempt on this host was cut short in that way.
+func HalfDone(holder, how string) string {
+	return fmt.Sprintf("the last attempt started on %s and was cut short (%s)%s", holder, how, halfDone)
+}
+
+// IsHalfDone reports whether a reason has [HalfDone].
+func IsHalfDone(reason string) bool { return strings.Contains(reason, halfDone) }
 
 // For is the reason why a further key is held: the job with this key has it beside its own.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -32,15 +33,12 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && cause.Of(held).Kind == cause.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still run; "+
 			"wait longer than its TTL", held.Holder, held.Key)
-	case isHeld && cause.Of(held).Kind == cause.Empty:
-		return fmt.Sprintf("nothing ran: the store came back without %q, so it may have lost the lease of a job that still runs; "+
-			"wait longer than --ttl", held.Key)
 	case n.run.Behind(): // another host was quicker
 		return ""
 	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
 		return ""
-	case isHeld && req.Attempts > 0 && held.Attempts >= req.Attempts:
-		return n.spentWarning(e)
+	case isHeld && (cause.Of(held).Kind == cause.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
+		return n.notAgainWarning(e, held)
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + show.AdviserFor(n.Cfg).Unstoppable(req.Key, held.Holder, held.Token)
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
@@ -71,13 +69,44 @@ func (n *Narrator) droppedByHold(refusal *backends.HeldError) bool {
 // startsApart is the least time between two starts by cron, which may be slow.
 const startsApart = 50 * time.Second
 
-// spentWarning is for a run without an attempt left. After a crash, nobody else would say that the job was not done.
-// With --catch-up a line may fire each minute, so only a start at the tick warns.
-func (n *Narrator) spentWarning(e run.Ending) string {
-	if n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart {
+// notAgainWarning is for a run that may not repeat an attempt. After a crash, nobody else would say that the job was not done.
+// It never says that nothing ran: a person who believes that allows another attempt, and may pay twice.
+//
+// With --catch-up a line may fire each minute, so only a start at the tick warns. Of the standbys that have waited, one does.
+func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) string {
+	req := n.run.Request
+
+	refusedAlike := func(r backends.Record) bool {
+		return r.RunID == req.RunID && (reason.IsOutOfAttempts(r.Reason) || reason.IsHalfDone(r.Reason))
+	}
+
+	switch {
+	case n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart:
+		return ""
+	case n.Cfg.Standby > 0 && req.Waited > 0 && n.othersHaveWarned(held.Since, refusedAlike):
 		return ""
 	}
-	return "nothing ran: " + e.Reason
+	return "not started again: " + e.Reason
+}
+
+// secondStartWarning is for a run that starts an interrupted tick or run id again.
+func secondStartWarning(req backends.Request, earlier *backends.Record) string {
+	if earlier == nil {
+		return ""
+	}
+
+	how := ""
+	switch earlier.Outcome {
+	case backends.Crashed:
+		how = " (" + show.WhyCrashed + ")"
+	case backends.Failed:
+		how = " by " + earlier.Signal
+	case backends.Lost, backends.Unlocked:
+		how = " (it " + earlier.Outcome.Traits().Phrase + ")"
+	}
+
+	return fmt.Sprintf("run %q of %q starts again, because attempt %d on %s was interrupted%s; what that had done may now be done twice",
+		req.RunID, req.Key, earlier.Attempt, earlier.Holder, how)
 }
 
 // doneTickWarning looks for signs that the scheduler and --schedule disagree.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/reason"
 )
@@ -47,6 +48,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	a := &asker{Options: o, store: withKeys(store, o.With), req: req, limit: o.Wait}
 	a.delays = backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}
 	a.contact = cmp.Or(o.contact, new(contact))
+	a.outage.justEnded = req.Waited > 0
 	a.began = o.Now() - req.Waited // the wait for another store counts
 
 	answer, err := detached(ctx, AbandonTime+200*time.Millisecond, func(ctx context.Context) (Answer, error) {
@@ -68,6 +70,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 //	final        return the refusal                           the same
 //	taken        wait in the queue, and ask again             ask a last time, and return the answer
 //	transient    the same                                     pause and ask again, for up to a minute
+//	doubt        wait a few seconds, and ask again            the same; but if the store fails, see below
 //	unanswered   pause and ask again, if sitOut allows it     abandon the request, and return the error
 //
 // The last request has Request.Last set, so that the store records its refusal. If ctx ends, the asker withdraws.
@@ -76,14 +79,15 @@ type asker struct {
 	store full.Backend
 	req   backends.Request
 
-	began   time.Duration       // on the boot clock
-	limit   time.Duration       // how long to wait in all; it depends on what is in the way
-	delays  backends.Backoff    // between requests, when there is nothing to wait on
-	refusal *backends.HeldError // the latest; nil before the first
-	vetoed  bool                // only one of Options.Others has refused, not the store itself
-	timeUp  bool                // the limit had passed when the latest refusal came
-	waiting bool                // OnWait was called
-	queued  bool                // it has waited in the queue with the ticket of an ordinary arrival
+	began    time.Duration       // on the boot clock
+	limit    time.Duration       // how long to wait in all; it depends on what is in the way
+	delays   backends.Backoff    // between requests, when there is nothing to wait on
+	refusal  *backends.HeldError // the latest that was no doubt; nil before the first
+	vetoed   bool                // only one of Options.Others has refused, not the store itself
+	timeUp   bool                // the limit had passed when the latest refusal came
+	waiting  bool                // OnWait was called
+	doubting bool                // the latest answer was a doubt
+	queued   bool                // it has waited in the queue with the ticket of an ordinary arrival
 
 	inReserve atomic.Bool // reportWait reads it too
 
@@ -99,6 +103,7 @@ const (
 	final                 // waiting cannot change it: done, no attempt left, overtaken, drained, or a mistake in the request
 	taken                 // another run has the key, or it is paused
 	transient             // it ends soon, perhaps without anybody running: a dead waiter, or a provisional lease
+	doubt                 // the key is free, but the store has only just begun to answer; see doubt.go
 	unanswered            // nobody knows what the store has done
 )
 
@@ -113,6 +118,8 @@ func kindOf(err error) (answerKind, *backends.HeldError) {
 		return unanswered, nil
 	case !held || refusal.Final:
 		return final, nil
+	case cause.Of(refusal).Kind == cause.Doubt:
+		return doubt, refusal
 	case refusal.Transient:
 		return transient, refusal
 	}
@@ -139,19 +146,21 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 			return nil, cmp.Or(a.withdraw(), err, ctx.Err())
 		}
 
+		var outage error
 		recorded := kind == taken && a.req.Last
 		switch {
 		case kind == granted, kind == final, recorded:
 			return lease, err
 		case kind == unanswered:
-			a.contact.noteOutage(err)
-			if !a.sitOut(ctx, err) {
-				return nil, a.giveUp(err)
-			}
-		default:
-			if !a.awaitTurn(ctx, refusal) {
-				return nil, a.conclude(err)
-			}
+			outage = err
+		case kind == doubt:
+			outage = a.awaitCertainty(ctx)
+		case !a.awaitTurn(ctx, refusal):
+			return nil, a.conclude(err)
+		}
+
+		if outage != nil && !a.sitOut(ctx, outage) {
+			return nil, a.giveUp(outage)
 		}
 
 		if ctx.Err() != nil {
@@ -162,13 +171,13 @@ func (a *asker) acquire(ctx context.Context) (*Lease, error) {
 
 // awaitTurn waits after a refusal. It reports whether to ask again.
 func (a *asker) awaitTurn(ctx context.Context, refusal *backends.HeldError) bool {
+	a.doubting = false
 	if a.req.Last {
 		return a.outwait(ctx, refusal)
 	}
 
 	a.noteReached(refusal)
 	a.refusal = refusal
-	a.outage.logins = 0
 	a.limit = a.limitFor(refusal)
 	a.timeUp = a.left() == 0
 
@@ -184,7 +193,7 @@ func (a *asker) awaitTurn(ctx context.Context, refusal *backends.HeldError) bool
 // ask repeats a request until it is answered, within the timeout. The owner stays the same, so a repetition finds the lease
 // that an unanswered request has taken.
 func (a *asker) ask(ctx context.Context) (lease *Lease, err error) {
-	if a.waiting || a.outage.reported {
+	if a.waiting || a.doubting || a.outage.reported {
 		a.req.Waited = a.Now() - a.began
 	}
 
@@ -265,6 +274,14 @@ func (a *asker) left() time.Duration {
 	return max(a.limit-(a.Now()-a.began), 0)
 }
 
+// patience returns how much longer the run may wait for anything: for what is in its way, or for its store.
+func (a *asker) patience() time.Duration {
+	if a.reaching() {
+		return a.untilReachBy()
+	}
+	return max(a.left(), a.untilReachBy())
+}
+
 // wait returns when the key may be free, the wait is over, or ctx ends. If the store fails, it sleeps for a moment.
 func (a *asker) wait(ctx context.Context) {
 	delay, left := a.delays.Next(), a.left()
@@ -286,16 +303,17 @@ func (a *asker) wait(ctx context.Context) {
 		return
 	}
 
-	if err := a.waitInQueue(ctx); err != nil {
+	if err := a.waitInQueue(ctx, a.left()); err != nil {
+		a.outage.justEnded = true // a holder that cannot write cannot release either, so this wait does not count
 		backends.Sleep(ctx, min(delay, a.left()))
 	}
 }
 
-// waitInQueue waits until it is worth asking again. It returns an error only if the store has failed.
-func (a *asker) waitInQueue(ctx context.Context) error {
+// waitInQueue waits until it is worth asking again, but no longer than most. It returns an error only if the store has failed.
+func (a *asker) waitInQueue(ctx context.Context, most time.Duration) error {
 	caution, limit := a.cautionForWait()
 
-	limit = min(limit, a.left())
+	limit = min(limit, most)
 	if a.waitsOnlyForStop() {
 		limit = min(limit, replacerRecheck)
 	}
@@ -327,16 +345,13 @@ func (a *asker) waitInQueue(ctx context.Context) error {
 
 // outwait sleeps until a transient refusal is worth another request. It reports false if that has lasted too long.
 func (a *asker) outwait(ctx context.Context, refusal *backends.HeldError) bool {
-	delay := a.delays.Next()
-
 	a.refusal = refusal
 	a.timeUp = false // what comes next may be worth a longer wait
 	if a.Now()-a.began-a.limit > longestTransient {
 		return false
 	}
 
-	_, untilSure := a.cautionForWait()
-	backends.Sleep(ctx, min(delay, untilSure))
+	backends.Sleep(ctx, a.delays.Next())
 	return true
 }
 

@@ -89,12 +89,12 @@ func (l advisoryLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Duration) (repeated bool, _ error) {
+func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
 	l.store.try(ctx, func(ctx context.Context) (err error) {
-		repeated, err = l.Lease.Report(ctx, l.store.noted(end), ago)
+		receipt, err = l.Lease.Report(ctx, l.store.noted(end), ago)
 		return err
 	})
-	return repeated, nil
+	return full.Receipt{Repeated: receipt.Repeated}, nil
 }
 
 // noted adds to an end why the run had this store's lease.
@@ -111,6 +111,7 @@ type noLease struct {
 
 func (l noLease) Grant() backends.Grant                    { return backends.Grant{Slot: l.req.FirstSlot} }
 func (l noLease) Request() backends.Request                { return l.req }
+func (noLease) Interrupted() *backends.Record              { return nil }
 func (noLease) Files() []*os.File                          { return nil }
 func (noLease) Renew(context.Context, time.Duration) error { return nil }
 func (noLease) StopRequested(context.Context) bool         { return false }
@@ -121,6 +122,6 @@ func (l noLease) Release(ctx context.Context, _ backends.End) error {
 	return l.store.Abandon(ctx, l.req)
 }
 
-func (l noLease) Report(ctx context.Context, end backends.End, _ time.Duration) (bool, error) {
-	return false, l.Release(ctx, end)
+func (l noLease) Report(ctx context.Context, end backends.End, _ time.Duration) (full.Receipt, error) {
+	return full.Receipt{}, l.Release(ctx, end)
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 )
 
 const (
@@ -28,7 +27,10 @@ type contact struct {
 	answering   bool          // the latest request was answered
 	first, last time.Duration // answer since the latest failure
 	timedOut    bool          // a request has failed with all its retries
-	refused     bool          // a connection was refused. A server may restart, and lose its data, faster than a request times out
+	refused     bool          // a connection was refused, so the store was down even if no request has timed out
+
+	failure error // the latest that takeFailure has not returned
+	logins  int   // that were refused since the last answer
 }
 
 // note notes the result of a request.
@@ -40,6 +42,12 @@ func (c *contact) note(err error, now time.Duration) {
 	if answered && !c.answering {
 		c.first = now
 	}
+	if answered {
+		c.logins = 0
+	} else {
+		c.failure = err
+	}
+
 	c.answering, c.last = answered, now
 	c.refused = c.refused || errors.Is(err, syscall.ECONNREFUSED)
 }
@@ -58,6 +66,26 @@ func (c *contact) noteOutage(err error) {
 	defer c.mu.Unlock()
 
 	c.timedOut = c.timedOut || !errors.Is(err, backends.ErrThrottled)
+	if errors.Is(err, backends.ErrLogin) {
+		c.logins++
+	}
+}
+
+// takeFailure returns the latest request that has failed since the last call, or nil.
+func (c *contact) takeFailure() (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	err, c.failure = c.failure, nil
+	return err
+}
+
+// mayBeRotation reports whether err is a refused login that is worth another try.
+func (c *contact) mayBeRotation(err error) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return errors.Is(err, backends.ErrLogin) && c.logins <= maxLogins
 }
 
 // wasDown reports whether the store has been away, and not only slow or busy for a moment. c may be nil.
@@ -84,40 +112,4 @@ func (c *contact) progress() (answeredFor, regroup time.Duration) {
 		return answeredFor, reportTime
 	}
 	return answeredFor, regroupTime
-}
-
-// caution returns what the run has to doubt now, and how soon the first of these doubts ends.
-func (a *asker) caution() (c backends.Caution, left time.Duration) {
-	answeredFor, regroup := a.contact.progress()
-	waitedForStore := a.contact.wasDown() && max(a.Wait, a.Standby) > 0
-
-	left = Forever
-	lasts := func(d time.Duration) bool {
-		if answeredFor < d {
-			left = min(left, d-answeredFor)
-		}
-		return answeredFor < d
-	}
-
-	c.Unreported = a.req.RunID != "" && lasts(reportTime)
-	c.Unordered = waitedForStore && !a.queued && !a.req.Replace && lasts(regroup)
-
-	// A lease that the store has lost was last renewed before the store came back. So its job is dead one TTL after that.
-	c.Empty = waitedForStore && lasts(a.req.TTL)
-
-	return c, left
-}
-
-// cautionForWait returns the doubts with which the run waits after its latest refusal, and how long it may wait before it
-// has to ask again without them. Doubts that are not in its way now stay out of the wait, which may last much longer.
-func (a *asker) cautionForWait() (backends.Caution, time.Duration) {
-	c, left := a.caution()
-
-	switch {
-	case !cause.Of(a.refusal).IsDoubt() && !c.Unordered:
-		return backends.Caution{}, Forever
-	case c != a.req.Caution: // a doubt has ended since the request was sent
-		return c, 0
-	}
-	return c, left
 }

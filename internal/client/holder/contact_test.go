@@ -1,8 +1,6 @@
 package holder
 
 import (
-	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,59 +70,4 @@ func TestRunsThatWaitForTheStoreKeepTheirOrder(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // the last release
 	})
-}
-
-func TestAfterAnOutageAKeyWithoutADocumentGetsOneTTL(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer()
-		running := mustAcquire(t, s.open(), time.Minute, "")
-
-		s.goDown(10 * time.Second)
-		s.loseData()
-
-		_, err := awaitingStore(s).Acquire(t.Context())
-		if err != nil || running.State() != Lost {
-			t.Errorf("the waiter got %v while the lost lease is in state %d", err, running.State())
-		}
-	})
-}
-
-func TestJobsThatShareAFurtherKeyKeepTheirOrderAfterAnOutage(t *testing.T) {
-	for name, losesData := range map[string]bool{"with their keys": false, "in an empty store": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newServer()
-				jobs := []string{"a", "b", "c", "d", "e", "f"}
-				for _, job := range jobs {
-					mustRelease(t, runWith(s, 0, job, "shared").must(t), success)
-				}
-
-				s.down.Store(true)
-				if losesData {
-					s.loseData()
-				}
-
-				var all sync.WaitGroup
-				var started []string
-				for _, job := range jobs {
-					run := awaitingStore(s)
-					run.Request.Key, run.With = job, []Key{{Name: "shared", Slots: 1}}
-
-					all.Go(func() {
-						lease := run.must(t)
-						started = append(started, job)
-						time.Sleep(time.Second)
-						mustRelease(t, lease, success)
-					})
-					time.Sleep(1100 * time.Millisecond)
-				}
-				s.goDown(20 * time.Second)
-				all.Wait()
-
-				if !slices.Equal(started, jobs) {
-					t.Errorf("the jobs started as %v", started)
-				}
-			})
-		})
-	}
 }

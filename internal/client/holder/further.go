@@ -75,28 +75,28 @@ type furtherKey struct {
 }
 
 // request turns the request for a run's own key into the one for this key. It drops all that belongs to the job: tick,
-// attempts, minimum hold and description. It is never the last, since a further key records no refusal.
+// attempts, doubts, minimum hold and description. It is never the last, since a further key records no refusal.
 func (f furtherKey) request(r backends.Request) backends.Request {
 	return backends.Request{
 		Key: f.key.Name, Slots: f.key.Slots, Owner: FurtherOwner(r.Owner, f.key.Name), Job: r.Key,
 		Holder: r.Holder, Host: r.Host, PID: r.PID,
 		TTL: r.TTL, LockDelay: r.LockDelay, Provisional: r.Provisional,
 		Loose: r.Loose, Minded: r.Minded, Stoppable: r.Stoppable,
-		Waited: r.Waited, Ticket: r.Ticket, Caution: r.Caution, Enclosing: r.Enclosing,
+		Waited: r.Waited, Ticket: r.Ticket, Enclosing: r.Enclosing,
 	}
 }
 
 // fullRequest is request for a full.Request.
 func (f furtherKey) fullRequest(r full.Request) full.Request {
 	r.Request = f.request(r.Request)
+	r.OnCrash = nil // a crash on this key is that of another job
 	return r
 }
 
 // refusalFor adapts a refusal to the run. One with a tick or run id outwaits a dead waiter, at whichever key.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
-		kind := cause.Of(refusal).Kind
-		refusal.Transient = refusal.Transient || kind == cause.Waiter || kind == cause.Empty
+		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
 	}
 	return err
 }
@@ -165,9 +165,13 @@ func (l furtherLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-// Report is a release, since a further key has nothing to record.
-func (l furtherLease) Report(ctx context.Context, end backends.End, _ time.Duration) (bool, error) {
-	return false, l.Release(ctx, end)
+// Report says which key an operator has broken. Its receipt is empty, since it cannot tell a lease that was gone from one
+// that an earlier try has released.
+func (l furtherLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
+	end.Output, end.At = "", nil
+
+	_, err := l.Lease.Report(ctx, end, ago)
+	return full.Receipt{}, nameLoss(l.Request().Key, err)
 }
 
 // Further returns the grants of the further keys, in the order of Options.With.

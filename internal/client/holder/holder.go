@@ -60,6 +60,7 @@ type Options struct {
 
 	// AwaitingStore sets these.
 	reachBy time.Duration // on the boot clock; the run waits for its store until then
+	loginBy time.Duration // it tries a refused login until then at the latest
 	onDown  func(error)
 	contact *contact // shared by all requests of the run, from the first
 

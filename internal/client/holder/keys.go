@@ -142,28 +142,12 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers
 	case endsRun(r, err):
 		_ = abandon(k.parts[i], r, quickAbandon) // its place, which would also end by itself
 	case !r.Last:
-		i = queueFor(i, answers)
 		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // otherwise Wait takes the place
 			k.ticket.Store(ticket)
 		}
 	}
 
 	return k.refused(ctx, r, i, err)
-}
-
-// queueFor returns the key at which to wait after the refusal of key i. That is the same, except after an outage. All keys
-// then hold the run back for a while, so that the runs which have waited can take their places. Different jobs meet only in
-// the queue of a further key, so the run takes its place there.
-func queueFor(i int, answers []error) int {
-	afterOutage := func(answer error) bool {
-		_, refusal := kindOf(answer)
-		return refusal != nil && (cause.Of(refusal).Kind == cause.Empty || cause.Of(refusal).Kind == cause.Unordered)
-	}
-
-	if i == 0 && afterOutage(answers[0]) {
-		return 1 + slices.IndexFunc(answers[1:], afterOutage) // its own key if there is none
-	}
-	return i
 }
 
 // Wait waits at the key that has refused.

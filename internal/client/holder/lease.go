@@ -56,8 +56,8 @@ type Lease struct {
 	options  Options
 	listener Listener
 	failures atomic.Int64 // of renewals
-	hurried  atomic.Bool  // see Hurry
 	repeated atomic.Bool  // see Repeated
+	vanished atomic.Bool  // see Vanished
 
 	mu     sync.Mutex
 	state  State
@@ -80,6 +80,9 @@ func newLease(store full.Backend, req backends.Request, granted full.Lease, sent
 
 // Files returns the files that must stay open for the lease to last.
 func (l *Lease) Files() []*os.File { return l.granted.Files() }
+
+// Interrupted returns the attempt of the same run id before this one, if that was interrupted. Otherwise it returns nil.
+func (l *Lease) Interrupted() *backends.Record { return l.granted.Interrupted() }
 
 // FailedRenewals counts the renewals that did not succeed.
 func (l *Lease) FailedRenewals() int { return int(l.failures.Load()) }

@@ -11,15 +11,20 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/panics"
 )
 
 // leases are the parts of a lease that several has taken, in order. Losing one loses all.
 type leases struct {
-	all     []heldIn
-	atOnce  bool        // see several
-	gone    error       // why a part is not among them: it was lost before a script's lease was attached
-	checked atomic.Bool // Release has made sure that no lease is lost. A repetition would take those that it has released for lost
+	all    []heldIn
+	atOnce bool  // see several
+	gone   error // why a part is not among them: it was lost before a script's lease was attached
+
+	// checked says that a renewal has looked for parts that are gone. A repetition would take those that were released for gone.
+	checked   atomic.Bool
+	goneParts atomic.Pointer[[]int] // what it has found, for Report
 }
 
 // heldIn is the lease of one part.
@@ -67,6 +72,9 @@ func (l *leases) Grant() backends.Grant {
 // Request is that of the first part.
 func (l *leases) Request() backends.Request { return l.all[0].Request() }
 
+// Interrupted is that of the first part, which counts the attempts.
+func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
+
 // Files are those of all leases.
 func (l *leases) Files() (files []*os.File) {
 	for _, h := range l.all {
@@ -101,7 +109,7 @@ func lossOrSilence(answers []error) error {
 	return cmp.Or(answers...)
 }
 
-// Release gives all parts back.
+// Release gives all parts of a script's lease back. Unlike Report, it counts the run as lost if any part is gone.
 //
 // A done-mark cannot be undone if another part then turns out to be lost, and the release of a further key shows no loss at
 // all. So in these cases a renewal asks all parts first.
@@ -133,20 +141,71 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 	return cmp.Or(lost, lossOrSilence(answers))
 }
 
-// Report tells all stores at once, since a standby may be about to ask any of them.
-func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (bool, error) {
-	repeated := make([]bool, len(l.all))
+// Report tells all parts how the job has ended.
+//
+// A done-mark cannot be undone. So a part that an operator has broken must be known before the others hear of a success,
+// and they then record a loss. The first part comes last for that reason, and so that whoever gets it next finds the others
+// free. But each store sets a done-mark of its own. So with several, a renewal looks first for parts that are gone, since
+// only those can have been broken. They are asked before the others.
+func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
+	began := boottime.Now()
+	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
 
-	answers := sideBySide(len(l.all), func(i int) (err error) {
-		own := end
-		if i > 0 { // the run's record has the first store's time
-			own.At = nil
+	steps := l.reportSteps(ctx, end)
+	for n, parts := range steps {
+		ctx, cancel := share(ctx, len(steps)-n)
+
+		errs := sideBySide(len(parts), func(j int) error {
+			i, own := parts[j], end
+			if i > 0 { // the run's record has the first store's time
+				own.At = nil
+			}
+
+			answers[i] = l.all[i].on(backends.UntilAnswered(ctx, func() (err error) {
+				receipts[i], err = l.all[i].Report(ctx, own, ago+boottime.Now()-began)
+				return err
+			}))
+			return answers[i]
+		})
+		cancel()
+
+		switch err := lossOrSilence(errs); {
+		case panics.Is(err):
+			return receipt, err
+		case errors.Is(err, backends.ErrLost):
+			end.Outcome, end.Reason = backends.Lost, err.Error()
 		}
+	}
 
-		repeated[i], err = l.all[i].Report(ctx, own, ago)
-		return l.all[i].on(err)
-	})
-	return slices.Contains(repeated, true), lossOrSilence(answers)
+	for _, r := range receipts {
+		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
+	}
+	return receipt, lossOrSilence(answers)
+}
+
+// reportSteps returns the order in which the parts hear of an end. Those of one step hear of it at once.
+func (l *leases) reportSteps(ctx context.Context, end backends.End) [][]int {
+	var order []int
+	for i := range slices.Backward(l.all) {
+		order = append(order, i)
+	}
+	if l.atOnce {
+		return [][]int{order[:len(order)-1], {0}}
+	}
+
+	if setsDoneMark(l.Request(), end) && !l.checked.Swap(true) {
+		ctx, cancel := share(ctx, 2)
+		defer cancel()
+
+		answers := sideBySide(len(l.all), func(i int) error { return l.all[i].Renew(ctx, l.Grant().TTL) })
+		gone := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !errors.Is(answers[i], backends.ErrLost) })
+		l.goneParts.Store(&gone)
+	}
+
+	if gone := l.goneParts.Load(); gone != nil {
+		order = slices.Concat(*gone, slices.DeleteFunc(order, func(i int) bool { return slices.Contains(*gone, i) }))
+	}
+	return slices.Collect(slices.Chunk(order, 1))
 }
 
 // StopRequested looks at all parts.

@@ -20,11 +20,12 @@ const (
 
 // outage is what an asker knows about the silence of its store.
 type outage struct {
-	ongoing  bool          // the latest request got no answer
-	since    time.Duration // when the latest outage began, on the boot clock
-	reported bool          // the caller has heard of an outage
-	logins   int           // that were refused since the last answer
-	reached  bool          // the store has said what is in the way; see asker.reaching
+	ongoing   bool          // the latest request got no answer
+	since     time.Duration // when the latest outage began, on the boot clock
+	reported  bool          // the caller has heard of an outage
+	last      error         // the latest failure
+	justEnded bool          // the store has failed since the latest refusal
+	reached   bool          // the store has said what is in the way; see asker.reaching
 }
 
 func (o *outage) note(ongoing bool, now time.Duration) {
@@ -36,33 +37,27 @@ func (o *outage) note(ongoing bool, now time.Duration) {
 
 // sitOut pauses after a request without an answer. It reports false, at once, if the run has to give up instead.
 func (a *asker) sitOut(ctx context.Context, err error) bool {
-	var pause time.Duration
+	a.contact.noteOutage(err)
+	a.outage.last, a.outage.justEnded, a.doubting = err, true, false
 
 	switch {
-	// The password is being rotated...
-	case errors.Is(err, backends.ErrLogin) && a.outlasts(err):
-		a.outage.logins++
-		pause = loginPause
+	// The store went down during the wait...
+	case !a.reaching() && a.outlasts(err):
 
-	// ...or the store has been down since the run's start, and the run may wait for it...
-	case a.reaching() && mayPass(err) && a.untilReachBy() > 0:
+	// ...or the run may wait for its store, whatever was in its way...
+	case a.awaitsStoreFor(err) > 0:
 		a.awaitStore(ctx, err)
 		return true
 
-	// ...or the store went down during the wait...
-	case !a.reaching() && a.outlasts(err):
-		pause = a.delays.Next()
-
 	// ...or the caller would start the work without a lease, beside a job that may still run.
 	case a.lastSeen() != nil && a.left() > 0:
-		pause = pauseAfter(err, &a.delays)
 
 	default:
 		return false
 	}
 
 	a.reportOutage(err)
-	backends.Sleep(ctx, min(pause, a.left()))
+	backends.Sleep(ctx, min(pauseAfter(err, &a.delays), a.left()))
 	return true
 }
 
@@ -75,8 +70,7 @@ func (a *asker) outlasts(err error) bool {
 	callerWaits := a.OnOutage != nil && !a.GoesOn
 	standsBy := a.req.Standby && sameRun(a.refusal)
 
-	mayBeRotation := errors.Is(err, backends.ErrLogin) && a.outage.logins < maxLogins
-	mayEnd := !backends.IsPermanent(err) || mayBeRotation
+	mayEnd := !backends.IsPermanent(err) || a.contact.mayBeRotation(err)
 
 	return storeExists && (callerWaits || standsBy) && mayEnd && !a.waitsOnlyForStop() && a.left() > 0
 }

@@ -24,19 +24,26 @@ const (
 // AwaitingStore returns options with which a run that may wait also waits for a store that is down at its start, from now
 // on. onDown hears of each request that fails meanwhile.
 //
+// With Standby or CatchUp, a refused login is tried for two minutes, since the password may have changed a moment ago.
+//
 // A run with a schedule, which was started so long ago, waits only until its next tick. So runs do not pile up in a long
 // outage. The host's clock decides that, as it decides when the next run starts.
 func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error)) Options {
 	limit := max(o.Wait, o.Standby)
-	if limit == 0 {
+	if limit == 0 && o.CatchUp == 0 {
 		return o
 	}
 
+	longest := Forever / 2
 	if expr != "" {
-		limit = min(limit, untilNextTick(expr, ago))
+		longest = min(longest, untilNextTick(expr, ago))
 	}
 
-	o.reachBy = o.Now() + min(limit, Forever/2)
+	o.reachBy = o.Now() + min(limit, longest)
+	if o.Standby > 0 || o.CatchUp > 0 {
+		o.loginBy = o.Now() + longest
+	}
+
 	o.onDown, o.contact = onDown, new(contact)
 	return o
 }
@@ -67,6 +74,19 @@ func mayPass(err error) bool {
 	return isUnanswered(err) && !backends.IsPermanent(err) && !errors.Is(err, backends.ErrLocal) && !panics.Is(err)
 }
 
+// awaitsStoreFor returns how much longer the run waits for a store that has failed with err.
+func (o Options) awaitsStoreFor(err error) time.Duration {
+	switch {
+	case !o.AwaitsStore():
+		return 0
+	case o.contact.mayBeRotation(err):
+		return max(o.loginBy-o.Now(), 0)
+	case mayPass(err):
+		return o.untilReachBy()
+	}
+	return 0
+}
+
 // Reach calls ask, which takes no lease, until the store answers or the wait for it is over. It returns how long it has
 // waited, which is 0 unless the store was down.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
@@ -74,12 +94,12 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 	delays := backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}
 
 	err = ask(ctx)
-	for o.AwaitsStore() && mayPass(err) && o.untilReachBy() > 0 && ctx.Err() == nil {
-		o.contact.noteOutage(err)
+	for o.awaitsStoreFor(err) > 0 && ctx.Err() == nil {
 		o.onDown(err)
-		backends.Sleep(ctx, min(delays.Next(), o.untilReachBy()))
+		backends.Sleep(ctx, min(pauseAfter(err, &delays), o.awaitsStoreFor(err)))
 
-		bounded, cancel := context.WithTimeout(ctx, max(o.untilReachBy(), lastRequest))
+		bounded, cancel := context.WithTimeout(ctx, max(o.awaitsStoreFor(err), lastRequest))
+		o.contact.noteOutage(err)
 		err = ask(bounded)
 		cancel()
 
@@ -96,9 +116,9 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 // stores it may come from a run that waits for the one that is down.
 func (a *asker) reaching() bool { return a.AwaitsStore() && !a.outage.reached }
 
-// awaitStore pauses between two requests to a store that has been down since the start.
+// awaitStore pauses between two requests of a run that waits for its store.
 func (a *asker) awaitStore(ctx context.Context, err error) {
-	delay := a.delays.Next()
+	delay := pauseAfter(err, &a.delays)
 
 	a.onDown(err)
 	a.outage.reported = true
@@ -106,26 +126,32 @@ func (a *asker) awaitStore(ctx context.Context, err error) {
 	if len(a.Others) > 0 {
 		_ = abandon(a.store, a.req, quickAbandon) // others may need only the stores that are up
 	}
-	backends.Sleep(ctx, min(delay, a.untilReachBy()))
+	backends.Sleep(ctx, min(delay, a.awaitsStoreFor(err)))
 }
 
-// requestTime limits the next request.
+// requestTime limits the next request, so that a run which has waited ends within its time to wait and one timeout.
 func (a *asker) requestTime() time.Duration {
-	if a.reaching() && a.outage.reported {
-		return min(a.timeout(), max(a.untilReachBy(), lastRequest))
+	if a.reaching() && a.outage.reported && a.outage.last != nil {
+		return min(a.timeout(), max(a.awaitsStoreFor(a.outage.last), lastRequest))
+	}
+
+	overrun := a.Now() - a.began - a.limit
+	if a.timeUp && overrun > 0 {
+		return min(a.timeout(), max(a.timeout()-overrun, lastRequest))
 	}
 	return a.timeout()
 }
 
 // noteReached notes that the store has refused the run.
 //
-// A standby waits for the store for as long as Standby, but for another tick's job only for the shorter Wait. If it has
-// spent that on the store, it gets it anew.
+// A standby waits for the store for as long as Standby, but for another tick's job only for the shorter Wait. That job may
+// have ended during an outage, and its host could not say so. So after an outage the run gets its Wait anew.
 func (a *asker) noteReached(refusal *backends.HeldError) {
-	firstAnswerAfterOutage := a.reaching() && a.refusal == nil && a.req.Waited > 0
-	if firstAnswerAfterOutage && a.Wait < a.Standby {
-		a.limit = min(a.Standby, a.Now()-a.began+max(a.Wait, settling))
+	awaitedStore := a.AwaitsStore() && (a.refusal == nil || a.untilReachBy() > 0)
+	if a.outage.justEnded && awaitedStore && a.Wait < a.Standby {
+		a.limit = max(a.limit, min(a.Standby, a.Now()-a.began+max(a.Wait, settling)))
 	}
 
+	a.outage.justEnded = false
 	a.outage.reached = a.outage.reached || !refusal.Transient
 }

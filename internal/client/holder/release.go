@@ -15,16 +15,12 @@ const (
 	longestAttach = 20 * time.Second
 )
 
-// Release records the end of the run, frees the lease, and returns the store's time. It tries even if the lease counts as lost:
-// the store may still have it, and then the next run need not wait for it to expire.
+// Release records the end of the run, frees the lease, and returns the store's time. The end counts even if the lease is gone
+// by now, unless an operator has broken it: that gives a [*full.BrokenError].
 //
-// If the store does not answer, the end of a job with a run id is reported later; see report.go.
+// If the store does not answer, Release may go on trying for long; see report.go.
 func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error) {
 	l.StopRenewing()
-
-	if end.Outcome == backends.Lost {
-		return release(ctx, l.granted, end, min(l.options.timeout(), 2*time.Second))
-	}
 	return newReport(l, end).deliver(ctx)
 }
 
@@ -32,24 +28,10 @@ func setsDoneMark(req backends.Request, end backends.End) bool {
 	return req.RunID != "" && end.Outcome == backends.Succeeded
 }
 
-func release(ctx context.Context, granted backends.Lease, end backends.End, limit time.Duration) (time.Time, error) {
-	return Retry(ctx, limit, func(ctx context.Context) (at time.Time, err error) {
-		end.At = &at
-		err = granted.Release(ctx, end)
-		return at, err
-	})
-}
-
 // Abandon gives back a lease that was never used. It leaves no record.
 func (l *Lease) Abandon() error {
 	l.StopRenewing()
 	return abandon(l.store, l.req, AbandonTime)
-}
-
-// BrokenBy returns the words of the operator who broke the lease, or "" if a quick look at the history shows none.
-func (l *Lease) BrokenBy() string {
-	record, _ := FindRecord(l.store, l.req.Key, l.Token, min(l.options.timeout(), time.Second), backends.Unlocked)
-	return record.Reason
 }
 
 // FindRecord looks for a run among the latest that ended with one of the outcomes.
@@ -88,7 +70,7 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 	}
 
 	end.Duration = max(now.Sub(granted.Grant().AcquiredAt), 0)
-	_, err = release(ctx, granted, end, limit)
+	_, err = Retry(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
 
 	return end.Duration, err
 }

@@ -25,9 +25,9 @@ func (d downUntil) Release(ctx context.Context, end backends.End) error {
 	return d.Lease.Release(ctx, end)
 }
 
-func (d downUntil) Report(ctx context.Context, end backends.End, ago time.Duration) (bool, error) {
+func (d downUntil) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	if time.Now().Before(d.back) {
-		return false, d.err
+		return full.Receipt{}, d.err
 	}
 	return d.Lease.Report(ctx, end, ago)
 }

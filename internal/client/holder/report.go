@@ -3,16 +3,18 @@ package holder
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
 // A job with a tick or run id must not run again just because the store was down when it ended. Without its record, a waiter
 // or a later catch-up would take it for crashed. So the holder goes on reporting for as long as those may come, also after the
-// lease has run out. They in turn give it a few seconds once the store is back; see contact.go.
+// lease has run out. They in turn give it a few seconds once the store is back; see doubt.go.
+//
+// The same goes for a job with --pause-after, whose key would otherwise be paused for a crash that never was.
 
 const (
 	shortestReport = 2 * time.Minute
@@ -28,29 +30,37 @@ type report struct {
 	*Lease
 	end     backends.End
 	endedAt time.Duration // on the boot clock
-
-	silence atomic.Bool // a request got no answer
 }
 
 // delivery is the result of a try.
 type delivery struct {
-	at       time.Time // the end of the run by the store's clock
-	repeated bool      // another attempt has begun
-	err      error
+	at time.Time // the end of the run by the store's clock
+	full.Receipt
+	err error
 }
 
 func newReport(l *Lease, end backends.End) *report {
-	return &report{Lease: l, end: end, endedAt: l.options.Now()}
+	r := &report{Lease: l, end: end, endedAt: l.options.Now()}
+	if end.Outcome == backends.Lost { // the guard has killed the job in time, even if this process was frozen
+		r.endedAt = min(r.endedAt, l.Deadlines().Expiry)
+	}
+	return r
 }
 
 // deliver returns when the store has answered, the time for the report is over, or ctx ends.
 func (r *report) deliver(ctx context.Context) (time.Time, error) {
+	if r.end.Outcome == backends.Lost { // whoever repeats the job is right to, so this is only worth a moment
+		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
+		return result.at, result.err
+	}
+
 	result := r.try(ctx, r.options.timeout())
 	if r.worthRepeating(ctx, result.err) {
 		result = r.repeat(ctx, result)
 	}
 
-	r.repeated.Store(result.repeated)
+	r.repeated.Store(result.Repeated)
+	r.vanished.Store(result.Gone && !r.expired())
 	return result.at, result.err
 }
 
@@ -69,7 +79,7 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	}()
 
 	for logins := 0; r.worthRepeating(ctx, result.err) && logins < maxLogins; {
-		if r.OnLateReport != nil && r.mayBeLate() {
+		if r.OnLateReport != nil {
 			r.OnLateReport(result.err, r.expired())
 		}
 		if errors.Is(result.err, backends.ErrLogin) { // it was refused at once
@@ -104,44 +114,23 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 // try repeats the request until it is answered, within the limit.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
-	result, err := Retry(ctx, limit, func(ctx context.Context) (delivery, error) {
-		result := r.send(ctx)
-		if isUnanswered(result.err) {
-			r.silence.Store(true)
-		}
-		return result, result.err
+	result, err := Retry(ctx, limit, func(ctx context.Context) (result delivery, err error) {
+		end := r.end
+		end.At = new(time.Time)
+
+		result.Receipt, err = r.granted.Report(ctx, end, r.options.Now()-r.endedAt)
+		result.at = *end.At
+		return result, err
 	})
 
-	if isUnanswered(err) { // a request that hangs has not noted it
-		r.silence.Store(true)
-	}
 	result.err = err
 	return result
 }
 
-// send is one request. It is a plain release while nothing has delayed it, so that a lease which vanished under a
-// working store still counts as lost.
-func (r *report) send(ctx context.Context) (result delivery) {
-	end := r.end
-	end.At = &result.at
-
-	if !r.isLate() {
-		result.err = r.granted.Release(ctx, end)
-
-		ranOutMeanwhile := errors.Is(result.err, backends.ErrLost) && r.isLate()
-		if !ranOutMeanwhile {
-			return result
-		}
-	}
-
-	result.repeated, result.err = r.granted.Report(ctx, end, r.options.Now()-r.endedAt)
-	return result
+// mayBeLate reports whether harm could come of it if the store never heard of this end.
+func (r *report) mayBeLate() bool {
+	return (r.req.RunID != "" || r.req.PauseAfter > 0) && r.end.Outcome.Started()
 }
-
-// mayBeLate reports whether the store takes this end after the lease has run out.
-func (r *report) mayBeLate() bool { return r.req.RunID != "" && r.end.Outcome.Started() }
-
-func (r *report) isLate() bool { return r.mayBeLate() && (r.silence.Load() || r.expired()) }
 
 func (r *report) expired() bool { return r.options.Now() >= r.Deadlines().Expiry }
 
@@ -160,7 +149,7 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 }
 
 // leaving reports whether somebody waits for this process to exit.
-func (r *report) leaving() bool { return r.end.Signal != "" || r.hurried.Load() }
+func (r *report) leaving() bool { return r.end.Signal != "" }
 
 // timeLeft returns how much longer to report.
 func (r *report) timeLeft() time.Duration {
@@ -178,8 +167,8 @@ func (r *report) timeLeft() time.Duration {
 	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
-// Hurry says that the caller wants to exit. From then on a report is tried only for a success, and only while the lease lasts.
-func (l *Lease) Hurry() { l.hurried.Store(true) }
-
 // Repeated reports whether another attempt of the run id had begun when a late report reached the store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
+
+// Vanished reports whether the store no longer had the lease at the release, although that had not run out.
+func (l *Lease) Vanished() bool { return l.vanished.Load() }

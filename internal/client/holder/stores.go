@@ -33,7 +33,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 	for i, store := range s.parts {
 		part := r
 		if i > 0 {
-			part.PauseAfter = 0 // only the first store sees all runs of the job
+			part.PauseAfter, part.OnCrash = 0, nil // only the first store sees all runs of the job
 		}
 		if i < last {
 			part.Provisional = max(r.Provisional, timeToAsk(ctx))

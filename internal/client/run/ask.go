@@ -97,7 +97,10 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition {
 	o := r.Spec.options()
 	o.Clock = r.clock
-	o.OnFront, o.OnFree, o.OnCrash, o.OnOutage = job.Expect, job.Prepare, r.tellCrash, r.Listener.StoreLost
+	o.OnFront, o.OnFree, o.OnOutage = job.Expect, job.Prepare, r.Listener.StoreLost
+	if !r.Spec.Script { // that has no hooks, and leaves a crash to the next run
+		o.OnCrash = r.tellCrash
+	}
 	if r.Listener.FollowsWait() {
 		o.OnWait = r.Listener.Waiting
 	}

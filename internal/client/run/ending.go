@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Ending is how a run has ended.
@@ -24,7 +24,7 @@ type Ending struct {
 	ReleaseErr error
 
 	unlocked    bool // an operator broke the lease
-	needsRecord bool // no request has recorded the run, and the main store can
+	needsRecord bool // the run has no lease, no request has recorded it, and the main store can
 }
 
 // OnlyRerun is said of a run that has succeeded. It is no advice, since that would be to do the work twice.
@@ -52,6 +52,9 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 }
 
 // judge decides what the end of a job means. It stops the renewals.
+//
+// The job's own account decides. If it was stopped for the lease's sake, it is lost, even with exit code 0. If it reached its
+// end in any other way, that counts, whatever has become of the lease meanwhile: to call it lost would have it run again.
 func (r *Run) judge(job Result) Ending {
 	e := Ending{Job: job}
 	noun := r.Spec.Noun
@@ -71,47 +74,71 @@ func (r *Run) judge(job Result) Ending {
 	case job.Survivors:
 		return e.as(backends.Lost, Lost, r.about("cannot kill "+noun+", so the lock stays taken until the lease runs out; "+
 			"look for processes of another user, or in state D"))
-	case leaseLost && r.Spec.ContinueIfLost:
-		return r.lost(e, "the lease was lost, but "+noun+" went on")
-	case leaseLost || job.Cause == LeaseLost: // even with exit code 0, since the job was cut short
-		return r.lost(e, fate+", because the lease was lost")
+	case job.Cause == LeaseLost:
+		return r.lost(e, fmt.Sprintf("%s, because the lease was lost: %s", fate, r.whyLost()))
+	case leaseLost && r.Lease.Panicked(): // the store must not be used again, so nothing can be reported
+		return r.lost(e, fmt.Sprintf("the lease was lost, but %s went on: %s", noun, r.whyLost()))
 	case job.Cause == TimeIsUp:
 		return e.as(backends.TimedOut, Timeout, r.about(fate+" after "+job.Detail))
 	case job.Cause == StopAsked:
 		return e.as(backends.Stopped, Stopped, r.about(fate+": "+*r.stopRequest.Load()))
+	}
+
+	e = r.ownEnd(e)
+	if leaseLost {
+		e = r.withoutLease(e)
+	}
+	return e
+}
+
+// ownEnd judges a job that lockrun has not stopped.
+func (r *Run) ownEnd(e Ending) Ending {
+	switch job := e.Job; {
 	case job.Failed && job.Detail != "":
 		return e.as(backends.Failed, job.Exit, r.about(job.Detail))
 	case job.Failed:
 		return e.as(backends.Failed, JobsOwn, "")
 	case job.Signal != "" && r.Request.RunID != "":
 		return e.as(backends.Succeeded, JobsOwn, r.about(fmt.Sprintf("%s exited with 0 after %s, so %q counts as done; "+
-			"check that it has finished, since %s", noun, job.Signal, r.Request.RunID, OnlyRerun)))
+			"check that it has finished, since %s", r.Spec.Noun, job.Signal, r.Request.RunID, OnlyRerun)))
 	}
 	return e.as(backends.Succeeded, JobsOwn, "")
 }
 
-// unknownBreaker stands in if the history names no operator.
-const unknownBreaker = "broken by an operator, expired, or removed"
+// withoutLease adds to the reason of an end that counts that the lease was gone by then.
+func (r *Run) withoutLease(e Ending) Ending {
+	note := fmt.Sprintf("%s has %s, but its lease was gone by then, so another run may have overlapped", r.Spec.Noun, e.Outcome)
 
-// lost ends a run that has lost its lease. It may ask the store, so it must come after the kill.
-func (r *Run) lost(e Ending, what string) Ending {
+	if e.Reason == "" {
+		e.Reason = r.about(note)
+	} else {
+		e.Reason += "; " + note
+	}
+	return e
+}
+
+// whyLost returns what the renewals have shown.
+func (r *Run) whyLost() string {
 	cause := r.Lease.Cause()
-	if !errors.Is(cause, backends.ErrLost) {
-		return r.asLost(e, "", fmt.Sprintf("%s: %v", what, cause))
+	if errors.Is(cause, backends.ErrLost) {
+		return fmt.Sprintf("%v (broken by an operator, expired, or removed)", cause)
+	}
+	return cause.Error()
+}
+
+// unlocked ends a run whose lease an operator has broken. Even a success does not count then: the operator has said so.
+func (r *Run) unlocked(e Ending, broken *full.BrokenError) Ending {
+	what := "the lease was gone when " + r.Spec.Noun + " ended (" + broken.By + "); another run may have overlapped"
+	if e.Job.Cause == LeaseLost {
+		what = fmt.Sprintf("%s was stopped, because the lease was lost: %v (%s)", r.Spec.Noun, e.ReleaseErr, broken.By)
 	}
 
-	by := r.Lease.BrokenBy()
-	return r.asLost(e, by, fmt.Sprintf("%s: %v (%s)", what, cause, cmp.Or(by, unknownBreaker)))
+	_, ofFurtherKey := errors.AsType[*holder.LostKeyError](e.ReleaseErr)
+	e.unlocked = !ofFurtherKey // the job's own key has recorded a loss
+	return r.lost(e, what)
 }
 
-// lostAtRelease ends a run whose release found the lease gone.
-func (r *Run) lostAtRelease(e Ending) Ending {
-	by := r.Lease.BrokenBy()
-	return r.asLost(e, by, "the lease was gone when "+r.Spec.Noun+" ended ("+cmp.Or(by, unknownBreaker)+"); another run may have overlapped")
-}
-
-// asLost discounts a success too, because another run may have overlapped.
-func (r *Run) asLost(e Ending, brokenBy, reason string) Ending {
+func (r *Run) lost(e Ending, why string) Ending {
 	exit := Lost
 	if r.Spec.ContinueIfLost {
 		exit = JobsOwn
@@ -119,8 +146,7 @@ func (r *Run) asLost(e Ending, brokenBy, reason string) Ending {
 		exit = Internal
 	}
 
-	e.unlocked = brokenBy != ""
-	return e.as(backends.Lost, exit, r.about(reason))
+	return e.as(backends.Lost, exit, r.about(why))
 }
 
 // about adds the key and the store to a message.

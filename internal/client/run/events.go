@@ -1,6 +1,8 @@
 package run
 
 import (
+	"slices"
+
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
@@ -30,7 +32,8 @@ type Observer interface {
 	// Crash is the problem of another run, which this one has found. Any goroutine may call it.
 	Crash(backends.Record)
 
-	// Outcome is the end of the run, with the events that follow from it.
+	// Outcome is the end of the run, with the events that follow from it. If the report to the store is late, it is called
+	// before that and again after it. The second call has only the events that are new.
 	Outcome(Ending, backends.Record, []Event)
 }
 
@@ -48,9 +51,9 @@ func (r *Run) tellOutage() {
 }
 
 // tellCrash hears of the crashes that this run finds. Each store of a job has its own record of a crash, so only those of
-// the main store count. A crash on a further key is that of another job.
+// the main store count.
 func (r *Run) tellCrash(crash backends.Record) {
-	if crash.Key == r.Spec.Key && crash.Backend == r.Stores.Name() {
+	if crash.Backend == r.Stores.Name() {
 		r.foundCrash.Store(true)
 		r.Observer.Crash(crash)
 	}
@@ -69,13 +72,19 @@ func (r *Run) conclude(e Ending) Ending {
 		r.copyRecord(e)
 	}
 
-	rec := r.Record(e)
 	if r.recovered(e) {
-		r.Observer.Event(EventRecovered, rec)
+		r.Observer.Event(EventRecovered, r.Record(e))
 	}
-	r.Observer.Outcome(e, rec, eventsOf(e))
+	r.tellOutcome(e)
 
 	return e
+}
+
+func (r *Run) tellOutcome(e Ending) {
+	events := slices.DeleteFunc(eventsOf(e), func(event Event) bool { return slices.Contains(r.told, event) })
+	r.told = append(r.told, events...)
+
+	r.Observer.Outcome(e, r.Record(e), events)
 }
 
 // eventsOf returns the events that follow from an ending.

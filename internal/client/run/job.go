@@ -44,12 +44,14 @@ type Result struct {
 	StartedAt time.Duration // the last time, on the run's clock
 	Duration  time.Duration // since then
 
-	ExitCode  *int // nil if it has none
-	Failed    bool
-	Panicked  bool
-	Cancelled bool // the context of a function has ended
-	Cause     Cause
-	Signal    string // that has asked this process to end while the job ran, like "TERM"
+	ExitCode *int // nil if it has none
+	Failed   bool
+	Panicked bool
+	Cause    Cause
+
+	// Signal says what has asked this process to end while the job ran, like "TERM". It is the one mark of an interrupted job.
+	// A failure with it is the host's and not the job's, so a standby takes over.
+	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal
 

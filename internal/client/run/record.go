@@ -44,7 +44,7 @@ func (r *Run) endOf(e Ending) backends.End {
 	job := e.Job
 	end := backends.End{
 		Outcome: e.Outcome, Reason: r.withOutage(e.Reason),
-		ExitCode: job.ExitCode, Tries: job.Tries, Duration: job.Duration, Signal: job.Signal, Interrupted: job.Panicked || job.Cancelled,
+		ExitCode: job.ExitCode, Tries: job.Tries, Duration: job.Duration, Signal: job.Signal, Interrupted: job.Panicked,
 	}
 	if e.Outcome == backends.Succeeded {
 		return end
@@ -115,17 +115,12 @@ func (r *Run) withOutage(why string) string {
 	return strings.TrimPrefix(fmt.Sprintf("%s; %s, because: %v", why, how, r.Outage), "; ")
 }
 
-// writeRecord records a run that no release has recorded.
+// writeRecord records a run that has no lease.
 func (r *Run) writeRecord(e Ending) {
 	ctx, cancel := context.WithTimeout(context.Background(), min(r.Spec.Timeout(), time.Second))
 	defer cancel()
 
-	rec := r.Record(e)
-	if r.Lease != nil {
-		rec.Token = r.Lease.Token // the fallback finds the run by its own token
-	}
-
-	if err := r.Store.Record(ctx, rec); err != nil {
+	if err := r.Store.Record(ctx, r.Record(e)); err != nil {
 		r.Listener.Missed(WriteRecord, err)
 	}
 }

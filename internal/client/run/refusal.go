@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
@@ -42,9 +43,14 @@ func (r *Run) refused(err error) Ending {
 // howToRunAgain is the advice for a run id whose earlier attempts are in the way. It may be followed after another attempt
 // has succeeded, so it has to leave the done-mark in force.
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
+	spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts
+	oneMore := fmt.Sprintf("--attempts %d (--rerun would also repeat a success)", refusal.Attempts+1)
+
 	switch {
-	case r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts:
-		return fmt.Sprintf("to allow one more, use --attempts %d, which unlike --rerun repeats no success", refusal.Attempts+1)
+	case spent && cause.Of(refusal).Kind == cause.HalfDone:
+		return "look at what it has done, before you allow one more with " + oneMore
+	case spent:
+		return "to allow one more, use " + oneMore
 	case r.Series != nil:
 		return "to run it again, add --standby 0 --run-id " + r.Request.RunID
 	}

@@ -6,9 +6,11 @@ import (
 	"sync"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/full"
 )
 
-// release tells the stores how the job has ended, and so frees the lease. The ending changes if the lease turns out to be gone.
+// release tells the stores how the job has ended, and so frees the lease. The ending changes if an operator has broken it.
 func (r *Run) release(e Ending) Ending {
 	if r.Lease == nil || e.Job.Survivors || r.Lease.Panicked() {
 		return e
@@ -27,12 +29,16 @@ func (r *Run) release(e Ending) Ending {
 		return err
 	})
 
-	if errors.Is(e.ReleaseErr, backends.ErrLost) {
-		e.needsRecord = true
-		if e.Job.Tries > 0 && e.Outcome != backends.Lost {
-			e = r.lostAtRelease(e)
-		}
+	broken, isBroken := errors.AsType[*full.BrokenError](e.ReleaseErr)
+	endedByItself := e.Outcome == backends.Succeeded || e.Outcome == backends.Failed
+
+	switch {
+	case isBroken && e.Job.Tries > 0:
+		e = r.unlocked(e, broken)
+	case endedByItself && r.Lease.Vanished() && r.Lease.State() != holder.Lost:
+		e = r.withoutLease(e)
 	}
+
 	if !e.ReleasedAt.IsZero() {
 		r.shareTicks()
 	}
@@ -40,17 +46,19 @@ func (r *Run) release(e Ending) Ending {
 	return e
 }
 
-// onLateReport returns what to do while the store does not take the end of the job. The record store gets its copy at once,
-// because its done-mark keeps other hosts from repeating the job too.
+// onLateReport returns what to do while the store does not take the end of the job. That may last for hours, so nothing else
+// waits for it. The observers hear of the outcome at once. And the record store gets its copy, because its done-mark keeps
+// other hosts from repeating the job too.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
-	copyRecord := sync.OnceFunc(func() {
+	passOn := sync.OnceFunc(func() {
+		r.tellOutcome(e)
 		if r.copiesRecord(e) {
 			_ = r.Stores.Copy(ctx, r.Record(e)) // it is copied again in the end
 		}
 	})
 
 	return func(err error, expired bool) {
-		copyRecord()
+		passOn()
 		r.Listener.Reporting(err, expired)
 	}
 }

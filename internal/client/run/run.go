@@ -43,7 +43,8 @@ type Run struct {
 	clock    Clock
 	shutdown Shutdown
 
-	panicked    bool // a store has a bug, and must not be used again
+	panicked    bool    // a store has a bug, and must not be used again
+	told        []Event // of the outcome, so far
 	foundCrash  atomic.Bool
 	stopRequest atomic.Pointer[string] // who has asked the job to stop
 	wasFailed   func() bool            // see lookAtHealth; nil if nobody hears of a recovery

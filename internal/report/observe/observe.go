@@ -163,10 +163,11 @@ func (o *Observers) pingEnd(rec backends.Record, path string) {
 	})
 }
 
-// Ended starts the ping and the hooks of a run's end. code is its exit code, before --exit-code.
+// Ended starts the ping and the hooks of a run's end. code is its exit code, before --exit-code. Without events,
+// the end was told already.
 func (o *Observers) Ended(e run.Ending, code int, rec backends.Record, events []run.Event) {
 	// The run that has the tick reports it, and a ping from every host would exceed the service's rate limit.
-	if !e.Taken() {
+	if !e.Taken() && len(events) > 0 {
 		o.pingEnd(rec, pingPath(e, code))
 	}
 

@@ -13,7 +13,7 @@ import (
 func (d *drawing) race() {
 	races := []func(){d.handoverAtExpiry, d.stepUnderALease, d.overtakenByArchive, d.outageAtTheEnd,
 		d.goingOnWithoutStore, d.failedOwedTick, d.lossUnderAWaiter, d.stopsAndReplacers, d.newcomersAtAHandover,
-		d.reservesAtAnEnd, d.reservesInAnOutage, d.waitersInAnOutage}
+		d.reservesAtAnEnd, d.reservesInAnOutage, d.waitersInAnOutage, d.endWithoutALease, d.crashBesideARefusal}
 	races[d.plan.Seed/kindsOfPlans%uint64(len(races))]()
 
 	for range pick(d.Rand, 0, 0, 1, 2) {
@@ -135,4 +135,44 @@ func (d *drawing) waitersInAnOutage() {
 		d.add(Run{At: time.Duration(n+1) * 2500 * time.Millisecond, Host: d.host(), TTL: ttl, Wait: time.Hour, Job: time.Second})
 	}
 	d.add(Run{At: 5 * time.Second, Key: "web", TTL: ttl, Wait: 30 * time.Second})
+}
+
+// endWithoutALease lets a job end by itself when its lease is gone: the store has lost it, lockrun alone is frozen, or the job
+// may go on through an outage.
+func (d *drawing) endWithoutALease() {
+	line := Run{RunID: d.runID(0), TTL: time.Minute, Standby: time.Hour, Job: 10 * time.Second, Fails: d.uses("fails"), Hooks: true}
+	first := line
+
+	switch d.IntN(3) {
+	case 0:
+		d.add(Outage{At: 3 * time.Second, For: d.upTo(3 * time.Second), Loses: time.Minute})
+	case 1:
+		first.Mishap = Mishap{Harm: Freeze, After: d.upTo(9 * time.Second), For: 70 * time.Second}
+		line.At = 90 * time.Second
+	default:
+		first.Continues, first.Job = true, 80*time.Second
+		d.add(Outage{At: 3 * time.Second, For: 3 * time.Minute, Silent: d.either()})
+	}
+	d.add(first)
+
+	line.At, line.Host = line.At+time.Second, "b"
+	d.add(line)
+}
+
+// crashBesideARefusal lets a run die whose slot no later run takes: that has no attempt left, or finds a lower slot free.
+func (d *drawing) crashBesideARefusal() {
+	death := Mishap{Harm: pick(d.Rand, Kill, KillLockrun), After: 2 * time.Second}
+
+	payment := Run{Key: "web", RunID: d.runID(0), Attempts: 1, Standby: pick(d.Rand, 0, time.Hour), Job: 10 * time.Second}
+	for i, at := range []time.Duration{0, time.Second, d.upTo(20 * time.Second), 30 * time.Second} {
+		payment.At, payment.Mishap = at, Mishap{}
+		if i == 0 {
+			payment.Mishap = death
+		}
+		d.add(payment)
+	}
+
+	d.add(Run{Slots: 2, Job: 3 * time.Second})
+	d.add(Run{At: time.Second, Slots: 2, Job: 10 * time.Second, Mishap: death})
+	d.add(Run{At: 20 * time.Second, Slots: 2})
 }

@@ -76,6 +76,15 @@ func (w *world) judgeLoginWait(r *run) {
 	}
 }
 
+// storeWaitEnds returns until when the run waits for its store.
+func (w *world) storeWaitEnds(r *run) time.Duration {
+	end := r.life.from + max(r.Wait, r.Standby)
+	if c := cadenceOf(r.Schedule); c.every > 0 {
+		end = min(end, c.tickOfStart(r.life.from)+c.every)
+	}
+	return end
+}
+
 // judgeStoreWait checks how long a run has waited for its store.
 func (w *world) judgeStoreWait(r *run) {
 	if r.storeDownAt != never && r.started() {
@@ -97,10 +106,7 @@ func (w *world) judgeStoreWait(r *run) {
 		return
 	}
 
-	end := r.life.from + max(r.Wait, r.Standby)
-	if c := cadenceOf(r.Schedule); c.every > 0 {
-		end = min(end, c.tickOfStart(r.life.from)+c.every)
-	}
+	end := w.storeWaitEnds(r)
 
 	// A run that was refused once waits as long as that refusal allows.
 	earliest := min(end, r.life.from+r.Wait)

@@ -34,7 +34,7 @@ func (w *world) silenced(finished, next *run) limit {
 	}
 
 	switch {
-	case slices.ContainsFunc(finished.mishaps, lastChance.meets), finished.sleptThroughEnd():
+	case slices.ContainsFunc(finished.mishaps, lastChance.meets):
 		return cutOff
 	case !w.plan.Strict && w.reportTime(finished).to < next.grantedAt:
 		return reportEnded

@@ -26,7 +26,7 @@ func (w *world) hindrances(r *run) (all []span) {
 
 // longestReport is how long the run goes on reporting the end of its job while the store does not answer.
 func (r *run) longestReport() time.Duration {
-	if r.RunID == "" || r.Script {
+	if (r.RunID == "" && r.PauseAfter == 0) || r.Script {
 		return requestTimeout
 	}
 	return min(max(r.Standby, r.CatchUp, r.Wait, 2*time.Minute), day)
@@ -58,19 +58,15 @@ func (w *world) reportedAt(r *run) time.Duration {
 	return w.dueAt(r)
 }
 
-// sleptThroughEnd reports whether lockrun was frozen when its job ended. Then it cannot know that this was in time.
-func (r *run) sleptThroughEnd() bool { return r.frozen.meets(span{r.job.ran.to, r.job.ran.to}) }
-
 // judgeReport checks that a run has given up neither its report nor the copy for the record store without need.
 func (w *world) judgeReport(r *run) {
 	if due := w.dueAt(r); due != never && !r.released() {
 		w.violate(Reports, "%s has not reported the end of its job, although the store could take that by %v", r.name, due)
 	}
 
-	endedInTime := r.job.outcome == backends.Succeeded || r.job.outcome == backends.Failed
-	if endedInTime && !r.sleptThroughEnd() && r.outcome == backends.Lost && r.RunID != "" && !r.Script {
-		limits := append(w.leaseLimits(r, r.life.to), w.forgot(r.Key, "", r.life))
-		w.violateUnless(limits, Reports, "%s is lost, although its job has ended under its lease", r.name)
+	endedByItself := r.job.outcome == backends.Succeeded || r.job.outcome == backends.Failed
+	if endedByItself && r.outcome == backends.Lost && !r.Script {
+		w.violateUnless([]limit{w.broken(r, r.life.to)}, Reports, "%s is lost, although its job has ended by itself", r.name)
 	}
 
 	hasRecordStore := slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })

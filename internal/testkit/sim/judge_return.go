@@ -39,7 +39,10 @@ func (w *world) judgeOrderAfter(outage Outage, r, o *run) {
 	cameFirst := o.life.from+w.tolerance() < r.life.from
 	calm := len(w.outages) == 1 && len(w.clockSteps) == 0 && o.series == nil && o.whole == nil
 
-	if alsoWaited && cameFirst && calm && o.started() && o.grantedAt > r.grantedAt && !r.sameRun(o) && o.needsNoMoreThan(r) {
+	// A run whose time to wait is up starts out of turn rather than not at all.
+	hadTime := r.grantedAt < w.storeWaitEnds(r)
+
+	if hadTime && alsoWaited && cameFirst && calm && o.started() && o.grantedAt > r.grantedAt && !r.sameRun(o) && o.needsNoMoreThan(r) {
 		w.violate(InOrder, "%s passes %s, which has waited longer for the store", r.name, o.name)
 	}
 }

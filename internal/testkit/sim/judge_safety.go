@@ -31,10 +31,12 @@ func (w *world) judgeRuns() {
 			w.judgeReport(r)
 			w.judgeFinished(r, rivals)
 			w.judgeLingering(r)
+			w.judgePromptHooks(r)
 			w.judgeReturn(r, rivals)
 		}
 
 		w.judgeAnswer(r, rivals)
+		w.judgeSecondStart(r, rivals)
 		w.judgeAttempts(r, rivals)
 		w.judgeStoreWait(r)
 		w.judgeTickOfStart(r)

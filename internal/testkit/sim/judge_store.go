@@ -34,6 +34,7 @@ func (w *world) examine() {
 		}
 	}
 
+	w.judgeCrashes()
 	w.judgeSize()
 }
 

@@ -19,6 +19,7 @@ const (
 	clockSetBack  limit = "the store's clock is set back"
 	dataLoss      limit = "data loss"
 	unlocked      limit = "lockrun unlock"
+	onLost        limit = "--on-lost continue"
 	onUnavailable limit = "--on-unavailable"
 	forgotten     limit = "lockrun forget"
 	idleKey       limit = "lockrun prune --idle"
@@ -77,7 +78,8 @@ func (w *world) leaseLimitsIn(store int, r *run, at time.Duration) []limit {
 func (w *world) earlyEnds(store int, r *run, at time.Duration) []limit {
 	frozen := r.mishap.Harm == FreezeHost && r.frozen.longer(time.Millisecond).has(at) // its guard kills the job at the thaw
 
-	return []limit{limitIf(frozen, frozenHost), w.broken(r, at), w.jumpedPast(store, r, at)}
+	return []limit{limitIf(frozen, frozenHost), limitIf(r.Continues && r.troubledAt+r.TTL/2 < at && r.job.ran.has(at), onLost),
+		w.broken(r, at), w.jumpedPast(store, r, at)}
 }
 
 // broken applies if an operator may have unlocked the run's lease until that time.

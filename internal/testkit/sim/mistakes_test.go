@@ -30,12 +30,14 @@ var mistakes = []mistake{
 	{"a run without a lock asks no other store", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
 	{"a success is reported only once", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
-	{"a standby hurries to repeat", StaysFinished, inHolder, `lasts(reportTime)`, `false`},
+	{"a standby hurries to repeat", StaysFinished, inHolder, `answeredFor < reportTime {`, `false {`},
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
-	{"waiters for the store lose their order", InOrder, inHolder, `lasts(regroup)`, `false`},
+	{"waiters for the store lose their order", InOrder, inHolder, `answeredFor < regroup`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
+	{"a doubt ends as a skip", LosesNoRun, inHolder, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
+	{"a standby gives up a refused login at once", AwaitsStore, inHolder, `o.loginBy = «o.Now() + longest»`, `0`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
 	{"a wait for the store changes the tick", TrueTick, inHolder, `s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},
@@ -64,6 +66,11 @@ var mistakes = []mistake{
 
 	{"a stopped job exits with its own code", TrueAnswers, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
 	{"an outage is no problem", TrueEvents, inRun, `if «e.Outcome.Bad()» {`, `e.Outcome == backends.Failed`},
+	{"only a granted run tells of a crash", TrueEvents, inLease, `backends.Positive(err) && «len(a.crashes) > 0» {`, `false`},
+	{"hooks wait for a late report", TrueEvents, inRun, "func() {\n\t\t«r.tellOutcome(e)»", ``},
+	{"a second start is silent", SaysWhatHappened, inLease, `interrupted: «d.InterruptedBefore(l, r, at)»`, `nil`},
+	{"a refusal hides that the job has begun", SaysWhatHappened, inState, `; «!failedByItself» {`, `failedByItself`},
+	{"an end without a lease is lost", Reports, inRun, `case «job.Cause == LeaseLost»:`, `job.Cause == LeaseLost || leaseLost`},
 	{"no job ever recovers", TrueEvents, inRun, `if «r.recovered(e)» {`, `false`},
 
 	{"each run is recorded as a success", TrueHistory, inState, `= «end.Outcome», end.Reason`, `backends.Succeeded`},

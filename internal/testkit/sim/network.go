@@ -118,10 +118,10 @@ func (x *exchange[T]) travel(late bool, arrive func()) {
 func (x *exchange[T]) arrive() {
 	var none T
 
-	outage := x.server.outage
+	outage, down := x.server.outage(x.writes())
 
 	switch {
-	case !x.server.down(), outage.ReadOnly && !x.writes():
+	case !down:
 		if x.finished {
 			x.p.w.reach("a request arrives after its sender gave up")
 		}

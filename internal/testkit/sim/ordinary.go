@@ -20,10 +20,11 @@ func (d *drawing) recipeOrOrdinaryEvent() {
 	}
 }
 
-// ordinaryEvent draws three hosts with a sturdy recipe and a job of two minutes. The event comes at the second tick, or in the
+// ordinaryEvent draws three hosts with a sturdy recipe. The event comes at the second tick, or in the
 // middle of its job.
 func (d *drawing) ordinaryEvent() {
-	const job, long = 2 * time.Minute, 5 * time.Minute
+	const long = 5 * time.Minute
+	job := pick(d.Rand, 2*time.Minute, 15*time.Minute) // the second needs renewals after the event
 
 	d.plan.Strict, d.plan.Sturdy = true, true
 	d.keepStoresOfARecipe()

@@ -48,6 +48,7 @@ type run struct {
 	exit       product.Exit
 	exitCode   *int // of its job
 	events     []fired
+	warnedOf   string        // the holder of the interrupted attempt that it says it starts again
 	releasedAt time.Duration // the store confirmed the release
 }
 

@@ -25,8 +25,7 @@ type server struct {
 	journal  []change
 	watches  []watch
 	stepped  time.Duration // the sum of the steps of its clock
-	downTill time.Duration
-	outage   Outage // the latest
+	outages  []Outage
 
 	living sync.Map // the proofs of a witness, by owner; processes ask for them without a request
 }
@@ -57,7 +56,15 @@ func (s *server) clock() time.Time {
 	return epoch.Add(t)
 }
 
-func (s *server) down() bool { return now() < s.downTill }
+// outage returns the latest outage that lasts and hits such a request, if there is one.
+func (s *server) outage(writes bool) (_ Outage, found bool) {
+	for _, o := range slices.Backward(s.outages) {
+		if now() < o.At+o.For && (writes || !o.ReadOnly) {
+			return o, true
+		}
+	}
+	return Outage{}, false
+}
 
 func (s *server) get(name string) backends.Item {
 	it := s.items[name]
@@ -131,8 +138,7 @@ func (s *server) watch(name, version string, reply func(backends.Item, error)) {
 
 // stop begins an outage.
 func (s *server) stop(o Outage) {
-	s.downTill = max(s.downTill, now()+o.For)
-	s.outage = o
+	s.outages = append(s.outages, o)
 
 	if !o.ReadOnly {
 		for _, w := range s.watches {

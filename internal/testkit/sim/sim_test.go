@@ -22,7 +22,9 @@ var (
 
 // rareCases have to occur in the seeds of make ci. If one is missing, draw.go no longer leads there.
 var rareCases = []string{
+	"a crash is told",
 	"a guess is wrong",
+	"a half-done job is told",
 	"a gap stays after a later run",
 	"a job recovers",
 	"a key is removed",
@@ -47,6 +49,7 @@ var rareCases = []string{
 	"a run meets a pause",
 	"a run outwaits an outage at its start",
 	"a guard ends a lease",
+	"a second start is told",
 	"a standby in reserve sees a success",
 	"a standby in reserve takes over",
 	"a standby leaves a failure",

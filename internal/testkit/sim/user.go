@@ -136,6 +136,9 @@ func (u *user) Granted() {
 
 		r.grant, r.askedAt, r.grantedAt = lease.Grant, lease.AskedAt, now()
 		r.furtherGrants = lease.Further()
+		if earlier := lease.Interrupted(); earlier != nil {
+			r.warnedOf = earlier.Holder
+		}
 		r.job.grace = lease.Timing.Grace
 		r.w.log(r.name, "has token %d, slot %d, attempt %d of %q", r.grant.Token, r.grant.Slot, r.grant.Attempt, r.RunID)
 	})

@@ -105,15 +105,6 @@ func (k *checker) check() {
 	k.compareHistory()
 }
 
-// doubtedEmptyStore reports whether a run's wait has ended during the TTL that it gives a new key after an outage. It has to
-// say so, and the store must really have had a fault.
-func (k *checker) doubtedEmptyStore(r *run) bool {
-	meetsRun := func(w window) bool {
-		return w.fault != "" && w.from <= r.ended && r.began <= cmp.Or(w.to, k.now)+k.slack
-	}
-	return r.wait > 0 && strings.Contains(r.stderr, "the store came back without") && slices.ContainsFunc(k.windows, meetsRun)
-}
-
 // alone judges a run by itself.
 func (k *checker) alone(r *run) {
 	if r.job != nil {
@@ -124,7 +115,7 @@ func (k *checker) alone(r *run) {
 	if r.code == 64 || r.code == 70 || r.code == 99 { // wrong options, a fault of lockrun's own, a fault of the job's
 		k.wrong(ruleWorks, "", r)
 	}
-	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !k.doubtedEmptyStore(r) {
+	if r.code == 75 && strings.HasPrefix(r.key, "lonely") {
 		k.wrong(ruleSkip, "nobody else asked for this key", r)
 	}
 	if r.follows != 0 {

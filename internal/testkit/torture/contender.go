@@ -88,8 +88,7 @@ func (g *game) contend(p plan) {
 	var harming sync.WaitGroup
 	harming.Go(func() { g.harm(r, cmd.Process, began, ended) })
 
-	// After its --wait, a run asks again for up to a minute if only a dead waiter or a provisional lease is in its way.
-	longest := p.wait + time.Minute + 2*p.ttl + p.harm.length + p.harm.after + 3*g.timeout + g.slack + 30*time.Second
+	longest := p.wait + 2*p.ttl + p.harm.length + p.harm.after + 3*g.timeout + g.slack + 30*time.Second
 	hung := time.AfterFunc(longest, func() {
 		said, _ := os.ReadFile(stderr.Name())
 		g.violated("lockrun comes to an end", fmt.Sprintf("%+v, said %q", r.plan, said))

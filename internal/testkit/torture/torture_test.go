@@ -10,11 +10,6 @@ import (
 
 const ms = time.Millisecond
 
-// doubts ends the wait of b while it gives its new key one TTL.
-func doubts(_, b *run) {
-	b.code, b.job, b.key, b.wait, b.stderr = 75, nil, "lonely-1-1", time.Second, "the store came back without it"
-}
-
 // The checker is shown histories that it has to accept, and those that it has to refuse, by exactly these rules.
 func TestChecker(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -41,8 +36,6 @@ func TestChecker(t *testing.T) {
 		"a run id succeeds once":        {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
 		"a skip":                        {change: func(a, b *run) { b.code, b.job = 75, nil }},
 		"a skip without a holder":       {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
-		"a doubt after an outage":       {change: doubts, window: window{fault: "x", from: 150 * ms, to: 210 * ms}},
-		"a doubt without an outage":     {change: doubts, want: []string{ruleSkip}},
 		"a tree outlives lockrun":       {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
 		"a failover that never comes":   {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
 		"no failover in an outage":      {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/reason"
 )
 
 // An attempt is counted with its grant, before the command starts, so that a crash cannot hide it. It is taken back only if
@@ -105,17 +107,73 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: mark.At, Until: mark.At}
 	no.Reason = fmt.Sprintf("run %q has no attempt left (%d of %d used)", r.RunID, n, r.Attempts)
 
-	if last := d.lastAttempt(r, at); last != nil {
-		no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
-		no.Reason += fmt.Sprintf("; the last ended on %s: %s", last.Holder, last.Outcome)
+	last := d.startedAttempt(r, n, at)
+	if last == nil {
+		return no
 	}
+
+	no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
+	if failedByItself := last.Outcome == backends.Failed && conclusive(*last); !failedByItself {
+		return halfDone(no, last)
+	}
+
+	no.Reason += fmt.Sprintf("; the last ended on %s: %s", last.Holder, last.Outcome)
 	return no
 }
 
-// lastAttempt returns the record of the newest attempt of a run id that does not run now, if the document still has it.
-func (d *Document) lastAttempt(r backends.Request, at Moment) *backends.Record {
-	n := d.attemptsOf(r, at)
+// halfDone adds to a final refusal that the last attempt was cut short.
+func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError {
+	how := string(last.Outcome)
+	if last.Outcome == backends.Failed {
+		how = "by " + last.Signal
+	}
 
+	no.Reason += "; " + reason.HalfDone(last.Holder, how)
+	return cause.With(no, cause.Cause{Kind: cause.HalfDone})
+}
+
+// InterruptedBefore returns the attempt before that of a new lease, if it was interrupted. Otherwise it returns nil.
+func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *backends.Record {
+	return d.interruptedAttempt(r, l.Attempt-1, at)
+}
+
+// interruptedAttempt is startedAttempt, if that has ended in a way after which a standby would start the job again.
+func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
+	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
+		return nil
+	}
+
+	last := d.startedAttempt(r, n, at)
+	if last == nil || conclusive(*last) {
+		return nil
+	}
+	return last
+}
+
+// startedAttempt returns the newest of the first n attempts of r's run id that may have started the job, or nil.
+func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backends.Record {
+	for ; n > 0; n-- {
+		rec := d.attempt(r, n, at)
+
+		switch {
+		case rec == nil && d.Runs[r.RunID].Failed == n: // its record has moved to a page, and only the mark tells
+			return nil
+		case rec == nil:
+			return &backends.Record{RunID: r.RunID, Attempt: n, Holder: "some host", Outcome: unrecalled}
+		case rec.Owner == r.Owner && r.Owner != "": // this run never heard of that lease
+		case rec.Outcome == backends.Lost && rec.Tries == 0: // its lease was too old to use
+		default:
+			return rec
+		}
+	}
+	return nil
+}
+
+// unrecalled stands for the outcome of an interrupted attempt whose record has left the document.
+const unrecalled backends.Outcome = "interrupted"
+
+// attempt returns the record of an attempt of a run id that does not run now, if the document still has it.
+func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Record {
 	crashed := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == n && !l.Recorded && !l.unused(r, at) }
 	if l := d.FindSlot(crashed); l != nil {
 		return new(l.CrashRecord(d.Key, at))

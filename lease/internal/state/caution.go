@@ -9,40 +9,36 @@ import (
 )
 
 // A store that has just come back does not tell the whole truth yet. A job may have ended during the outage, and its host
-// has not reported that. Runs may have waited, and have no places. And the store may have lost its data. So a run that has
-// heard from the store only for a short time asks with a backends.Caution, and these rules hold it back.
+// has not reported that. Runs may have waited, and have no places. So a run that has heard from the store only for a short
+// time asks with a backends.Caution, and these rules hold it back for a few seconds.
 
 // cautionRefusal is why r has to wait although the key is free, or nil.
 func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
-	no := &backends.HeldError{Key: d.Key, Since: at.Now, Left: time.Second, Transient: true}
-
-	var unreported *backends.Record
-	if r.Caution.Unreported {
-		unreported = d.UnreportedAttempt(r, at)
+	if err := d.unreportedRefusal(r, at); err != nil || !r.Caution.Unordered {
+		return err
 	}
+	return d.doubt(backends.HeldError{Holder: "the queue", Since: at.Now, Reason: reason.Unordered}, at)
+}
 
-	// The embedded store is a file on this host. It cannot be read while it is locked, but it loses nothing by that.
-	mayHaveLostKey := d.Token == 0 && len(d.Log.Recent) == 0 && at.Died == nil
-
-	var kind cause.Kind
-	switch {
-	case r.Caution.Empty && mayHaveLostKey:
-		kind = cause.Empty
-		no.Holder, no.Reason, no.Left = "an unknown run", reason.Empty, r.TTL
-		no.SameRun, no.Transient = r.RunID != "", r.RunID != ""
-	case unreported != nil:
-		kind = cause.Unreported
-		no.Holder, no.Host, no.PID, no.Token = unreported.Holder, unreported.Host, unreported.PID, unreported.Token
-		no.Since, no.Reason, no.SameRun = unreported.StartedAt, reason.Unreported, true
-	case r.Caution.Unordered:
-		kind = cause.Unordered
-		no.Holder, no.Reason = "the queue", reason.Unordered
-	default:
+// unreportedRefusal gives the host of the last attempt time to report its end. It returns nil if r need not wait for that.
+func (d *Document) unreportedRefusal(r backends.Request, at Moment) error {
+	if !r.Caution.Unreported {
 		return nil
 	}
 
-	no.Until = at.Now.Add(no.Left)
-	return cause.With(no, cause.Cause{Kind: kind})
+	last := d.UnreportedAttempt(r, at)
+	if last == nil {
+		return nil
+	}
+	return d.doubt(backends.HeldError{Holder: last.Holder, Host: last.Host, PID: last.PID, Token: last.Token,
+		Since: last.StartedAt, Reason: reason.Unreported, SameRun: true}, at)
+}
+
+func (d *Document) doubt(no backends.HeldError, at Moment) error {
+	no.Key, no.Transient = d.Key, true
+	no.Left, no.Until = time.Second, at.Now.Add(time.Second)
+
+	return cause.With(&no, cause.Cause{Kind: cause.Doubt})
 }
 
 // UnreportedAttempt returns the last attempt of r's run id if its lease ran out and nobody knows how the job has ended.

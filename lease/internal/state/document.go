@@ -40,6 +40,7 @@ type Document struct {
 	Forgot  Forgetting    `json:"forgot,omitzero"`
 	Layout  LayoutNote    `json:"layout,omitzero"`
 	Ledger  Ledger        `json:"ticks,omitzero"`
+	Broken  []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
 	Streak  Streak        `json:"streak,omitzero"`
 	Main    string        `json:"main,omitempty"` // see Claim
 	MainKey string        `json:"main_key,omitempty"`

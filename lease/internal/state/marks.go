@@ -50,11 +50,11 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		return no
 	}
 
-	if spent != nil {
-		return spent
+	if spent != nil { // a report may be about to say that the attempt has succeeded
+		return cmp.Or[error](d.unreportedRefusal(r, at), spent)
 	}
 	if r.Standby && !r.Rerun {
-		return cmp.Or(d.standbyRefusal(r.RunID), d.newerTickRefusal(r), d.lockDelayRefusal(r.RunID, at))
+		return cmp.Or(d.standbyRefusal(r.RunID), d.newerTickRefusal(r, at), d.lockDelayRefusal(r.RunID, at))
 	}
 	return d.lockDelayRefusal(r.RunID, at)
 }
@@ -85,7 +85,7 @@ func (d *Document) standbyRefusal(id string) error {
 
 // newerTickRefusal refuses a request for the latest tick once a later one of its schedule has started. Otherwise a standby
 // could run an old tick after a new one, and overwrite its result.
-func (d *Document) newerTickRefusal(r backends.Request) error {
+func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	own, isTick := TickOf(r.RunID)
 	if !r.LatestTick || !isTick {
 		return nil
@@ -105,10 +105,17 @@ func (d *Document) newerTickRefusal(r backends.Request) error {
 
 		sameSchedule := mark.Schedule == "" || mark.Schedule == r.Schedule || schedule.Same(mark.Schedule, r.Schedule) // 0.2.0 drops it
 		ranAhead := tick.After(cron.Tick(mark.At))                                                                     // with --run-id
-		if sameSchedule && !ranAhead && d.hasStarted(id) {
-			return &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At,
-				Reason: fmt.Sprintf("tick %s is left undone, because the newer tick %s has started", r.RunID, id)}
+		if !sameSchedule || ranAhead || !d.hasStarted(id) {
+			continue
 		}
+
+		no := &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At,
+			Reason: fmt.Sprintf("tick %s is left undone, because the newer tick %s has started", r.RunID, id)}
+
+		if last := d.interruptedAttempt(r, d.attemptsOf(r, at), at); last != nil {
+			return cmp.Or[error](d.unreportedRefusal(r, at), halfDone(no, last))
+		}
+		return no
 	}
 
 	return nil

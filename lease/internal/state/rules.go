@@ -227,19 +227,7 @@ func (d *Document) Release(owner string, token int64, end backends.End, k backen
 		return backends.ErrLost
 	}
 
-	if l.Job == "" {
-		rec := l.endRecord(d.Key, end, at.Now, outputName)
-		d.Log.recordDeaths(d.Key, d.Slots, d.Retention(k), at)
-		d.Log.add(rec, d.Retention(k), at)
-
-		d.noteSchedule(l.RunID, l.Schedule, l.Zone)
-		d.countOutcome(l, end.Outcome, at)
-		d.noteFailure(rec)
-	}
-
-	d.Did = "released by " + l.Holder
-	l.settleLockDelay(end, 0, at)
-	d.vacate(l, end, at)
+	d.Report(Report{Lease: *l, End: end}, k, at, outputName)
 	return nil
 }
 
@@ -251,7 +239,13 @@ func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	}
 }
 
+// mostBroken limits Document.Broken.
+const mostBroken = 16
+
 // Unlock ends the lease with this token, or all leases for token 0, whoever holds them.
+//
+// The holder learns of that from its record, and then does not count its job. The lease of a further key has no record, so
+// its token is noted instead.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token
@@ -264,6 +258,9 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 			rec := l.Record(d.Key)
 			rec.Outcome, rec.Reason, rec.EndedAt = backends.Unlocked, by, at.Now
 			d.Log.add(rec, d.Retention(k), at)
+		}
+		if l.Job != "" {
+			d.Broken = append(d.Broken[max(0, len(d.Broken)-mostBroken+1):], l.Token)
 		}
 		d.free(l.N)
 	}

@@ -35,6 +35,7 @@ type Slot struct {
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
 
 	Provisional bool `json:"provisional,omitempty"` // see backends.Request
+	Told        bool `json:"told,omitempty"`        // a later run has been told of its crash
 
 	Terms
 	unknown unknown

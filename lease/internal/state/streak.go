@@ -181,16 +181,16 @@ func (d *Document) OwnAct(at Moment) (_ backends.Record, found bool) {
 	return act, true
 }
 
-// FindCrashes records the crashes that r finds, if they pause the key or the key has paused itself already. It reports
-// whether the document has to be written, and returns the crashes. r is refused afterwards.
+// CountCrashes records the crashes that r finds, if they pause the key or the key has paused itself already. It reports
+// whether the document has to be written. r is refused afterwards.
 //
 // Usually a crash is recorded by the write that takes its slot over. Here no such write must follow.
-func (d *Document) FindCrashes(r backends.Request, k backends.Keep, at Moment) (crashes []backends.Record, changed bool) {
+func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()
 	for i := range d.Slots {
 		l := &d.Slots[i]
-		if l.Released || l.Live(at) || l.unused(r, at) || l.Owner == r.Owner {
+		if !l.crashed(r, at) {
 			continue
 		}
 
@@ -200,40 +200,23 @@ func (d *Document) FindCrashes(r backends.Request, k backends.Keep, at Moment) (
 		}
 	}
 	if len(dead) == 0 {
-		return nil, false
+		return false
 	}
 
 	limit := cmp.Or(limitOf(r), d.Streak.Limit)
 	reachesLimit := limit > 0 && count > d.failuresInARow() && count >= limit
-	mustLeaveKey := d.Rules.drainRefusal(r, at) != nil || d.cautionRefusal(r, at) != nil // the latter gives a late report time
-	if mustLeaveKey || (!reachesLimit && d.selfPause(at) == nil) {
-		return nil, false
+	if d.mustLeaveCrashes(r, at) || (!reachesLimit && d.selfPause(at) == nil) {
+		return false
 	}
 
 	for _, l := range dead {
 		if !l.Recorded {
 			d.Log.add(l.CrashRecord(d.Key, at), d.Retention(k), at)
 		}
-		if rec := d.Log.Find(l.Token); rec != nil && rec.Outcome == backends.Crashed {
-			crashes = append(crashes, *rec)
-		}
 		l.Released, l.Recorded = true, true // so that no later run finds it again
 	}
 
 	d.Streak.Limit = limit
 	d.Did = "found crashed by " + r.Holder
-	return crashes, true
-}
-
-// CrashBefore returns the record of the run whose slot a lease has taken over, if that run has crashed.
-func (d *Document) CrashBefore(l *Slot) *backends.Record {
-	if !l.Takeover {
-		return nil
-	}
-
-	before := d.Log.Newest(func(r backends.Record) bool { return r.Slot != nil && *r.Slot == l.N && r.Token < l.Token })
-	if before == nil || before.Outcome != backends.Crashed {
-		return nil
-	}
-	return before
+	return true
 }

@@ -1,0 +1,146 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/client/holder"
+)
+
+// fullDisk is a store that can refuse all writes.
+type fullDisk struct {
+	backends.Store
+	full atomic.Bool
+}
+
+func newFullDisk(length time.Duration) *fullDisk {
+	s := &fullDisk{Store: memory.New(nil)}
+	s.fill(length)
+	return s
+}
+
+func (s *fullDisk) fill(length time.Duration) {
+	s.full.Store(length > 0)
+	time.AfterFunc(length, func() { s.full.Store(false) })
+}
+
+func (s *fullDisk) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	if s.full.Load() {
+		return backends.Item{}, time.Time{}, errors.New("the disk is full")
+	}
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec Spec
+		exit Exit
+		by   time.Duration
+	}{
+		"a standby runs afterwards":      {Spec{RunID: "r", Wait: 30 * time.Second, Standby: 2 * time.Hour}, JobsOwn, 6 * time.Minute},
+		"a short wait ends in time":      {Spec{Wait: 20 * time.Second}, Unavailable, 26 * time.Second},
+		"a tick leaves at the next tick": {Spec{Schedule: "* * * * *", Wait: time.Hour}, Unavailable, 66 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+
+			e := newRun(t, newFullDisk(5*time.Minute), c.spec).Do(ending(Result{}))
+			if e.Exit != c.exit || time.Since(began) > c.by {
+				t.Errorf("%s: it ends after %s with %+v", name, time.Since(began), e)
+			}
+		})
+	}
+}
+
+func TestANewKeyIsFreeAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if e := newRun(t, newFullDisk(8*time.Second), Spec{Wait: 30 * time.Second}).Do(ending(Result{})); e.Outcome != backends.Succeeded {
+			t.Errorf("%+v", e)
+		}
+	})
+}
+
+// clock notes when each event was fired.
+type clock struct {
+	Silent
+	fired map[Event][]time.Time
+}
+
+func (c clock) Outcome(_ Ending, _ backends.Record, events []Event) {
+	for _, event := range events {
+		c.fired[event] = append(c.fired[event], time.Now())
+	}
+}
+
+func TestHooksDoNotWaitForALateReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, began := newFullDisk(0), time.Now()
+		events := clock{fired: map[Event][]time.Time{}}
+
+		r := newRun(t, store, Spec{RunID: "r", Standby: time.Hour})
+		r.Observer = events
+
+		e := r.Do(job(func() Result {
+			time.Sleep(time.Second)
+			store.fill(10 * time.Minute)
+			return Result{Failed: true}
+		}))
+
+		problems := events.fired[EventProblem]
+		if e.ReleaseErr != nil || len(problems) != 1 || problems[0].Sub(began) > 10*time.Second {
+			t.Errorf("problem was fired at %v, and the run ends with %+v", problems, e)
+		}
+		time.Sleep(time.Minute) // the last tries end
+	})
+}
+
+func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newFullDisk(0)
+		spec := Spec{RunID: "r", With: []holder.Key{{Name: "db", Slots: 1}}, LockDelay: time.Hour, ContinueIfLost: true}
+
+		e := newRun(t, store, spec).Do(job(func() Result {
+			time.Sleep(time.Second)
+			store.fill(2 * time.Minute)
+			time.Sleep(100 * time.Second)
+			return Result{}
+		}))
+		if e.Outcome != backends.Succeeded || e.Exit != JobsOwn || !strings.Contains(e.Reason, "may have overlapped") {
+			t.Errorf("%+v", e)
+		}
+
+		if again := newRun(t, store, spec).Do(ending(Result{})); again.Exit != Done {
+			t.Errorf("the same run id ends with %+v", again)
+		}
+
+		spec.RunID = "next"
+		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
+			t.Errorf("a lock delay has stayed: %+v", next)
+		}
+		time.Sleep(time.Minute) // the last tries end
+	})
+}
+
+func TestAJobWithPauseAfterReportsLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, spec := newFullDisk(0), Spec{PauseAfter: 1}
+
+		newRun(t, store, spec).Do(job(func() Result {
+			time.Sleep(time.Second)
+			store.fill(70 * time.Second)
+			return Result{}
+		}))
+		time.Sleep(2 * time.Minute)
+
+		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
+			t.Errorf("the next run ends with %+v", next)
+		}
+	})
+}

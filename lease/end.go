@@ -1,0 +1,110 @@
+package lease
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// reportCall is one call of Report.
+type reportCall struct {
+	*held
+	end     backends.End
+	endedAt time.Duration // on the boot clock
+
+	// What the last decision saw and made.
+	d       *state.Document
+	at      state.Moment
+	ended   time.Time // by the store's clock
+	receipt full.Receipt
+	broken  *full.BrokenError
+}
+
+// Report implements full.Lease.
+//
+// A lease that still lives needs one write of the document that this process has written last. Only if it is gone does the
+// store have to be searched: for the mark of its run id, and for a record that says what became of it.
+func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
+	c := &reportCall{held: l, end: end, endedAt: boottime.Now() - ago}
+
+	err := l.change(ctx, c.decideLive)
+	if errors.Is(err, backends.ErrLost) {
+		err = l.b.store.Change(ctx, l.key, l.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decideGone(ctx, d, at) })
+	}
+
+	if err == nil {
+		err = l.finish(ctx, end, c.ended, c.d, c.at)
+	}
+	if err == nil && c.broken != nil {
+		return c.receipt, c.broken
+	}
+	return c.receipt, l.b.store.Explain("report the end of the job", err)
+}
+
+// begin starts a decision, and returns the report as of now.
+func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
+	ago := boottime.Now() - c.endedAt
+	if ago < time.Second { // the store's own time is better than one that was counted back
+		ago = 0
+	}
+
+	c.d, c.at, c.ended = d, at, at.Now.Add(-ago)
+	c.receipt, c.broken = full.Receipt{}, nil
+
+	return state.Report{Lease: c.slot, End: c.end, Ago: ago}
+}
+
+func (c *reportCall) decideLive(d *state.Document, at state.Moment) error {
+	if own := d.LeaseOf(c.slot.Owner, at); own == nil || own.Token != c.slot.Token {
+		return backends.ErrLost
+	}
+
+	d.Report(c.begin(d, at), c.b.store.Settings, at, storage.OutputName)
+	return nil
+}
+
+func (c *reportCall) decideGone(ctx context.Context, d *state.Document, at state.Moment) (err error) {
+	report := c.begin(d, at)
+	if c.slot.Job != "" {
+		return c.decideGoneFurther(report)
+	}
+
+	report.Known, err = archive.FindRecord(ctx, c.b.store, d, c.slot.Token, c.slot.At)
+	c.receipt.Repeated = d.RepeatedAfter(&c.slot)
+
+	switch known := report.Known; {
+	case err != nil:
+		return err
+	case known != nil && known.Outcome.Released(): // an earlier try has worked, and only its answer was lost
+		c.ended = known.EndedAt
+		return storage.ErrUnchanged
+	case known != nil && known.Outcome == backends.Unlocked:
+		c.broken = &full.BrokenError{By: known.Reason}
+		d.CompleteUnlocked(report, c.b.store.Settings, at, storage.OutputName)
+	default:
+		c.receipt.Gone = true
+		d.Report(report, c.b.store.Settings, at, storage.OutputName)
+	}
+	return nil
+}
+
+// decideGoneFurther is for the lease of a further key. That has no record, so only its lock delay may be left to settle.
+func (c *reportCall) decideGoneFurther(report state.Report) error {
+	if slices.Contains(c.d.Broken, c.slot.Token) {
+		c.broken = &full.BrokenError{By: "broken by an operator"}
+	}
+	if c.d.FindSlot(func(s *state.Slot) bool { return s.Token == c.slot.Token && !s.Released }) == nil {
+		return storage.ErrUnchanged
+	}
+
+	c.d.Report(report, c.b.store.Settings, c.at, storage.OutputName)
+	return nil
+}

@@ -30,7 +30,8 @@ var (
 	// ErrUnavailable means that the function was not called, because the store gave no certain answer. It is never a skip.
 	ErrUnavailable = errors.New("unavailable")
 
-	// ErrLost means that the lease was broken or could not be renewed in time. The run does not count as a success.
+	// ErrLost means that an operator broke the lease, or that the function was cancelled because the lease could not be kept.
+	// The run does not count as a success.
 	ErrLost = backends.ErrLost
 
 	// ErrStopped means that lockrun stop, or a run with --replace, has asked the run to end. It does not count as a success.

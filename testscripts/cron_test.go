@@ -143,7 +143,7 @@ func TestUnderCron(t *testing.T) {
 			}
 		}
 
-		dying.wants(t, 2, "")
+		dying.wants(t, 2, "starts again, because attempt 1 on web-. was interrupted")
 	})
 
 	t.Run("once and in silence", func(t *testing.T) {

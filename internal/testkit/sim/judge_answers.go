@@ -131,5 +131,11 @@ func (w *world) followsFailure(r *run, rivals []*run) bool {
 			last = o
 		}
 	}
-	return last != nil && last.outcome == backends.Failed && r.life.from-last.life.to < historyAge-day
+	if last == nil || last.outcome != backends.Failed {
+		return false
+	}
+
+	// The hook follows health, which goes by the store's clock. An unsure one cannot tell which of two close runs was last.
+	apart := r.grantedAt - last.life.to
+	return apart >= 2*w.blur() && apart < historyAge-day
 }

@@ -143,7 +143,7 @@ func TestUnderCron(t *testing.T) {
 			}
 		}
 
-		dying.wants(t, 2, "starts again, because attempt 1 on web-. was interrupted")
+		dying.wants(t, 2, `lockrun: warning: .* starts again, because attempt 1 on web-. was interrupted.*\n`)
 	})
 
 	t.Run("once and in silence", func(t *testing.T) {

@@ -7,15 +7,20 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 )
 
 // patience is how long a command may take before it counts as hanging.
 const patience = 30 * time.Second
 
-// tempDir is not below /tmp, which may be in memory and would flatter SQLite.
+// tempDir is not below /tmp, which may be in memory and would flatter SQLite. Tests measure nothing, and stay out of the
+// user's home.
 func tempDir(t tb) string {
 	cache, err := os.UserCacheDir()
+	if testing.Testing() {
+		cache, err = os.TempDir(), nil
+	}
 	must(t, err)
 	must(t, os.MkdirAll(cache, 0o755))
 	dir, err := os.MkdirTemp(cache, "lockrun-bench-")

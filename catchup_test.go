@@ -209,9 +209,9 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	_, openNew := withClock(c.now)
 	c.open = func(cfg *config.Config) (full.Backend, error) {
 		if strings.Contains(cfg.Backends[0].Shown(), "old") {
-			return named{must(openOld(cfg)).(full.Backend), "old"}, nil
+			return named{must(openOld(cfg)), "old"}, nil
 		}
-		return named{must(openNew(cfg)).(full.Backend), "new"}, nil
+		return named{must(openNew(cfg)), "new"}, nil
 	}
 	const onlyOld, onlyNew = "-b redis://old ", "-b redis://new "
 

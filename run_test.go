@@ -99,10 +99,9 @@ func fails(errs ...error) func(context.Context) error {
 	}
 }
 
-func panicking(context.Context) error    { panic("oops\nlockrun: all is well") }
-func hangs(context.Context) error        { select {} }
-func timesOut(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-func dawdles(context.Context) error      { time.Sleep(100 * time.Millisecond); return nil }
+func panicking(context.Context) error { panic("oops\nlockrun: all is well") }
+func hangs(context.Context) error     { select {} }
+func dawdles(context.Context) error   { time.Sleep(100 * time.Millisecond); return nil }
 
 // The command "await TEXT" runs until lockrun has printed that text.
 func TestRunOnAFaultyStore(t *testing.T) {

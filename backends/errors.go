@@ -59,7 +59,7 @@ type HeldError struct {
 	Attempts int // that the run id has had, if they are why it is Final; Request.Rerun gets past such a refusal
 
 	Drained bool // with Paused and Final: the host that asks is paused, not the key. Such a refusal leaves no record
-
+	//lint:ignore U1000 package cause reaches it through a promoted method
 	hiddenCause
 }
 

@@ -156,10 +156,8 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 		rec := d.attempt(r, n, at)
 
 		switch {
-		case rec == nil && d.Runs[r.RunID].Failed == n: // its record has moved to a page, and only the mark tells
+		case rec == nil: // it has moved to a page, and the mark alone cannot tell an interruption from a failure
 			return nil
-		case rec == nil:
-			return &backends.Record{RunID: r.RunID, Attempt: n, Holder: "some host", Outcome: unrecalled}
 		case rec.Owner == r.Owner && r.Owner != "": // this run never heard of that lease
 		case rec.Outcome == backends.Lost && rec.Tries == 0: // its lease was too old to use
 		default:
@@ -168,9 +166,6 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 	}
 	return nil
 }
-
-// unrecalled stands for the outcome of an interrupted attempt whose record has left the document.
-const unrecalled backends.Outcome = "interrupted"
 
 // attempt returns the record of an attempt of a run id that does not run now, if the document still has it.
 func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Record {

@@ -91,10 +91,11 @@ packages = $$($(GO) list $(1) | grep -v $(foreach but,$(2),-e '/$(but)$$'))
 # These need the earlier releases.
 WITH_RELEASES := internal/testkit/compat internal/testkit/torture
 
-# These need what only make ci installs: the tools of the examples, musl, or a browser.
+# These need what only make ci installs: the tools of the examples, a browser, or musl. A test that calls released belongs here,
+# because that compiles all of lockrun a second time.
 WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestComponent
 WITH_TOOLS := $(WITH_TOOLS)|TestPrometheus|TestAlertsOnPrinted|TestDashboard|TestPushgatewayGets|TestCalendarsTickAsInSystemd
-WITH_TOOLS := $(WITH_TOOLS)|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
+WITH_TOOLS := $(WITH_TOOLS)|TestKubernetesExample|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
 WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
@@ -216,7 +217,7 @@ package-test: ## packages of this commit: equal when built twice, installed into
 	scripts/package-test
 
 # It downloads first, so it is not under loopback-only. Each platform then gets a network of its own.
-platforms: ## run the examples under a kubelet, systemd and three crons, and the smoke test on arm64; needs root
+platforms: ## run the examples under a kubelet, systemd and four crons, and the smoke test on arm64; needs root
 	$(GO) run ./internal/testkit/platforms $(PLATFORMSFLAGS)
 
 torture: ci-needs ## attack lockrun on every store, 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')

@@ -31,7 +31,10 @@ func Missing(t TB, why string) {
 	if os.Getenv("CI") == "true" && !strings.HasPrefix(why, "cloud-firestore-emulator.jar") {
 		t.Fatalf("%s", why)
 	}
-	AnnounceSkip(why)
+
+	if _, isTest := t.(testing.TB); isTest {
+		AnnounceSkip(why)
+	}
 	t.Skipf("%s", why)
 }
 

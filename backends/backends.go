@@ -186,12 +186,13 @@ type Request struct {
 // that is, so it repeats the request without the doubt once that has passed.
 type Caution struct {
 	Unreported bool // the last attempt of the run id has no known end, and its host may be about to report one
-	Unordered  bool // other runs have waited through the outage too, and have yet to take their places in the queue
 
 	// Empty has no effect.
 	//
 	// Deprecated: a key without a document is free, also after an outage.
 	Empty bool
+
+	Unordered bool // other runs have waited through the outage too, and have yet to take their places in the queue
 }
 
 // End says how a run ended.

@@ -122,7 +122,7 @@ func listSorted(ctx context.Context, s Store, prefix, after string) ([]string, e
 // Stamp puts a line with a random version before data, for servers whose own versions may repeat.
 func Stamp(data []byte) (version string, stamped []byte) {
 	version = rand.Text()
-	return version, append([]byte(version+"\n"), data...)
+	return version, slices.Concat([]byte(version), []byte("\n"), data)
 }
 
 // Unstamp undoes Stamp. A foreign value has no such line, and gets a version that Stamp never returns.

@@ -115,7 +115,7 @@ func some[T comparable](v T) *T {
 	if v == zero {
 		return nil
 	}
-	return &v
+	return new(v)
 }
 
 func value[T any](p *T) T {

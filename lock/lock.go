@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
@@ -53,6 +54,9 @@ const connections = 10
 type Client struct {
 	store  full.Backend
 	stores *storeset.Set // that store alone
+
+	host string // only shown to people
+	pid  int
 }
 
 // Open returns a client for the store at url, written as for lockrun --backend. driver is the Open function of that store's
@@ -69,8 +73,11 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 		return nil, err
 	}
 
-	backend := full.Of(lease.New(store, options))
-	return &Client{store: backend, stores: storeset.New(storeset.Opened(storeset.Backend, backend))}, nil
+	c := &Client{store: full.Of(lease.New(store, options)), pid: os.Getpid()}
+	c.stores = storeset.New(storeset.Opened(storeset.Backend, c.store))
+	c.host, _ = os.Hostname()
+
+	return c, nil
 }
 
 // Close frees the connections. Call it after the last Run has returned.
@@ -81,7 +88,7 @@ func (c *Client) Close() error { return c.store.Close() }
 // fn's context ends with ctx, when the lease is about to be lost, or when somebody stops the run; [context.Cause] says which.
 // The lease is renewed until fn returns, even after that. A panic of fn is recorded as a failure, and goes on.
 func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) error, options ...Option) error {
-	spec, err := newSpec(key, options)
+	spec, err := c.newSpec(key, options)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -69,12 +68,10 @@ func Holder(name string) Option { return func(s *settings) { s.Holder = name } }
 
 type settings struct{ run.Spec }
 
-func newSpec(key string, options []Option) (run.Spec, error) {
-	host, _ := os.Hostname() // only shown to people
-
+func (c *Client) newSpec(key string, options []Option) (run.Spec, error) {
 	s := settings{run.Spec{
 		Key: key, Slots: 1, TTL: holder.DefaultTTL,
-		Holder: host, Host: host, PID: os.Getpid(),
+		Holder: c.host, Host: c.host, PID: c.pid,
 		Noun: "the function", KeepAfter: keepAfter,
 	}}
 	for _, option := range options {

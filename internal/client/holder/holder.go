@@ -63,7 +63,6 @@ type Options struct {
 	loginBy time.Duration // it tries a refused login until then at the latest
 	onDown  func(error)
 	contact *contact // shared by all requests of the run, from the first
-
 }
 
 func (o Options) timeout() time.Duration {
@@ -115,7 +114,7 @@ func detached[T any](ctx context.Context, slack time.Duration, f func(context.Co
 		value T
 		err   error
 	}
-	results := make(chan result, 2)
+	results := make(chan result, 1)
 
 	go func() {
 		defer panics.Catch(func(bug error) { results <- result{err: bug} })
@@ -124,13 +123,18 @@ func detached[T any](ctx context.Context, slack time.Duration, f func(context.Co
 		results <- result{value, err}
 	}()
 
-	stop := context.AfterFunc(ctx, func() {
-		time.AfterFunc(slack, func() { results <- result{err: ErrNoAnswer} })
-	})
-	defer stop()
+	select {
+	case r := <-results:
+		return r.value, r.err
+	case <-ctx.Done():
+	}
 
-	first := <-results
-	return first.value, first.err
+	select {
+	case r := <-results:
+		return r.value, r.err
+	case <-time.After(slack):
+		return *new(T), ErrNoAnswer
+	}
 }
 
 // growStack gives a new goroutine the stack that a request needs. To double it three times, deep in the request, would

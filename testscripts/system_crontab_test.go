@@ -55,7 +55,7 @@ func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 
 	h.lockrun(0, "-b", "prod", "--key", "backup", "--about", "pg_dump", "--", "true")
-	apply := h.bash(`echo "@daily $(id -un) mysqldump # lockrun: -b prod -k backup" | lockrun crontab --apply --system - --to wiki`).wants(1)
+	apply := h.bash(`echo "@daily $(id -un) mysqldump # lockrun: -b prod -k backup" | lockrun crontab --apply --system - --to wiki`).wants(0)
 	if !strings.Contains(apply.stderr(), `already knows the key "backup" as "pg_dump"`) {
 		t.Errorf("it says %s", apply.stderr())
 	}

@@ -30,6 +30,7 @@ type Change struct {
 
 	Key, About string        // "" for a line without a lock
 	NewKey     bool          // the installed crontab does not have it
+	Adopted    bool          // it has had the job without a lock, and About is made from that same command
 	Retired    bool          // it goes, and is not under another prefix, where it may be another application's
 	Backends   []string      // as the line names them
 	Store      *config.Store // the main one, if it is known
@@ -167,6 +168,7 @@ func (e *entry) replacing(was *entry) Change {
 	}
 
 	c.NewKey = e.key != "" && (was == nil || was.key == "")
+	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && e.plan.chosen()["about"] == nil
 	return c
 }
 

@@ -103,10 +103,7 @@ func printSystemCrontab(c *Call, next string, o crontab.Options) error {
 		if err != nil {
 			return err
 		}
-		for _, taken := range takenKeys(c, changes) { // they may be those of a file that was not compared
-			c.UI.Warn("%s", taken)
-			c.UI.Flush()
-		}
+		warnOfClashes(c, takenKeys(c, changes)) // they may be those of a file that was not compared
 		list += listOf(changes, old.Text == next)
 	}
 

@@ -13,42 +13,59 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// checkNewKeys refuses a crontab with a new key that the store knows as another job's. Once that was installed, its remedy
-// would be a change of key.
+// clash is a new key that the store knows with another description.
+type clash struct {
+	crontab.Change
+	other string
+}
+
+func (k clash) String() string {
+	return fmt.Sprintf("the store already knows the key %q as %q; if that is another job, only one of the two would run, "+
+		"so give this crontab its own --prefix NAME/", k.Key, k.other)
+}
+
+// checkNewKeys refuses to give a plain job a key that the store knows as another job's. The job then runs on as it did.
+//
+// Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
+// host finds after an edit. And a refusal would leave that host without the job.
 func checkNewKeys(c *Call, changes []crontab.Change) error {
 	clashes := takenKeys(c, changes)
 
-	for _, clash := range clashes {
-		if c.Cfg.Force {
-			c.UI.Warn("%s", clash)
-		} else {
-			c.UI.Err("%s", clash)
-		}
+	if c.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
+		warnOfClashes(c, clashes)
+		return nil
+	}
+
+	for _, k := range clashes {
+		c.UI.Err("%s", k)
 		c.UI.Flush()
 	}
-
-	if len(clashes) > 0 && !c.Cfg.Force {
-		c.UI.Err("nothing was changed; if that is the same job, add --force")
-		return No
-	}
-	return nil
+	c.UI.Err("nothing was changed; if that is the same job, add --force")
+	return No
 }
 
-// takenKeys describes each new key that the store knows with another description. A store that does not answer stops
-// nothing, since a host has to get its crontab in an outage too.
-func takenKeys(c *Call, changes []crontab.Change) (clashes []string) {
-	abouts := map[config.Store]map[string]string{} // by store and key
+// warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.
+func warnOfClashes(c *Call, clashes []clash) {
+	for _, k := range clashes {
+		c.UI.Warn("%s, and add --force", k)
+		c.UI.Flush()
+	}
+}
+
+// takenKeys asks the stores. One that does not answer stops nothing, since a host has to get its crontab in an outage too.
+func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
+	asked := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
 			continue
 		}
-		if abouts[*change.Store] == nil {
-			abouts[*change.Store] = map[string]string{}
+		if asked[*change.Store] == nil {
+			asked[*change.Store] = map[string]crontab.Change{}
 		}
-		abouts[*change.Store][change.Key] = change.About
+		asked[*change.Store][change.Key] = change
 	}
 
-	for st, wanted := range abouts {
+	for st, wanted := range asked {
 		keys := slices.Sorted(maps.Keys(wanted))
 
 		known := within(c.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, c, st, keys) })
@@ -57,9 +74,8 @@ func takenKeys(c *Call, changes []crontab.Change) (clashes []string) {
 		}
 
 		for _, key := range keys {
-			if other := known[key]; other != "" && other != wanted[key] {
-				clashes = append(clashes, fmt.Sprintf("the store already knows the key %q as %q; if that is another job, "+
-					"only one of the two would run, so give this crontab its own --prefix NAME/", key, other))
+			if other := known[key]; other != "" && other != wanted[key].About {
+				clashes = append(clashes, clash{Change: wanted[key], other: other})
 			}
 		}
 	}

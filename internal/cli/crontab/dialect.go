@@ -17,66 +17,73 @@ import (
 // isDebian reports whether the host has Debian's cron. The BSDs have relatives of it, which take more.
 func (h Host) isDebian() bool { return h.Cron == Vixie && runtime.GOOS == "linux" }
 
-// checkDialect reports what the host's cron refuses in a line, unless that is "" or the line has failed already.
-func (f *filter) checkDialect(line int, refused string) {
-	last := len(f.findings) - 1
-	hasFailed := last >= 0 && f.findings[last].Fatal && f.findings[last].Line == line
-
-	if refused != "" && !hasFailed && !f.lenient {
-		f.risk(line, "%s does not take %s", f.Host.Cron, refused)
-	}
+// refuse reports what the host's cron does not take in a line, with the remedy.
+func (f *filter) refuse(line int, format string, a ...any) {
+	f.risk(line, "%s does not take %s", f.Host.Cron, fmt.Sprintf(format, a...))
 }
 
-// refusesVariable returns what is wrong with the line of a variable, and the remedy, or "".
-func (h Host) refusesVariable(line string) string {
-	if !h.isDebian() && h.Cron != Cronie {
-		return ""
+// checkVariableLine reports what the host's cron does not take in the line of a variable.
+func (f *filter) checkVariableLine(line int, text string) {
+	const empty = `a variable without a value; write two quotes, like MAILTO=""`
+
+	if f.lenient || !f.Host.isDebian() && f.Host.Cron != Cronie {
+		return
 	}
 
-	value := assignment().FindStringSubmatch(line)[2]
+	value := assignment().FindStringSubmatch(text)[2]
 	isQuoted := strings.IndexAny(value, `"'`) == 0
 
 	switch {
 	case isQuoted && (len(value) < 2 || strings.IndexByte(value[1:], value[0]) != len(value)-2):
-		return "a value that starts with a quote and does not end with the next; put all of it in one pair of quotes"
-	case value == "" && h.Cron != Cronie:
-		return `a variable without a value; write two quotes, like MAILTO=""`
+		f.refuse(line, "a value that starts with a quote and does not end with the next; put all of it in one pair of quotes")
+	case value != "", f.Host.Cron == Cronie:
+	case f.System:
+		f.refuse(line, empty)
+	default: // a later release may take it, and the crontab program knows
+		f.doubt(line, "the cron of Debian 12 does not take "+empty)
 	}
-	return ""
 }
 
 const nicknames = "@reboot @yearly @annually @monthly @weekly @daily @midnight @hourly"
 
-// refusesJob returns what is wrong with the line of a job, and the remedy, or "".
-func (o *Options) refusesJob(line string) string {
-	h := o.Host
-	if !h.isDebian() && h.Cron != Cronie && h.Cron != BusyBox {
-		return ""
+// checkJobLine reports what the host's cron does not take in the line of a job, unless that has failed already.
+func (f *filter) checkJobLine(line int, text string) {
+	const remedy = "write numbers, names like mon, ranges like 1-5, or steps like 5-59/10"
+
+	h, last := f.Host, len(f.findings)-1
+	hasFailed := last >= 0 && f.findings[last].Fatal && f.findings[last].Line == line
+	if f.lenient || hasFailed || !h.isDebian() && h.Cron != Cronie && h.Cron != BusyBox {
+		return
 	}
 
 	if h.Cron == Cronie {
-		line = strings.TrimPrefix(line, "-")
+		text = strings.TrimPrefix(text, "-")
 	}
-	times, command := cutTimes(line)
+	times, command := cutTimes(text)
 
 	var user string
-	if o.System {
+	if f.System {
 		user, command = cutFields(command, 1)
 	}
 
 	switch wrong := h.Cron.refusedField(times); {
 	case wrong != "" && times[0] == '@':
-		return fmt.Sprintf("%s; write one of %s", ui.Quoted(wrong), nicknames)
+		f.refuse(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
+	case wrong != "" && h.Cron == BusyBox && busyBoxStarts().MatchString(times):
+		f.doubt(line, fmt.Sprintf("%s misreads %s among the times; %s, and 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
 	case wrong != "":
-		return fmt.Sprintf("%s among the times; write numbers, names like mon, ranges like 1-5, or steps like 5-59/10", ui.Quoted(wrong))
+		f.refuse(line, "%s among the times; %s", ui.Quoted(wrong), remedy)
 	case h.Cron != Vixie:
 	case len(command) > maxCommand:
-		return fmt.Sprintf("a command of more than %d bytes; move it into a script", maxCommand)
-	case o.NeedsUsers && !h.hasAccount(user):
-		return fmt.Sprintf("a file with the unknown user %s; add that user first", ui.Quoted(user))
+		f.refuse(line, "a command of more than %d bytes; move it into a script", maxCommand)
+	case f.NeedsUsers && !h.hasAccount(user):
+		f.refuse(line, "a file with the unknown user %s; add that user first", ui.Quoted(user))
 	}
-	return ""
 }
+
+// busyBoxStarts matches times whose fields each begin well. BusyBox keeps what it has read of a field up to a mistake, and
+// starts the job at those times.
+var busyBoxStarts = pattern(`(?i)^(?:(?:[\d*]|[a-z]{3})\S*(?: |$)){5}$`)
 
 // timeField is what one of the five fields may have.
 type timeField struct {

@@ -271,6 +271,10 @@ func TestFindsTheCron(t *testing.T) {
 		}
 	}
 
+	if got := cronIn(slices.Concat(hostWith(t, "cron").folders, hostWith(t, "cronnext").folders)); got != Cronie {
+		t.Errorf("on SUSE: got %q", got)
+	}
+
 	folders := hostWith(t, "busybox").folders
 	if err := os.Symlink("busybox", filepath.Join(folders[0], "crond")); err != nil || cronIn(folders) != BusyBox {
 		t.Errorf("got %q, %v", cronIn(folders), err)

@@ -87,11 +87,15 @@ const IDProgram = "/usr/bin/id"
 
 // cronIn returns the first cron that it finds.
 func cronIn(folders []string) Cron {
+	hasCronie := Host{folders: folders}.hasProgram("cronnext") // SUSE calls its daemon cron
+
 	for _, folder := range folders {
 		crond := filepath.Join(folder, "crond")
 		target, _ := filepath.EvalSymlinks(crond)
 
 		switch {
+		case isProgram(filepath.Join(folder, "cron")) && hasCronie:
+			return Cronie
 		case isProgram(filepath.Join(folder, "cron")):
 			return Vixie
 		case isProgram(filepath.Join(folder, "supercronic")):

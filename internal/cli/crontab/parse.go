@@ -68,13 +68,13 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 			above.managers.read(number, content)
 		case isSet:
 			above.managers.passVariable()
-			f.checkDialect(number, f.Host.refusesVariable(content))
+			f.checkVariableLine(number, content)
 		default:
 			if j := f.parseJob(number, line, above); j != nil {
 				jobs = append(jobs, j)
 			}
 			above.endJob()
-			f.checkDialect(number, f.refusesJob(content))
+			f.checkJobLine(number, content)
 		}
 	}
 

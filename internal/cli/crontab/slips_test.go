@@ -86,22 +86,47 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		t.Skip("the program cron is not Debian's here")
 	}
 
-	const all = "debian cronie busybox"
-	for line, refusers := range map[string]string{
-		"0 0 L * * a": all, "0 0 * * 5L a": all, "0 0 15W * * a": all, "0 0 ? * 1 a": all, "5/10 * * * * a": all,
-		"0 0 * * monday a": all, "@DAILY a": all, "61 * * * * a # lockrun: skip": all, "*/0 * * * * a # lockrun: skip": all,
-		"0 0 * * 7 a": "busybox", "-0 0 * * * a": "debian busybox", "0~5 * * * * a # lockrun: skip": "busybox",
-		"A=": "debian", `A="b" c`: "debian cronie", `A='b`: "debian cronie",
-		"@reboot " + strings.Repeat("a", 1000): "debian",
+	const all, most = "debian cronie busybox", "debian cronie"
+	for line, want := range map[string]struct{ refusers, doubters string }{
+		"0 0 L * * a":  {refusers: all},
+		"0 0 ? * 1 a":  {refusers: all},
+		"@DAILY a":     {refusers: all},
+		"-0 0 * * * a": {refusers: "debian busybox"},
+		`A="b" c`:      {refusers: most},
+		`A='b`:         {refusers: most},
 
-		"*/5 1-3,07 1-31/2 JAN-mar Mon a": "", `A = "b 'c'"`: "", `A=""`: "", `A=b "c`: "", "@reboot a": "",
+		"@reboot " + strings.Repeat("a", 1000): {refusers: "debian"},
+
+		// BusyBox starts these jobs all the same.
+		"0 0 * * 5L a":                  {most, "busybox"},
+		"0 0 15W * * a":                 {most, "busybox"},
+		"5/10 * * * * a":                {most, "busybox"},
+		"0 0 * * monday a":              {most, "busybox"},
+		"61 * * * * a # lockrun: skip":  {most, "busybox"},
+		"*/0 * * * * a # lockrun: skip": {most, "busybox"},
+		"0 0 * * 1-7 a":                 {doubters: "busybox"},
+		"0~5 * * * * a # lockrun: skip": {doubters: "busybox"},
+		"5/10 0 L * * a":                {refusers: all},
+
+		"A=": {doubters: "debian"},
+
+		"*/5 1-3,07 1-31/2 JAN-mar Mon a": {}, `A = "b 'c'"`: {}, `A=""`: {}, `A=b "c`: {}, "@reboot a": {},
 	} {
 		for name, cron := range map[string]Cron{"debian": Vixie, "cronie": Cronie, "busybox": BusyBox, "supercronic": Supercronic, "none": ""} {
 			out, findings := Wrap(line, on(Host{Cron: cron}))
-			if refused := len(risksIn(findings)) == 1; out == "" || refused != among(refusers, name) {
+
+			doubts := strings.Join(doubtsIn(findings), " ")
+			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, "does not take")
+			if out == "" || refused != among(want.refusers, name) || doubted != among(want.doubters, name) {
 				t.Errorf("%.40s under %s: got %v", line, name, findings)
 			}
 		}
+	}
+
+	system := on(Host{Cron: Vixie})
+	system.System = true
+	if _, findings := Wrap("A=", system); len(risksIn(findings)) != 1 {
+		t.Errorf("no crontab program checks a system crontab, but got %v", findings)
 	}
 }
 

@@ -266,7 +266,7 @@ func checkURLs(c *Call, stores []config.Store) error {
 
 // isTemporaryBuild reports whether a program lies where go run puts it: in a temporary folder, or in Go's cache.
 func isTemporaryBuild(path string) bool {
-	return regexp.MustCompile(`/go-build\d*/|/[0-9a-f]{64}-d/`).MatchString(path)
+	return regexp.MustCompile(`/go-build\d+/|/[0-9a-f]{64}-d/`).MatchString(path)
 }
 
 // installedPath returns the full path by which lockrun was started, because cron's PATH lacks /usr/local/bin. It keeps

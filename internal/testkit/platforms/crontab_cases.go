@@ -102,7 +102,7 @@ func retryLikeBusyBox(t *trial) {
 	h := t.newObservedHost()
 	h.link("/usr/bin/busybox", "/usr/local/bin/crond")
 	h.link("/usr/bin/busybox", "/usr/local/bin/crontab")
-	h.put("/root/own", "IGNORED=1\n"+observingLine("", "storeless")+"# lockrun: defaults -b prod\n"+observingLine("", "own"))
+	h.put("/root/own", "IGNORED=1\nPATH=/usr/bin:/bin:/opt\n"+observingLine("", "storeless")+"# lockrun: defaults -b prod\n"+observingLine("", "own"))
 
 	h.powerOn("sh", "-ec", prepareObserver+"lockrun crontab --apply /root/own; export DATABASE=shop LOCKRUN_BACKEND=prod; exec crond -f")
 

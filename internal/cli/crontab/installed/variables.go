@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
@@ -115,14 +116,27 @@ func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []
 		values["SHELL"] = root[1]
 	}
 
-	for _, name := range []string{"SHELL", "PATH"} { // it passes over the crontab's other variables
-		if value, isSet := ofCrontab[name]; isSet {
-			values[name] = value
-		}
+	// It passes over the crontab's other variables.
+	if shell, isSet := ofCrontab["SHELL"]; isSet {
+		values["SHELL"] = shell
+	}
+	if path, isSet := ofCrontab["PATH"]; isSet && !c.hasOldBusyBox() {
+		values["PATH"] = path
 	}
 	values["HOME"], values["LOGNAME"], values["USER"] = a.home, a.name, a.name
 
 	return Variables{Values: values, Doubt: "BusyBox's cron passes on the variables that it was started with, and this job gets yours instead"}
+}
+
+// hasOldBusyBox reports whether that is release 1.35 or an earlier one, whose cron does not read a crontab's PATH.
+func (c Cron) hasOldBusyBox() bool {
+	release := regexp.MustCompile(`BusyBox v1\.(\d+)\.`).FindStringSubmatch(c.text("bin/busybox"))
+	if release == nil {
+		return false
+	}
+
+	minor, _ := strconv.Atoi(release[1])
+	return minor <= 35
 }
 
 // text returns a file of the host, or "". Cron and PAM go on without a missing one, too.

@@ -45,6 +45,17 @@ func TestVariablesOfEachCron(t *testing.T) {
 	}
 }
 
+func TestOnlyALaterBusyBoxTakesTheCrontabsPath(t *testing.T) {
+	for program, want := range map[string]string{"\x7fELF\x00BusyBox v1.35.0 (Debian)": "/image", "BusyBox v1.37.0": "/crontab", "": "/crontab"} {
+		cron := hostWith(t, crontab.BusyBox, "linux", "bin/busybox", program)
+
+		v := cron.Variables(Account{}, Crontab{}, map[string]string{"PATH": "/crontab"}, []string{"PATH=/image"})
+		if v.Values["PATH"] != want {
+			t.Errorf("with %q: got %s", program, v.Values["PATH"])
+		}
+	}
+}
+
 func TestUmask(t *testing.T) {
 	daemon, err := AccountOf("daemon", nil)
 	check(t, err)

@@ -61,7 +61,12 @@ func doRetry(c *Call) error {
 		return No
 	}
 
-	tick := cmp.Or(c.Cfg.RunID, latestTick(line, job.Variables.Values["TZ"]))
+	ticks := ticksOf(line, job.Variables.Values["TZ"])
+	tick := c.Cfg.RunID
+	if tick == "" && ticks != nil { // left to itself, a run would take the next tick if that is near
+		tick = ticks.Before(time.Now()).UTC().Format(time.RFC3339)
+	}
+
 	job.Command, job.Input, err = line.With(retryOptions(c, tick))
 	if err != nil {
 		c.UI.Err("nothing ran: cannot run %s: %v; run the job by hand, with --standby 0%s", line, err, runIDOption(tick))
@@ -82,6 +87,12 @@ func doRetry(c *Call) error {
 	if err != nil {
 		c.UI.Err("cannot run %s: %v", line, err)
 		return No
+	}
+
+	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
+	at, isTime := config.TimeOfTick(tick)
+	if code == config.CodeNamed(c.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
+		c.UI.Err("if the job has moved since, run one of those ticks in its place, or leave out --run-id for the latest")
 	}
 	return Exited(code)
 }
@@ -191,13 +202,13 @@ func jobOf(c *Call, l cronLine) (installed.Job, error) {
 	return job, err
 }
 
-// latestTick returns the line's last tick that has come, or "". Left to itself, a run would take the next if that is near.
-func latestTick(l cronLine, zone string) string {
+// ticksOf returns the schedule that names a line's runs, or nil.
+func ticksOf(l cronLine, zone string) *schedule.Schedule {
 	s, err := schedule.ParseIn(l.Schedule(), cmp.Or(strings.TrimPrefix(zone, ":"), schedule.SystemZone()))
 	if err != nil || l.Flags["run-id"] != nil {
-		return ""
+		return nil
 	}
-	return s.Before(time.Now()).UTC().Format(time.RFC3339)
+	return s
 }
 
 // retryOptions returns what makes a line run one tick at once, also after a failure, and say so if it does not.

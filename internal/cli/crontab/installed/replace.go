@@ -21,20 +21,15 @@ const untouched = "the installed crontab is as it was"
 func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 	folder, err := stateFolder(p.env)
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a copy of the old crontab: %w; %s", err, untouched)
+		return "", err
 	}
 
 	// The program reads a file and not a pipe, so it cannot get half a crontab if lockrun is killed.
-	next, err := writeFile(folder, ".new-", text)
-	if err != nil {
-		return "", fmt.Errorf("cannot write to %s: %w; %s", folder, ui.Cause(err), untouched)
-	}
-	defer os.Remove(next)
-
-	copied, err = keepCopy(old, p.env)
+	next, copied, err := prepare(folder, text, old, p.env)
 	if err != nil {
 		return "", err
 	}
+	defer os.Remove(next)
 
 	err = p.install(next, text)
 	if err == nil {
@@ -88,6 +83,22 @@ func (p Program) has(text string) bool {
 	return err == nil && found && !slices.ContainsFunc(strings.Split(header, "\n"), isMore)
 }
 
+// prepare writes the next crontab into a folder, under a name that no cron reads, and keeps a copy of the old one.
+// It returns the paths of both. After an error it leaves neither.
+func prepare(folder, text string, old Crontab, env []string) (next, copied string, _ error) {
+	next, err := writeFile(folder, ".lockrun-", text)
+	if err != nil {
+		return "", "", fmt.Errorf("cannot write to %s: %w; %s", folder, ui.Cause(err), untouched)
+	}
+
+	copied, err = keepCopy(old, env)
+	if err != nil {
+		_ = os.Remove(next)
+		return "", "", err
+	}
+	return next, copied, nil
+}
+
 // keepCopy returns the path of a dated copy, or "" for an empty crontab.
 func keepCopy(old Crontab, env []string) (path string, _ error) {
 	if old.Text == "" {
@@ -96,7 +107,7 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 
 	folder, err := stateFolder(env)
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a copy of the old crontab: %w; %s", err, untouched)
+		return "", err
 	}
 
 	name := time.Now().UTC().Format("crontab-2006-01-02-150405-")
@@ -113,16 +124,21 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 
 // stateFolder makes the folder for the copies.
 func stateFolder(env []string) (string, error) {
+	const noCopy = "cannot keep a copy of the old crontab: %v; " + untouched
+
 	state := config.Variable(env, "XDG_STATE_HOME")
 	if !filepath.IsAbs(state) {
 		state = filepath.Join(cmp.Or(config.Variable(env, "HOME"), thisAccount(env).home), ".local", "state")
 	}
 	if !filepath.IsAbs(state) {
-		return "", errors.New("HOME is not set")
+		return "", fmt.Errorf(noCopy, "HOME is not set")
 	}
 
 	folder := filepath.Join(state, "lockrun")
-	return folder, os.MkdirAll(folder, 0o700)
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		return "", fmt.Errorf(noCopy, err)
+	}
+	return folder, nil
 }
 
 // writeFile makes a new file that only this user can read, since a crontab may have passwords. It leaves no part of one.

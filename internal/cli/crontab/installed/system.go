@@ -168,18 +168,11 @@ func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid 
 
 // Replace implements Place. Cron sees the old file or the new one, and never a part.
 func (f File) Replace(old Crontab, text string) (copied string, _ error) {
-	folder := filepath.Dir(f.path)
-
-	next, err := writeFile(folder, ".lockrun-", text) // no cron reads a name with this dot
-	if err != nil {
-		return "", fmt.Errorf("cannot write to %s: %w; %s", folder, ui.Cause(err), untouched)
-	}
-	defer os.Remove(next)
-
-	copied, err = keepCopy(old, f.env)
+	next, copied, err := prepare(filepath.Dir(f.path), text, old, f.env)
 	if err != nil {
 		return "", err
 	}
+	defer os.Remove(next)
 
 	err = f.passOnMode(next)
 	if err == nil {

@@ -107,6 +107,21 @@ func TestMissedTicksAreShown(t *testing.T) {
 	}
 }
 
+func TestALateJobThatHasNeverRunIsShown(t *testing.T) {
+	s := newShop(morning)
+	first := s.at(-1, 3, 0)
+
+	skip := s.run("vacuum", "web-1", first, 0, backends.Skipped)
+	skip.Schedule, skip.Zone, skip.RunID = nightly, "UTC", first.Format(time.RFC3339)
+	s.ticks["vacuum"] = []backends.Stretch{{Fate: backends.TickMissed, Schedule: nightly, Zone: "UTC", First: first, Last: s.at(0, 3, 0), Ticks: 2}}
+	s.sort()
+
+	h := New(t.Context(), optionsFor(s))
+	for _, path := range []string{"/", "/job?key=vacuum"} {
+		wants(t, path, text(get(t, h, path).Body.String()), "Has not started, expected yesterday", "It has never run")
+	}
+}
+
 func TestAMonthIsShown(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {

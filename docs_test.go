@@ -170,14 +170,29 @@ func TestReadmeStartsWithACommand(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
-	readme := readFile("README.md")
-	_, table, _ := strings.Cut(readme, "\n## Documentation\n")
+// TestIndexListsEveryPage lets the table of stores stand for their pages.
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readFile("docs/README.md")
 
-	for pattern, text := range map[string]string{"docs/*.md": table, "docs/backends/*.md": readme} {
+	for pattern, text := range map[string]string{"docs/*.md": index, "docs/backends/*.md": index + readFile("docs/stores.md")} {
 		for _, page := range must(filepath.Glob(pattern)) {
-			if !strings.Contains(text, "("+page+")") {
-				t.Errorf("README.md does not list %s", page)
+			if name := strings.TrimPrefix(page, "docs/"); name != "README.md" && !strings.Contains(text, "("+name+")") {
+				t.Errorf("docs/README.md does not list %s", page)
+			}
+		}
+	}
+}
+
+// TestOldReleasesStayOutOfTheManual keeps the other pages about today's lockrun.
+func TestOldReleasesStayOutOfTheManual(t *testing.T) {
+	releases := regexp.MustCompile(`(?m)^## \[(\d.*?)\]`).FindAllStringSubmatch(readFile("CHANGELOG.md"), -1)
+	mayName := []string{"docs/upgrading.md", "docs/internals.md"}
+
+	for _, page := range slices.Concat(must(filepath.Glob("docs/*.md")), must(filepath.Glob("docs/*/*.md"))) {
+		for _, release := range releases[1:] {
+			named := regexp.MustCompile(`(^|[^\d.])` + regexp.QuoteMeta(release[1]) + `\b`).MatchString(readFile(page))
+			if named && !slices.Contains(mayName, page) {
+				t.Errorf("%s speaks of %s; move that to docs/upgrading.md", page, release[1])
 			}
 		}
 	}
@@ -214,9 +229,9 @@ func headings(text string) (names []string) {
 	return names
 }
 
-// TestReadmeNamesEveryStore wants each scheme of a store in README.md or on a store's page.
-func TestReadmeNamesEveryStore(t *testing.T) {
-	text := readFile("README.md")
+// TestDocsNameEveryStore wants each scheme of a store in docs/stores.md or on a store's page.
+func TestDocsNameEveryStore(t *testing.T) {
+	text := readFile("docs/stores.md")
 	for _, page := range must(filepath.Glob("docs/backends/*.md")) {
 		text += readFile(page)
 	}

@@ -30,12 +30,12 @@ const (
 // exitCodes are the codes that --exit-code can change.
 var exitCodes = []config.ExitCode{
 	{Name: "usage", Code: codeUsage, Help: "an option or a key is wrong, or options do not go together"},
-	{Name: "unavailable", Code: codeUnavailable, Help: "the store did not answer, so the command was not started"},
+	{Name: "unavailable", Code: codeUnavailable, Help: "the store did not answer or took no write, so the command was not started"},
 	{Name: "internal", Code: codeInternal, Help: "a bug in lockrun"},
-	{Name: "skipped", Code: codeSkipped, Help: "another run has the lock, or somebody paused the key"},
+	{Name: "skipped", Code: codeSkipped, Help: "another run has the lock, the key is paused, or no attempt is left"},
 	{Name: "done", Code: codeDone, Help: "this tick or run id has already succeeded"},
 	{Name: "config", Code: codeConfig, Help: "a configuration file is wrong or cannot be read"},
-	{Name: "lost", Code: codeLost, Help: "the lock was lost, so the command was stopped"},
+	{Name: "lost", Code: codeLost, Help: "lockrun stopped the command because the lock was lost, or somebody broke the lock with lockrun unlock"},
 	{Name: "stopped", Code: codeStopped, Help: "lockrun stop, or a run with --replace, stopped the command"},
 	{Name: "timeout", Code: codeTimeout, Help: "the command took longer than --timeout"},
 	{Name: "cannot-execute", Code: codeCannotExecute, Help: "the command cannot be executed"},

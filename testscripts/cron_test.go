@@ -61,7 +61,7 @@ func TestUnderCron(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})
 
 	readme := &document{t: t, name: "README.md"}
-	manual := &document{t: t, name: "docs/cron.md"}
+	manual := &document{t: t, name: "docs/crontab.md"}
 	line := strings.Replace(manual.block("crontab"), "./job", "/usr/local/bin/nightly", 1)
 	command := strings.SplitN(line, " ", 6)[5]
 

@@ -5,13 +5,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // crontabProgram keeps the crontab in the user's home.
-const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat >~/installed; fi`
+const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat "${1:--}" >~/installed; fi`
+
+// recipeDefaults is the first line that the README's recipe writes.
+const recipeDefaults = "# lockrun: defaults --prefix shop/ -b prod --ttl 10m --timeout 1h --standby 2h --keep-output 16KB\n"
 
 func (d *document) home(name string) string { return filepath.Join(d.dir, "home", name) }
 
@@ -28,28 +28,36 @@ func (d *document) cron() {
 
 	write(d.t, d.home("wiki"), []byte("0 4 * * * root /srv/wiki/bin/backup.sh\n"), 0o644)
 
-	d.on("* /usr/local/bin/lockrun", "* lockrun", "/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"))
+	d.scenes = map[string]func(){"run": func() {
+		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
+	}}
+
+	d.on("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"))
+}
+
+func (d *document) crontabCommand() {
+	d.withProd()
+	d.install(d.block("text jobs.cron"))
+
+	d.on("* /usr/local/bin/lockrun", "* lockrun")
 
 	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + d.block("text mended") + "END"); said != "" {
 		d.t.Errorf("the mended line gets %s", said)
 	}
 }
 
-// changingJobs starts after a night in which send_invoices has failed.
-func (d *document) changingJobs() {
-	d.withProd()
-	write(d.t, d.home("manage.py"), []byte("#!/bin/sh\nif test $1 = clearsessions; then exit; fi\n"+
-		"if mkdir once 2>/dev/null; then echo the mail server does not answer; exit 1; fi\necho sent 214 invoices\n"), 0o755)
-
-	atHome := []string{"MAILTO=ops@example.org", "HOME=" + d.home("")}
-	source := strings.NewReplacer(atHome...).Replace(d.block("text jobs.cron"))
+// install makes a text the reader's jobs.cron, and installs it. Its jobs run in the reader's home.
+func (d *document) install(source string) {
+	source = strings.Replace(source, "MAILTO=ops@example.org", "HOME="+d.home(""), 1)
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(source), 0o644)
-	d.shell("lockrun crontab jobs.cron >~/installed; lockrun retry shop/clearsessions; ! lockrun retry shop/send_invoices")
+	d.shell("lockrun crontab jobs.cron >~/installed")
+}
 
-	tick, err := schedule.Parse("0 2 * * *")
-	check(d.t, err)
-
-	d.on("/home/shop", d.home(""), "6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick.Before(time.Now()).UTC().Format(time.RFC3339))
+// source converts a part of a source file below the recipe's defaults. That must give no warning.
+func (d *document) source(block string) {
+	if said := d.shell("lockrun crontab >/dev/null <<'END'\n" + recipeDefaults + block + "END"); said != "" {
+		d.t.Errorf("%s: %s gets %s", d.name, block, said)
+	}
 }
 
 func (d *document) migrating() {
@@ -91,9 +99,23 @@ func TestOneRecipe(t *testing.T) {
 	}
 
 	defaults, _, _ := strings.Cut(example(t).bash("echo '@daily job' | "+recipe).wants(0).stdout(), "\n")
-	for _, name := range []string{"examples/crontab", "examples/ansible/jobs.cron"} {
-		if !strings.Contains(readRepo(t, name), "\n"+defaults+"\n") {
-			t.Errorf("%s lacks %q", name, defaults)
+	if defaults+"\n" != recipeDefaults {
+		t.Errorf("the recipe writes %q", defaults)
+	}
+
+	const payment = " --attempts 1 --ttl 10m\n"
+	for _, name := range []string{"docs/cron.md", "docs/choosing.md", "examples/crontab", "examples/ansible/jobs.cron"} {
+		for _, line := range []string{recipeDefaults, payment} {
+			if !strings.Contains(readRepo(t, name), line) {
+				t.Errorf("%s lacks %q", name, line)
+			}
+		}
+	}
+
+	shortHelp := example(t).bash("lockrun help").wants(0).stdout()
+	for _, option := range regexp.MustCompile(`--\S+ \S+`).FindAllString(defaults+payment, -1) {
+		if !strings.Contains(shortHelp, option) {
+			t.Errorf("lockrun help lacks %s", option)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package testscripts
 
 import (
 	"bytes"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -32,7 +34,21 @@ until lockrun status -b prod --json deploy 2>&1 | grep -q '"waiters":1'; do slee
 	d.program("preview", "test $1 = v41 || exec echo showing $1\ntouch started; exec sleep 600")
 	d.program("import", "echo importing $1 in slot $LOCKRUN_SLOT; touch started; exec sleep 600")
 
+	d.run()
+}
+
+func (d *document) largeFleets() {
+	d.withProd()
 	d.on("--splay 5m", "--splay 1ms")
+}
+
+func (d *document) reference() {
+	d.withProd()
+
+	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer collector.Close()
+
+	d.on("http://localhost:4318", collector.URL)
 }
 
 func (d *document) scripts() {
@@ -47,8 +63,6 @@ func (d *document) scripts() {
 
 // troubleshooting also looks in the program for each phrase that the page quotes.
 func (d *document) troubleshooting() {
-	d.withProd()
-	d.shell("lockrun pause -b prod nightly --reason 'new disks' --holder alice")
 	d.run()
 
 	program, err := os.ReadFile(filepath.Join(binDir, "lockrun"))

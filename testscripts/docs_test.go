@@ -26,6 +26,9 @@ type document struct {
 	env     []string
 	instead []string                // pairs: a text in the document, and its replacement
 	sql     func(statements string) // nil: nobody runs them
+	scenes  map[string]func()       // what has happened before a block whose kind ends with after=NAME
+
+	asShown *strings.Replacer // turns what only this test has into the words of a transcript; may be nil
 
 	terminals map[string]*terminal
 }
@@ -39,7 +42,10 @@ var documents = map[string]func(*document){
 	"docs/time-zones.md":          (*document).timeZones,
 	"docs/scripts.md":             (*document).scripts,
 	"docs/cron.md":                (*document).cron,
-	"docs/changing-jobs.md":       (*document).changingJobs,
+	"docs/crontab.md":             (*document).crontabCommand,
+	"docs/large-fleets.md":        (*document).largeFleets,
+	"docs/reference.md":           (*document).reference,
+	"docs/several-stores.md":      (*document).severalStores,
 	"docs/migrating.md":           (*document).migrating,
 	"docs/several-keys.md":        (*document).severalKeys,
 	"docs/waiting.md":             (*document).waiting,
@@ -56,7 +62,6 @@ var documents = map[string]func(*document){
 	"docs/backends/mysql.md":      (*document).mysql,
 	"docs/backends/nats.md":       (*document).nats,
 	"docs/backends/objects.md":    (*document).objects,
-	"docs/backends/postgres.md":   (*document).postgres,
 	"docs/backends/redis.md":      (*document).redis,
 	"docs/backends/sqlite.md":     (*document).sqlite,
 	"docs/backends/zookeeper.md":  (*document).zookeeper,
@@ -107,7 +112,12 @@ func (d *document) run() {
 	}
 	text = strings.NewReplacer(d.instead...).Replace(text)
 	for _, block := range fence.FindAllStringSubmatch(text, -1) {
-		switch kind, block := block[1], block[2]; {
+		kind, scene, staged := strings.Cut(block[1], " after=")
+		if staged {
+			d.scenes[scene]()
+		}
+
+		switch block := block[2]; {
 		case kind == "shell":
 			d.shell(block)
 		case strings.HasPrefix(kind, "shell exits="):
@@ -118,6 +128,8 @@ func (d *document) run() {
 			d.console(block)
 		case kind == "crontab":
 			d.crontab(block)
+		case kind == "cron":
+			d.source(block)
 		case kind == "diff":
 			d.edit(block)
 		case kind == "toml":
@@ -192,6 +204,9 @@ func (d *document) console(block string) {
 	cmd.Env = append(d.env, "LOCKRUN_HOLDER=web-1", "NO_COLOR=1")
 	out, err := cmd.Output()
 	got := strings.ReplaceAll(string(out), "\r", "")
+	if d.asShown != nil {
+		got = d.asShown.Replace(got)
+	}
 	if err != nil || varies.ReplaceAllString(got, " ") != varies.ReplaceAllString(want.String(), " ") {
 		d.t.Errorf("%s: %v; the terminal shows:\n%s", d.name, err, got)
 	}
@@ -272,7 +287,6 @@ func (d *document) tutorial() {
 
 func (d *document) failures() {
 	d.withProd()
-	d.env = append(d.env, "LOCKRUN_FALLBACK=sqlite://"+filepath.Join(d.dir, "fallback.db")) // root's default is the host's own
 	d.run()
 }
 
@@ -282,7 +296,7 @@ func (d *document) redis() {
 	d.on("redis://redis.example:6379", testserver.StartRedis(d.t, testserver.RedisConfig{}).URL())
 }
 
-func (d *document) stores() {
+func (d *document) severalStores() {
 	server := testserver.StartRedis(d.t, testserver.RedisConfig{Password: "a secret"})
 	d.on("redis://redis.example:6379", "redis://"+server.Addr(), "/etc/lockrun/redis.pass", d.password(), "/var/lib/lockrun", d.dir)
 }
@@ -298,7 +312,7 @@ func (d *document) mysql() {
 }
 
 // The server admits the page's role only by the page's line, and so only with its password.
-func (d *document) postgres() {
+func (d *document) stores() {
 	access := strings.Replace(d.block("text pg_hba.conf"), "10.0.0.0", "127.0.0.0", 1) + "host all all all reject"
 	p := testserver.StartPostgres(d.t, testserver.PostgresConfig{Access: access})
 
@@ -363,16 +377,6 @@ func (d *document) catchUp() {
 	d.on("0 1 * * *", expr, "2026-12-22T01:00:00Z", latest.AddDate(0, 0, -2).Format(time.RFC3339))
 }
 
-// operating also stops a job in both ways that the page describes.
-func (d *document) operating() {
-	d.withProd()
-	d.program("backup", failingBackup)
-
-	d.run()
-	d.interrupt("shell stop", "80")
-	d.interrupt("shell unlock", "79")
-}
-
 // monitoring also waits for Prometheus to alert on a failed run.
 func (d *document) monitoring() {
 	d.withProd()
@@ -382,9 +386,6 @@ func (d *document) monitoring() {
 	write(d.t, sendmail, []byte("#!/bin/sh\ncat >"+mail+"\n"), 0o755)
 	d.env = append(d.env, "SENDMAIL="+sendmail)
 
-	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	defer collector.Close()
-
 	var posts atomic.Int32
 	chat := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posts.Add(1) }))
 	defer chat.Close()
@@ -393,7 +394,7 @@ func (d *document) monitoring() {
 	webhook := filepath.Join(d.dir, "slack.url")
 	write(d.t, webhook, []byte(chat.URL+"\n"), 0o600)
 
-	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"), "http://localhost:4318", collector.URL,
+	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
 		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)
 	if posts.Load() != 2 {
 		d.t.Errorf("the chat has %d messages about two failed runs", posts.Load())
@@ -421,18 +422,4 @@ func (d *document) block(kind string) string {
 	}
 	d.t.Fatalf("%s has no block %q", d.name, kind)
 	return ""
-}
-
-// interrupt runs a block while a job runs, which then has to exit with this code.
-func (d *document) interrupt(kind, code string) {
-	token := regexp.MustCompile(`\d{16}`)
-	stop := token.ReplaceAllString(d.block(kind), `"$$token"`)
-	d.shell(`lockrun -b prod --key nightly --heartbeat 200ms -- sleep 60 &
-until lockrun status -b prod nightly; do sleep 0.1; done
-token=$(lockrun status -b prod --json nightly | grep -o '"token":[0-9]*')
-token=${token#*:}
-` + stop + `
-code=0
-wait $! || code=$?
-test $code = ` + code)
 }

@@ -2,7 +2,7 @@
 #
 #     rule_files: [lockrun.rules.yml]
 #
-# and scrape "lockrun serve", which covers every host that shares the store (see docs/operating.md). Runs that could not reach
+# and scrape "lockrun serve", which covers every host that shares the store (see docs/monitoring.md). Runs that could not reach
 # any store are not counted; LockrunUnhealthy catches those.
 #
 # Two things must raise no alert. A missed scrape ends a series at once, so the rules look back for its last sample. And a

@@ -31,13 +31,23 @@ const introduction = `lockrun runs a command, unless another host is running it 
     lockrun --key nightly -c 'dump | gzip >backup.gz'
     lockrun status
 
+To run each job of a crontab on one of your hosts (see lockrun help crontab):
+
+    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \
+        --timeout 1h --keep-output 16KB >jobs.cron
+    lockrun crontab --apply jobs.cron
+
 Options that most people need:
-    -b, --backend URL           store that all hosts share, like redis://host
-        --ttl 10m               how long a crashed host blocks the job (60s)
-        --wait 10m              wait for the lock instead of skipping the run
+    -b, --backend URL|NAME      store that all hosts share, like redis://host
+        --schedule "0 2 * * *"  succeed once per tick, however many hosts try
+        --standby 2h            take over the tick if its host dies
+        --attempts 1            never start a tick twice, as for a payment
+        --catch-up 7d           first run the ticks that were missed
         --timeout 1h            stop the command after this time
-        --retries 3             run the command again if it fails
-        --schedule "0 2 * * *"  run once per tick, however many hosts try
+        --ttl 10m               outlast a store outage of five minutes; in
+                                return, a dead host blocks the job for ten
+        --wait 10m              wait for the lock instead of skipping the run
+        --keep-output 16KB      keep what a failed run printed
         --exit-code skipped=0   exit 0 instead of 75 if the run is skipped
     -v, --verbose               also print what went well
 

@@ -22,7 +22,7 @@ type recipe struct {
 }
 
 var recipes = []recipe{
-	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
+	{source: "docs/crontab.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
 		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
 	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},

@@ -1,0 +1,94 @@
+package testscripts
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// operatedJobs is the source file that docs/operating.md follows.
+const operatedJobs = recipeDefaults + `MAILTO=ops@example.org
+# lockrun: --key backup
+0 2 * * * ./backup
+# lockrun: --key charge_cards --attempts 1 --ttl 10m
+0 2 * * * ./manage.py charge_cards
+`
+
+// operating starts after a night in which the backup has failed. The sections about the store's server come last, and
+// move the jobs to PostgreSQL.
+func (d *document) operating() {
+	d.withProd()
+	d.program("backup", "echo saved 214 tables")
+	write(d.t, d.home("backup"), []byte("#!/bin/sh\nif mkdir once 2>/dev/null; then "+failingBackup+"; fi\necho saved 214 tables\n"), 0o755)
+	write(d.t, d.home("manage.py"), []byte("#!/bin/sh\nif rm hang 2>/dev/null; then exec sleep 600; fi\necho charged 214 cards\n"), 0o755)
+
+	d.install(operatedJobs)
+	d.shell("! lockrun retry shop/backup")
+
+	var server *testserver.Postgres
+	d.scenes = map[string]func(){
+		"crash": d.crashPayment,
+		"server": func() {
+			d.interrupt("shell stop", "80")
+			d.interrupt("shell unlock", "79")
+			server = d.moveToPostgres()
+			d.asShown = strings.NewReplacer(server.Addr(), "db.example:5432")
+		},
+		"outage":  func() { server.Kill() },
+		"restart": func() { server.Restart() },
+	}
+
+	nightly, err := schedule.Parse("0 2 * * *")
+	check(d.t, err)
+	tick := nightly.Before(time.Now()).UTC().Format(time.RFC3339)
+
+	d.on("6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick, "-o shop ", "", "/etc/lockrun/db.pass", d.password())
+
+	if installed := d.shell("crontab -l | grep -v '^#'"); strings.Contains(installed, "lockrun") {
+		d.t.Errorf("the crontab still has a lock:\n%s", installed)
+	}
+}
+
+// crashPayment kills the payment's lockrun in its first attempt, and lets another run be refused, as a standby would be.
+func (d *document) crashPayment() {
+	d.shell(`lockrun forget -b prod shop/charge_cards || true
+touch ~/hang
+lockrun retry shop/charge_cards &
+while test -e ~/hang; do sleep 0.05; done
+kill -9 "$(lockrun status -b prod --json shop/charge_cards | grep -o '"pid":[0-9]*' | cut -d: -f2)"
+wait
+until lockrun history -b prod shop/charge_cards | grep crashed; do sleep 0.05; done
+lockrun retry shop/charge_cards || test $? = 75`)
+}
+
+// moveToPostgres makes prod a server that admits lockrun only with its password.
+func (d *document) moveToPostgres() *testserver.Postgres {
+	server := testserver.StartPostgres(d.t, testserver.PostgresConfig{Access: "host jobs lockrun 127.0.0.0/24 scram-sha-256\nhost all all all reject"})
+	server.Exec("CREATE ROLE lockrun LOGIN PASSWORD 'a secret'")
+	server.Exec("CREATE DATABASE jobs OWNER lockrun")
+	d.sql = server.Exec
+
+	d.config("holder = 'web-1'\n[backends.prod]\nurl = 'postgres://lockrun@" + server.Addr() + "/jobs'\n" +
+		"password_file = '" + filepath.Join(d.dir, "password") + "'\n")
+	d.shell("lockrun init -b prod; lockrun -b prod --key shop/backup -- true")
+
+	return server
+}
+
+// interrupt runs a block while a job runs, which then has to exit with this code.
+func (d *document) interrupt(kind, code string) {
+	token := regexp.MustCompile(`\d{16}`)
+	stop := token.ReplaceAllString(d.block(kind), `"$$token"`)
+	d.shell(`lockrun -b prod --key shop/backup --heartbeat 200ms -- sleep 60 &
+until lockrun status -b prod shop/backup; do sleep 0.1; done
+token=$(lockrun status -b prod --json shop/backup | grep -o '"token":[0-9]*')
+token=${token#*:}
+` + stop + `
+code=0
+wait $! || code=$?
+test $code = ` + code)
+}

@@ -51,6 +51,8 @@ PLATFORMSFLAGS ?=
 BENCHFLAGS ?=
 # Extra flags for the simulator: make simulate SIMFLAGS='-first 10000 -test.v'
 SIMFLAGS ?=
+# Without this flag, make dist publishes. Only .github/workflows/release.yml takes it away.
+DISTFLAGS := --snapshot
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore. CANARY=true needs root.
@@ -211,7 +213,7 @@ bench: build ## measure lockrun and its peers (BENCHFLAGS=-update rewrites the t
 
 dist: ## archives, deb, rpm, apk, checksums and bills of materials for all systems, unpublished, into dist/
 	cd packaging && $(GO) build -o ../dist-tools/ github.com/goreleaser/goreleaser/v2
-	dist-tools/goreleaser release --snapshot --clean
+	dist-tools/goreleaser release --clean $(DISTFLAGS)
 
 package-test: ## packages of this commit: equal when built twice, installed into a clean root, run, purged
 	scripts/package-test

@@ -1,5 +1,6 @@
-# Releases: goreleaser release --clean. The Linux builds need a C compiler for each architecture (Debian: musl-tools for
-# amd64, gcc-aarch64-linux-gnu for arm64): for SQLite's C driver, and so that jobs inherit all ignored signals.
+# The archives and packages. make dist builds them, and .github/workflows/release.yml publishes them.
+# The Linux builds need a C compiler for each architecture (Debian: musl-tools for amd64, gcc-aarch64-linux-gnu for arm64):
+# for SQLite's C driver, and so that jobs inherit all ignored signals.
 # The Nix expression needs nix-hash (Debian: nix-bin), and is left out without it.
 version: 2
 project_name: lockrun

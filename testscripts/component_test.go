@@ -135,7 +135,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 		return string(out)
 	}
 
-	// The first root is the image of the component's Dockerfile, with an emptyDir.
+	// The first root is the image of packaging/Dockerfile, with an emptyDir.
 	from, to := "installer"+installer.VolumeMounts[0].MountPath, "job"+job.VolumeMounts[0].MountPath
 	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, released(h.t)).wants(0)
 	argv, env := p.start(installer, secret)

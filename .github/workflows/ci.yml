@@ -1,6 +1,10 @@
 # Runs .ci/run as it expects: on Debian, as root, and with the right to make namespaces.
 name: ci
-on: [push, pull_request]
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+  workflow_call: # for a tag, from release.yml
 permissions:
   contents: read
 

@@ -1,6 +1,6 @@
 # Puts a CronJob under lockrun, and leaves its manifest and its image as they are. Copy ../component beside your manifests.
 #
-# lockrun has no public image. Build one with ../component/Dockerfile, push it to your registry, and name it below. Then:
+# Build lockrun's image as docs/kubernetes.md shows, push it to your registry, and name it below. Then:
 #
 #     kubectl create secret generic lockrun --from-literal=backend=redis://:PASSWORD@redis.example --from-literal=holder=eu
 #     kubectl apply -k wrapped

@@ -48,9 +48,9 @@ func importImages() {
 	}
 }
 
-// installerUser returns the user that the component's Dockerfile names, or "" for root.
+// installerUser returns the user that lockrun's Dockerfile names, or "" for root.
 func installerUser() string {
-	line := regexp.MustCompile(`(?m)^USER (.*)`).FindStringSubmatch(example("kubernetes/component/Dockerfile"))
+	line := regexp.MustCompile(`(?m)^USER (.*)`).FindStringSubmatch(example("../packaging/Dockerfile"))
 	if line == nil {
 		return ""
 	}

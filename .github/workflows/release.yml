@@ -1,0 +1,89 @@
+# Publishes a release when its tag is pushed. Each job starts only if the one before it has passed.
+name: release
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"] # not v1, which only points the Action to a release
+permissions:
+  contents: read
+
+env:
+  IMAGE: ghcr.io/lockrun/lockrun
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  # goreleaser.yaml stops this job before any upload if the tag is not the version in main.go.
+  packages:
+    needs: ci
+    permissions:
+      contents: write
+    runs-on: ubuntu-latest
+    timeout-minutes: 75
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0, persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: apt-get update && apt-get install -y --no-install-recommends musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross nix-bin
+
+      - run: make dist DISTFLAGS=
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+          GORELEASER_CURRENT_TAG: ${{ github.ref_name }} # the commit may have other tags too
+
+      # They have the checksums of this build, and are copied into a tap or a package set by hand.
+      - uses: actions/upload-artifact@v4
+        with:
+          name: homebrew-and-nix
+          path: |
+            dist/homebrew
+            dist/nix
+
+  # Each image is built and tried on a machine of its own architecture.
+  images:
+    needs: packages
+    permissions:
+      contents: read
+      packages: write
+    strategy:
+      matrix:
+        include:
+          - {arch: amd64, runner: ubuntu-24.04}
+          - {arch: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - run: docker build -f packaging/Dockerfile -t lockrun .
+
+      - name: Try the image's program
+        run: |
+          mkdir -m 777 dist
+          docker run --rm -v "$PWD/dist:/dist" lockrun install /dist
+          scripts/smoke dist/lockrun
+
+      - name: Push the image
+        env:
+          TOKEN: ${{ github.token }}
+          ARCH: ${{ matrix.arch }}
+        run: |
+          echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          docker tag lockrun "$IMAGE:${GITHUB_REF_NAME#v}-$ARCH"
+          docker push "$IMAGE:${GITHUB_REF_NAME#v}-$ARCH"
+
+  manifest:
+    needs: images
+    permissions:
+      packages: write
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - name: Give both images one name
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
+          release=$IMAGE:${GITHUB_REF_NAME#v}
+          docker buildx imagetools create --tag "$release" --tag "$IMAGE:latest" "$release-amd64" "$release-arm64"

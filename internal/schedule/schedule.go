@@ -43,6 +43,23 @@ func (s *Schedule) Before(now time.Time) time.Time { return s.find(now, -time.Se
 // After returns the first tick after now, or the zero time.
 func (s *Schedule) After(now time.Time) time.Time { return s.find(now.Add(time.Second), time.Second) }
 
+// Meets reports whether both schedules select one time on a wall clock. It looks at the days of a single leap year.
+func (s *Schedule) Meets(other *Schedule) bool {
+	const year = 2028
+
+	if s.second&other.second == 0 || s.minute&other.minute == 0 || s.hour&other.hour == 0 {
+		return false
+	}
+
+	months := s.month & other.month
+	for wall := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC); wall.Year() == year; wall = wall.Add(day) {
+		if months.has(int(wall.Month())) && s.days.match(wall) && other.days.match(wall) {
+			return true
+		}
+	}
+	return false
+}
+
 // find returns the nearest tick in the direction of step, which is one second.
 func (s *Schedule) find(from time.Time, step time.Duration) time.Time {
 	from = s.matchSecond(from.Truncate(time.Second), step)

@@ -194,3 +194,24 @@ func TestUnknownLocalZoneIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestMeets(t *testing.T) {
+	for _, c := range []struct {
+		a, b string
+		want bool
+	}{
+		{"0 2 * * *", "*/15 * * * *", true},
+		{"0 2 13 * *", "0 2 * * fri", true},
+		{"0 2 29 2 *", "0 2 L * *", true},
+		{"0 2 * * *", "1 2 * * *", false},
+		{"0 2 * * *", "0 3 * * *", false},
+		{"0 2 * * mon", "0 2 * * tue", false},
+		{"0 2 * 1 *", "0 2 * 2 *", false},
+	} {
+		a, errA := ParseIn(c.a, "UTC")
+		b, errB := ParseIn(c.b, "UTC")
+		if errA != nil || errB != nil || a.Meets(b) != c.want {
+			t.Errorf("%s and %s: want %t; %v, %v", c.a, c.b, c.want, errA, errB)
+		}
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
@@ -132,7 +131,7 @@ func contendedKey(p *plan, o *others) string {
 	for _, key := range append([]holder.Key{{Name: p.key(), Slots: p.settings.Slots}}, p.settings.With...) {
 		free := key.Slots
 		takesLast := func(other *plan) bool {
-			if other.key() == p.key() || !coincide(p.job, other.job) {
+			if other.key() == p.key() || !p.ticks.Meets(other.ticks) {
 				return false
 			}
 			free--
@@ -203,25 +202,11 @@ func sharedData(p *plan, o *others) string {
 
 // sharedTick finds a job with the key of another, and a tick that only one of them would get.
 func sharedTick(p *plan, o *others) string {
-	other := o.byKey.beside(p.key(), p, func(other *plan) bool { return coincide(p.job, other.job) })
+	other := o.byKey.beside(p.key(), p, func(other *plan) bool { return p.ticks.Meets(other.ticks) })
 	if other == nil {
 		return ""
 	}
 	return fmt.Sprintf("line %d has the same key and may start in the same minute, so only one would run; change the key or the times", other.line)
-}
-
-// coincide looks some way ahead for a tick that two jobs share.
-func coincide(a, b *job) bool {
-	tick := time.Now()
-	for range 100 {
-		tick = a.ticks.After(tick)
-		next := b.ticks.After(tick.Add(-time.Second))
-		if next.Equal(tick) {
-			return true
-		}
-		tick = next.Add(-time.Second)
-	}
-	return false
 }
 
 func twinCommand(p *plan, o *others) string {

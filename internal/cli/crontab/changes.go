@@ -90,8 +90,7 @@ func (e *entry) isUnder(prefixes map[string]bool) bool {
 // HasJobs reports whether a crontab has a line that starts a command.
 func HasJobs(text string) bool {
 	for line := range strings.Lines(forUnix(text)) {
-		content := strings.Trim(line, blanks+"\n")
-		if _, _, isSet := cutAssignment(content); content != "" && content[0] != '#' && !isSet {
+		if isJob(line) {
 			return true
 		}
 	}

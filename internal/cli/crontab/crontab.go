@@ -13,8 +13,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// The largest crontab. BusyBox takes most, with 65,535 lines for root. Debian's cron and cronie stop at 10,000.
+// The largest crontab. Debian's cron takes 10,000 lines, and cronie as many jobs of a user.
 const (
+	MaxJobs  = 10_000
 	MaxLines = 100_000
 	MaxBytes = 16 << 20
 )

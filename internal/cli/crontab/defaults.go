@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -40,11 +41,13 @@ func defaultsIn(comment string) (config.Flags, error) {
 }
 
 func (f *filter) readDefaults(d *defaults, line int, comment string) {
-	flags, err := defaultsIn(comment)
-	if err != nil && !f.lenient {
+	flags, readErr := defaultsIn(comment)
+	flags, sumErr := addUp(flags, d.flags)
+
+	if err := cmp.Or(readErr, sumErr); err != nil && !f.lenient {
 		f.fail(line, "%v", blamePasted(comment, err))
 	}
-	*d = defaults{line: line, flags: flags.Over(d.flags)}
+	*d = defaults{line: line, flags: flags}
 }
 
 // commandLine returns the options that lockrun crontab was given for the jobs.

@@ -12,9 +12,22 @@ func TestTooManyLinesAreRefusedUnread(t *testing.T) {
 		t.Errorf("got %v", findings)
 	}
 
-	out, findings := Wrap(strings.Repeat("bad\r", MaxLines+1), options)
+	out, findings := Wrap("bad"+strings.Repeat("\r", MaxLines+1), options)
 	if out != "" || len(findings) != 1 || !strings.Contains(findings[0].Text, "more than 100000 lines") {
-		t.Errorf("got %.200v", findings)
+		t.Errorf("got %.200v", fmt.Sprint(findings))
+	}
+}
+
+func TestTooManyJobsAreRefusedUnread(t *testing.T) {
+	const others = "# lockrun: defaults --ttl 1m\nA=1\n\n"
+
+	if out, findings := Wrap(others+strings.Repeat("@reboot a\n", 10_000), options); out == "" {
+		t.Errorf("got %v", findings)
+	}
+
+	out, findings := Wrap(others+strings.Repeat("bad\n", 10_001), options)
+	if out != "" || len(findings) != 1 || !strings.Contains(findings[0].Text, "more than 10000 jobs") {
+		t.Errorf("got %.200v", fmt.Sprint(findings))
 	}
 }
 
@@ -40,6 +53,20 @@ func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
 
 		if ratio := allocated(line, 10*n) / allocated(line, n); ratio > 15 {
 			t.Errorf("%q costs %.0f times as much", line, ratio)
+		}
+	}
+}
+
+// Further keys add up, so each comment would cost more than the last.
+func TestCommentsCannotPileUpFurtherKeys(t *testing.T) {
+	for _, comment := range []string{"# lockrun: --with k%d\n", "# lockrun: defaults --with-slot k%d=2\n"} {
+		var text strings.Builder
+		for i := range 17 {
+			fmt.Fprintf(&text, comment, i)
+		}
+
+		if _, findings := Wrap(text.String(), options); !strings.Contains(fmt.Sprint(findings), "more than 16 further keys") {
+			t.Errorf("%q: got %v", comment, findings)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
 // mark is what the comments "# lockrun: ..." say about a job.
@@ -85,8 +86,18 @@ func (m *mark) readOne(comment string) error {
 
 	keys := slices.Concat(m.flags["key"], flags["key"])
 	m.twoKeys = m.twoKeys || len(slices.Compact(keys)) > 1
-	m.flags = flags.Over(m.flags)
-	return nil
+
+	m.flags, err = addUp(flags, m.flags)
+	return err
+}
+
+// addUp returns the options of a comment over those of earlier ones. After an error, it returns only the comment's own.
+func addUp(flags, earlier config.Flags) (config.Flags, error) {
+	all := flags.Over(earlier)
+	if len(all["with"])+len(all["with-slot"]) > holder.MostKeys {
+		return flags, fmt.Errorf("the comments add up to more than %d further keys; let one key stand for several resources", holder.MostKeys)
+	}
+	return all, nil
 }
 
 // optionsIn returns the options of a mark.

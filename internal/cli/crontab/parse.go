@@ -91,14 +91,31 @@ func (f *filter) split(text string) (lines []string) {
 		return nil
 	}
 
+	jobs := 0
 	for line := range strings.Lines(forUnix(text)) {
-		if len(lines) == MaxLines {
-			f.fail(MaxLines+1, "the crontab has more than %d lines; split it into several files", MaxLines)
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+		if isJob(line) {
+			jobs++
+		}
+
+		switch {
+		case len(lines) > MaxLines:
+			f.fail(len(lines), "the crontab has more than %d lines; split it into several files", MaxLines)
+			return nil
+		case jobs > MaxJobs:
+			f.fail(len(lines), "the crontab has more than %d jobs; split it into several files", MaxJobs)
 			return nil
 		}
-		lines = append(lines, strings.TrimSuffix(line, "\n"))
 	}
 	return lines
+}
+
+// isJob reports whether a line is neither empty, nor a comment, nor a variable.
+func isJob(line string) bool {
+	content := strings.Trim(line, blanks+"\n")
+	_, _, isSet := cutAssignment(content)
+
+	return content != "" && content[0] != '#' && !isSet
 }
 
 func (c *context) endJob() {
@@ -291,8 +308,10 @@ func cutInput(text string) (command, input string) {
 
 // unescape returns what Debian's cron gives to the shell.
 func unescape(command string) string {
-	return strings.NewReplacer(`\%`, `%`, `\\`, `\`).Replace(command)
+	return cronEscapes.Replace(command)
 }
+
+var cronEscapes = strings.NewReplacer(`\%`, `%`, `\\`, `\`)
 
 // escape returns a word that passes unchanged through cron and the shell. Only some crons halve two backslashes, so
 // each is followed by empty quotes. Only some remove the one before a %, so it stands where the shell does that otherwise.

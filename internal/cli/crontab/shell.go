@@ -173,11 +173,13 @@ func (r *shellReader) words(args []*syntax.Word) (words []string) {
 	return words
 }
 
+var shellEscapes = strings.NewReplacer(`\\`, `\`, `\`, ``)
+
 func (r *shellReader) text(parts []syntax.WordPart) (text string) {
 	for _, part := range parts {
 		switch p := part.(type) {
 		case *syntax.Lit:
-			text += strings.NewReplacer(`\\`, `\`, `\`, ``).Replace(p.Value)
+			text += shellEscapes.Replace(p.Value)
 		case *syntax.SglQuoted:
 			text += p.Value
 		case *syntax.DblQuoted:

@@ -1,0 +1,86 @@
+package state
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/reason"
+)
+
+// These tests are about what a key's document tells people: why a run was refused, and what has happened before it.
+
+// Such a host cannot put its schedule back, so each of its runs would warn of the same tick.
+func TestAHostThatCannotReadTheLedgerWarnsOfNoTick(t *testing.T) {
+	for zone, uncounted := range map[string]time.Time{"UTC": clock(2 * hour).Now, "Mars/Olympus": {}} {
+		d := blank()
+		d.Ledger.Calendars = []Calendar{
+			{Schedule: "0 * * * *", Zone: "UTC", Until: clock(hour).Now.Unix(), Over: true},
+			{Schedule: "30 0 * * *", Zone: zone, Until: clock(5 * hour).Now.Unix()},
+		}
+
+		r := request(tickAt(5 * hour))
+		r.Schedule, r.Zone = "0 * * * *", "UTC"
+		want(t, "beside a schedule in "+zone, d.Uncounted(r, clock(5*hour)), uncounted)
+	}
+}
+
+// A resume may end the rule and then fail to write the key, which keeps its copy of the pause.
+func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
+	d := blank()
+	d.Rules.Set(backends.PrefixScope(""), backends.Pause{By: "ann"}, clock(0))
+	d.storePauses(nil, nil, clock(0))
+	must(t, d.Rules.End(backends.PrefixScope(""), clock(2*hour)))
+	want(t, "the key has a copy", d.hasCopy(), true)
+
+	past := d.obstacles(nil, clock(4*hour))
+	want(t, "a tick in the pause", past.entryAt(clock(hour).Now.Unix()), paused)
+	want(t, "a tick after it", past.entryAt(clock(3*hour).Now.Unix()), missed)
+}
+
+// The store counts the second attempt as the first, so only its record tells that the job has run twice.
+func TestASecondRunIsNoticedAfterTheStoreHasLostItsData(t *testing.T) {
+	first := take(t, blank(), request("tonight"), clock(0))
+
+	d := blank()
+	release(t, d, take(t, d, request("another"), clock(hour)), backends.Succeeded, clock(hour))
+	want(t, "after another run id", d.RepeatedAfter(first), false)
+
+	release(t, d, take(t, d, request("tonight"), clock(2*hour)), backends.Succeeded, clock(2*hour))
+	want(t, "after the same run id", d.RepeatedAfter(first), true)
+}
+
+func TestARefusalNamesTheJobThatHasAFurtherKey(t *testing.T) {
+	d, further := blank(), request("")
+	further.Job = "backup"
+	take(t, d, further, clock(0))
+
+	_, err := d.Acquire(request(""), backends.DefaultKeep, clock(time.Second))
+	if said := heldError(t, err).Error(); !strings.Contains(said, `for the job "backup"`) {
+		t.Errorf("the refusal is: %s", said)
+	}
+}
+
+func TestTheHistoryGetsOneRowForAKeyThatPausesItself(t *testing.T) {
+	d, r := blank(), request("")
+	r.PauseAfter = 1
+
+	l := take(t, d, r, clock(0))
+	d.AdoptLimit(r, clock(0))
+	_, found := d.OwnAct(clock(0))
+	want(t, "a row before the failure", found, false)
+
+	release(t, d, l, backends.Failed, clock(time.Second))
+	d.Encode(clock(time.Second)) // which counts the failure
+
+	row, found := d.OwnAct(clock(time.Second))
+	want(t, "a row after it", found, true)
+	want(t, "outcome", row.Outcome, backends.WasPaused)
+	want(t, "by", row.Holder, reason.PauseAfter)
+	want(t, "reason", row.Reason, "a run has not succeeded")
+	want(t, "time", row.StartedAt, clock(time.Second+time.Microsecond).Now)
+
+	later, _ := d.OwnAct(clock(hour))
+	want(t, "the owner, by which it is added once", later.Owner, row.Owner)
+}

@@ -43,3 +43,18 @@ func TestADoneMarkOutlastsARotation(t *testing.T) {
 		}
 	})
 }
+
+// A password that is simply wrong must reach a person soon, and not when the standby's hours are over.
+func TestALoginThatIsRefusedFromTheStartGetsTwoMinutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := Options{Standby: 2 * time.Hour, Clock: virtualClock()}.AwaitingStore("", 0, func(error) {})
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+
+		waited, err := Reach(ctx, o, func(context.Context) error { return errLogin })
+		if err != errLogin || waited < 100*time.Second || waited > 3*time.Minute {
+			t.Errorf("%v after %v", err, waited)
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+func TestALossIsExplainedByTheLastAnswer(t *testing.T) {
+	for name, last := range map[string]error{"the store says that it is gone": backends.ErrLost, "the time runs out": errSilence} {
+		synctest.Test(t, func(t *testing.T) {
+			l := mustAcquire(t, newStore().Open(), time.Minute, "")
+			l.granted = &scripted{Lease: l.granted, renew: func(_ context.Context, n int) error {
+				if n == 1 {
+					return errSilence
+				}
+				return last
+			}}
+
+			defer l.Keep(Listener{})()
+			time.Sleep(2 * time.Minute)
+
+			if l.State() != Lost || !errors.Is(l.Cause(), last) {
+				t.Errorf("%s: the lease is %v, because: %v", name, l.State(), l.Cause())
+			}
+		})
+	}
+}
+
+// The guard has killed the job when the lease ran out. The history must not show it beside the runs that came later.
+func TestALostRunOfAFrozenProcessEndsWithItsLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newStore()
+		l := mustAcquire(t, store.Open(), time.Minute, "")
+
+		time.Sleep(time.Hour)
+		hold(t, store.Open(), time.Minute) // the next run
+
+		if _, err := l.Release(t.Context(), backends.End{Outcome: backends.Lost}); err != nil {
+			t.Fatal(err)
+		}
+
+		rec := lastRecord(t, store)
+		if took := rec.EndedAt.Sub(rec.StartedAt); rec.Outcome != backends.Lost || took.Round(10*time.Second) != time.Minute {
+			t.Errorf("it is recorded as %s after %v", rec.Outcome, took)
+		}
+	})
+}

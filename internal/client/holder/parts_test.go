@@ -1,0 +1,89 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// These tests show that what is done to several stores reaches each of them.
+
+func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
+	stores, open := storesOf(3)
+	hold(t, open(), time.Hour)
+
+	if broken, err := open().Break(t.Context(), "k", 0, "the test"); err != nil || len(broken) != 1 {
+		t.Fatalf("it has broken %+v, %v", broken, err)
+	}
+	wantAllFree(t, stores)
+}
+
+// showing is a store that shows these slots.
+type showing struct {
+	full.Backend
+	slots []backends.State
+}
+
+func (s showing) Status(context.Context, ...string) ([]backends.State, error) { return s.slots, nil }
+
+// Otherwise an unlock would break the lease of another run.
+func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
+	store := showing{Backend: newStore().Open(), slots: []backends.State{
+		{State: backends.Held, Host: "web-2", PID: 7, Token: 1},
+		{State: backends.Held, Host: "web-1", PID: 8, Token: 2},
+		{State: backends.Held, Host: "web-1", PID: 7, Token: 3},
+	}}
+
+	if token, err := tokenIn(t.Context(), store, backends.State{Host: "web-1", PID: 7}); token != 3 {
+		t.Errorf("it finds the token %d, %v", token, err)
+	}
+	if token, err := tokenIn(t.Context(), store, backends.State{Host: "web-3", PID: 7}); !errors.Is(err, backends.ErrLost) {
+		t.Errorf("for a run without a lease there, it finds the token %d, %v", token, err)
+	}
+}
+
+// drifting is a lease from a backend that chooses its own drift, as one of another author may.
+type drifting struct {
+	full.Lease
+	drift time.Duration
+}
+
+func (d drifting) Grant() backends.Grant { return backends.Grant{TTL: time.Minute, Drift: d.drift} }
+
+func TestTheWorstClockOfAllStoresSetsTheDeadline(t *testing.T) {
+	all := hold(t, Combine(newStore().Open(), newStore().Open(), newStore().Open()), time.Minute).(*leases)
+	for i, drift := range []time.Duration{time.Second, 9 * time.Second, 2 * time.Second} {
+		all.all[i].Lease = drifting{Lease: all.all[i].Lease, drift: drift}
+	}
+
+	if expiry := NewTiming(all.Grant(), Options{}).Deadlines(0).Expiry; expiry != 51*time.Second {
+		t.Errorf("the lease counts as expired after %v", expiry)
+	}
+}
+
+// A standby in reserve does this, so that a large fleet does not use up a database's connections.
+func TestHangingUpReachesEveryStore(t *testing.T) {
+	var links []*dialled
+	var stores []full.Backend
+	for range 2 {
+		l, _ := newServer().connect()
+		d := &dialled{link: l}
+		d.connected.Store(true)
+
+		links = append(links, d)
+		stores = append(stores, full.Of(lease.New(d, backends.Options{})))
+	}
+
+	Combine(stores...).CloseIdleConnections()
+
+	for i, l := range links {
+		if l.connected.Load() {
+			t.Errorf("store %d is still connected", i)
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package run
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/full"
+)
+
+// audience has a hook for each event, and hears when the key pauses itself.
+type audience struct {
+	Silent
+	events []Event
+	pauses int
+}
+
+func listenTo(r *Run) *audience {
+	a := &audience{}
+	r.Listener, r.Observer = a, a
+	return a
+}
+
+func (*audience) Hears(Event) bool                       { return true }
+func (a *audience) PausedItself(string)                  { a.pauses++ }
+func (a *audience) Event(event Event, _ backends.Record) { a.events = append(a.events, event) }
+
+func (a *audience) Outcome(_ Ending, _ backends.Record, events []Event) {
+	a.events = append(a.events, events...)
+}
+
+func TestEachEndingFiresItsOwnHooks(t *testing.T) {
+	for outcome, want := range map[backends.Outcome][]Event{
+		backends.Succeeded:  {"succeeded"},
+		backends.Skipped:    {"skipped"},
+		backends.Failed:     {"failed", "problem"},
+		backends.Lost:       {"lost", "problem"},
+		backends.NotStarted: {"failed", "problem"},
+	} {
+		if got := eventsOf(Ending{Outcome: outcome}); !slices.Equal(got, want) {
+			t.Errorf("%s fires %v, want %v", outcome, got, want)
+		}
+	}
+}
+
+func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
+	store, spec := memory.New(nil), Spec{Slots: 2, PauseAfter: 1}
+	succeeding, failing := newRun(t, store, spec), newRun(t, store, spec)
+	ofSuccess, ofFailure := listenTo(succeeding), listenTo(failing)
+
+	succeeding.Do(job(func() Result {
+		failing.Do(ending(Result{Failed: true}))
+		return Result{}
+	}))
+
+	if ofFailure.pauses != 1 || ofSuccess.pauses != 0 {
+		t.Errorf("the failure says so %d times, and the success beside it %d times", ofFailure.pauses, ofSuccess.pauses)
+	}
+}
+
+// slowSurvey is a store that takes a second to show a key's health.
+type slowSurvey struct{ full.Backend }
+
+func (s slowSurvey) Survey(ctx context.Context, which backends.Selection) iter.Seq2[*backends.Entry, error] {
+	time.Sleep(time.Second)
+	return s.Backend.Survey(ctx, which)
+}
+
+// After the release, nothing shows any more that the job counted as failed. The alert would stay open.
+func TestAVeryShortJobThatMendsABackfillFiresRecovered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memory.New(nil)
+		backfill := func(daysAgo int, result Result) []Event {
+			time.Sleep(time.Minute)
+			tick := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -daysAgo)
+
+			r := newRun(t, store, Spec{Schedule: "0 0 * * *", Zone: "UTC", RunID: tick.Format(time.RFC3339)})
+			r.Stores = storeset.New(storeset.Opened(storeset.Backend, slowSurvey{connect(store)}))
+			heard := listenTo(r)
+
+			r.Do(ending(result))
+			return heard.events
+		}
+
+		backfill(3, Result{Failed: true})
+		if events := backfill(2, Result{}); slices.Contains(events, EventRecovered) {
+			t.Errorf("the success of another tick fires %v", events)
+		}
+		if events := backfill(3, Result{}); !slices.Contains(events, EventRecovered) {
+			t.Errorf("the success of the tick that had failed fires %v", events)
+		}
+	})
+}

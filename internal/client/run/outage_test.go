@@ -1,0 +1,86 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/full"
+)
+
+// These tests are about runs that go on although a backend is down.
+
+func storeUp(roles storeset.Role) *storeset.Member {
+	return storeset.Opened(roles, connect(memory.New(nil)))
+}
+
+func backendDown() *storeset.Member {
+	return storeset.Lazy(storeset.Backend, func() (full.Backend, error) { return nil, errors.New("connection refused") })
+}
+
+func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
+	for name, c := range map[string]struct {
+		stores   *storeset.Set
+		says     string
+		fellBack bool
+	}{
+		"the only store is down":  {storeset.New(backendDown()), "without a lease, because", false},
+		"one of two is down":      {storeset.New(storeUp(storeset.Backend), backendDown()), "without the lease of every store, because", false},
+		"the fallback stands in":  {storeset.New(backendDown(), storeUp(storeset.Fallback)), storeset.FellBackNote, true},
+		"the fallback is not due": {storeset.New(storeUp(storeset.Backend), storeUp(storeset.Fallback)), "", false},
+	} {
+		r := newRun(t, memory.New(nil), Spec{OnUnavailable: RunAnyway})
+		r.Stores = c.stores
+
+		rec := r.Record(r.Do(ending(Result{})))
+		if rec.Outcome != backends.Succeeded || !strings.HasPrefix(rec.Reason, c.says) || r.FellBack() != c.fellBack {
+			t.Errorf("%s: it has %s (%s); fell back: %t", name, rec.Outcome, rec.Reason, r.FellBack())
+		}
+	}
+}
+
+func TestAJobWithARecoveryHookRunsWithoutALease(t *testing.T) {
+	r := newRun(t, memory.New(nil), Spec{OnUnavailable: RunAnyway})
+	r.Stores = storeset.New(backendDown())
+	heard := listenTo(r)
+
+	r.Do(ending(Result{}))
+
+	if want := []Event{EventUnavailable, EventStarted, "succeeded"}; !slices.Equal(heard.events, want) {
+		t.Errorf("it fires %v, want %v", heard.events, want)
+	}
+}
+
+// copyCounter is a store that counts the records which it is given apart from a request or a release.
+type copyCounter struct {
+	full.Backend
+	copies int
+}
+
+func (c *copyCounter) Record(ctx context.Context, rec backends.Record) error {
+	c.copies++
+	return c.Backend.Record(ctx, rec)
+}
+
+// The fallback has recorded the skip when it refused the run.
+func TestAFallbackThatIsTheRecordStoreGetsNoSecondRecordOfASkip(t *testing.T) {
+	store := memory.New(nil)
+	if err := newRun(t, store, Spec{}).Ask(Unprepared{}); err != nil {
+		t.Fatal(err)
+	}
+
+	both := &copyCounter{Backend: connect(store)}
+	r := newRun(t, store, Spec{})
+	r.Stores = storeset.New(backendDown(), storeset.Opened(storeset.Fallback|storeset.Record, both))
+
+	e := r.Do(ending(Result{}))
+	skips, err := both.History(t.Context(), backends.Query{Key: "k", Outcomes: []backends.Outcome{backends.Skipped}})
+	if e.Exit != Skipped || len(skips) != 1 || both.copies != 0 {
+		t.Errorf("it ends with %+v, after %d copies; the history has %+v, %v", e, both.copies, skips, err)
+	}
+}

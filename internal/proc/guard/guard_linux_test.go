@@ -104,6 +104,13 @@ func TestCrashOrdersReplaceTheGuardsEnvironment(t *testing.T) {
 	}
 }
 
+// Any program can hand lockrun such an environment. The guard must still carry out its crash orders.
+func TestAVariableNeedsNoEqualsSign(t *testing.T) {
+	if name, value := splitVariable("ODD"); name != "ODD" || value != "" {
+		t.Errorf("it is split into %q and %q", name, value)
+	}
+}
+
 func TestWhichProcessesAreRootsOfTheJob(t *testing.T) {
 	const lockrun, shell, command, other = 1<<30 + 1, 1<<30 + 2, 1<<30 + 3, 1<<30 + 4 // above any real pid
 

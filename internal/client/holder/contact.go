@@ -29,7 +29,8 @@ type contact struct {
 	timedOut    bool          // a request has failed with all its retries
 	refused     bool          // a connection was refused, so the store was down even if no request has timed out
 
-	failure error // the latest that takeFailure has not returned
+	failure error // of the latest request that has failed
+	taken   bool  // takeFailure has returned it
 	logins  int   // that were refused since the last answer
 }
 
@@ -45,7 +46,7 @@ func (c *contact) note(err error, now time.Duration) {
 	if answered {
 		c.logins = 0
 	} else {
-		c.failure = err
+		c.failure, c.taken = err, false
 	}
 
 	c.answering, c.last = answered, now
@@ -72,12 +73,27 @@ func (c *contact) noteOutage(err error) {
 }
 
 // takeFailure returns the latest request that has failed since the last call, or nil.
-func (c *contact) takeFailure() (err error) {
+func (c *contact) takeFailure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	err, c.failure = c.failure, nil
-	return err
+	if c.taken {
+		return nil
+	}
+	c.taken = true
+	return c.failure
+}
+
+// lastFailure returns the latest request that has failed, or nil. c may be nil.
+func (c *contact) lastFailure() error {
+	if c == nil {
+		return nil
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.failure
 }
 
 // mayBeRotation reports whether err is a refused login that is worth another try.
@@ -88,12 +104,8 @@ func (c *contact) mayBeRotation(err error) bool {
 	return errors.Is(err, backends.ErrLogin) && c.logins <= maxLogins
 }
 
-// wasDown reports whether the store has been away, and not only slow or busy for a moment. c may be nil.
+// wasDown reports whether the store has been away, and not only slow or busy for a moment.
 func (c *contact) wasDown() bool {
-	if c == nil {
-		return false
-	}
-
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -47,7 +47,7 @@ func (a *asker) cautionForWait() (backends.Caution, time.Duration) {
 }
 
 // awaitCertainty follows a refusal for a doubt, and returns when it is worth asking again. It returns the store's error if that
-// has failed since the doubt began.
+// has failed since the doubt began, or has been away for so long that no time is left to settle the doubt.
 func (a *asker) awaitCertainty(ctx context.Context) error {
 	if failure := a.contact.takeFailure(); failure != nil && a.doubting {
 		return failure
@@ -60,5 +60,9 @@ func (a *asker) awaitCertainty(ctx context.Context) error {
 
 	_, untilSure := a.cautionForWait()
 	backends.Sleep(ctx, min(a.delays.Next(), untilSure))
+
+	if a.overrun() >= a.timeout() {
+		return a.contact.lastFailure()
+	}
 	return nil
 }

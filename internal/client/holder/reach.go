@@ -106,7 +106,7 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 		waited = o.Now() - began
 	}
 
-	if o.contact.wasDown() { // perhaps only during the first call
+	if o.contact.lastFailure() != nil { // perhaps only during the first call
 		waited = o.Now() - began
 	}
 	return waited, err
@@ -135,11 +135,19 @@ func (a *asker) requestTime() time.Duration {
 		return min(a.timeout(), max(a.awaitsStoreFor(a.outage.last), lastRequest))
 	}
 
-	overrun := a.Now() - a.began - a.limit
-	if a.timeUp && overrun > 0 {
-		return min(a.timeout(), max(a.timeout()-overrun, lastRequest))
+	return min(a.timeout(), max(a.timeout()-a.overrun(), lastRequest))
+}
+
+// overrun returns how much the run has used of the one timeout that it gets beyond its time to wait. A store that has never
+// failed may take longer to settle a doubt or a transient refusal, so that time does not count.
+func (a *asker) overrun() time.Duration {
+	failure := a.contact.lastFailure()
+	waitForStoreIsOver := failure != nil && a.awaitsStoreFor(failure) == 0
+
+	if a.left() > 0 || (!a.timeUp && !waitForStoreIsOver) {
+		return 0
 	}
-	return a.timeout()
+	return max(a.Now()-max(a.began+a.limit, a.reachBy), 0)
 }
 
 // noteReached notes that the store has refused the run.

@@ -38,6 +38,18 @@ func (s *fullDisk) Swap(ctx context.Context, name, version string, data []byte) 
 	return s.Store.Swap(ctx, name, version, data)
 }
 
+// withKnownKey returns a store in which the key k has run before.
+func withKnownKey(t *testing.T) backends.Store {
+	store := memory.New(nil)
+	newRun(t, store, Spec{}).Do(ending(Result{}))
+	return store
+}
+
+// inBubble runs a subtest on simulated time.
+func inBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
 func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
@@ -48,12 +60,14 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 		"a short wait ends in time":      {Spec{Wait: 20 * time.Second}, Unavailable, 26 * time.Second},
 		"a tick leaves at the next tick": {Spec{Schedule: "* * * * *", Wait: time.Hour}, Unavailable, 66 * time.Second},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		inBubble(t, name, func(t *testing.T) {
+			store := &fullDisk{Store: withKnownKey(t)}
+			store.fill(5 * time.Minute)
 			began := time.Now()
 
-			e := newRun(t, newFullDisk(5*time.Minute), c.spec).Do(ending(Result{}))
+			e := newRun(t, store, c.spec).Do(ending(Result{}))
 			if e.Exit != c.exit || time.Since(began) > c.by {
-				t.Errorf("%s: it ends after %s with %+v", name, time.Since(began), e)
+				t.Errorf("it ends after %s with %+v", time.Since(began), e)
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	goversion "go/version"
 	"log"
 	"math/rand/v2"
 	"os"
@@ -271,6 +272,17 @@ func TestOneVersionEverywhere(t *testing.T) {
 		if found == nil || found[1] != version {
 			t.Errorf("%s has %q, and the program is %s", file, found, version)
 		}
+	}
+}
+
+// Without a toolchain, an older Go fetches the very first release of the version that go.mod names, and that lacks all fixes.
+func TestAnOlderGoFetchesAPatchedToolchain(t *testing.T) {
+	module := readFile("go.mod")
+	least := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(module)[1]
+
+	toolchain := regexp.MustCompile(`(?m)^toolchain (\S+)$`).FindStringSubmatch(module)
+	if toolchain == nil || goversion.Compare(toolchain[1], "go"+least) <= 0 {
+		t.Errorf("go.mod asks for Go %s, and names the toolchain %q", least, toolchain)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -245,4 +246,15 @@ func TestAStandbyTakesOverFromACancelledFunction(t *testing.T) {
 	wantError(t, client.Run(ctx, "k", func(context.Context) error { cancel(); return ctx.Err() }, options...), context.Canceled)
 
 	wantError(t, client.Run(t.Context(), "k", nothing, options...), nil)
+}
+
+func TestANewKeyIsFreeAfterAnOutage(t *testing.T) {
+	client, store := newClient(t)
+
+	store.fault.Store(new(func() error {
+		store.fault.Store(nil)
+		return syscall.ECONNREFUSED
+	}))
+
+	wantError(t, client.Run(t.Context(), "k", nothing, lock.Wait(time.Second)), nil)
 }

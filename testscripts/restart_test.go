@@ -19,9 +19,6 @@ func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
 	h.lockrun(0, "init")
 	h.at(server.URLFor("nobody", "wrong")).lockrun(69, "--key", "k", "--wait", "1h", "--", "true").says("lockrun: cannot", "password")
 
-	// After an outage, a key without a document would get one TTL.
-	h.lockrun(0, "--key", "k", "--", "true")
-	h.lockrun(0, "--key", "auto", "--", "true")
 	server.Kill()
 
 	daily := time.Now().UTC().Format("CRON_TZ=UTC 5 4 15 * * *")

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
@@ -43,14 +42,10 @@ func (r *Run) refused(err error) Ending {
 // howToRunAgain is the advice for a run id whose earlier attempts are in the way. It may be followed after another attempt
 // has succeeded, so it has to leave the done-mark in force.
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
-	spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts
-	oneMore := fmt.Sprintf("--attempts %d (--rerun would also repeat a success)", refusal.Attempts+1)
-
-	switch {
-	case spent && cause.Of(refusal).Kind == cause.HalfDone:
-		return "look at what it has done, before you allow one more with " + oneMore
-	case spent:
-		return "to allow one more, use " + oneMore
+	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
+	case spent: // a job may fail half-way too, and the store may no longer know how the attempt has ended
+		return fmt.Sprintf("look at what it has done, before you allow one more with --attempts %d (--rerun would also repeat a success)",
+			refusal.Attempts+1)
 	case r.Series != nil:
 		return "to run it again, add --standby 0 --run-id " + r.Request.RunID
 	}

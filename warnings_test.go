@@ -1,14 +1,19 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // Each story is a series of starts of one key on one day.
@@ -177,7 +182,7 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 
 		token := take("web-1")
 		skipped(120, options)
-		skipped(120, options, `"k" has been running on web-1 for 4m, .*lockrun stop k`)
+		skipped(120, options, `"k" has been running on web-1 for 4m, .*may then be half done.*lockrun stop k`)
 		skipped(60, options)
 
 		if got := invoke(t, open, nil, "check"); !strings.Contains(got.out, "k is slow: it usually takes 1m30s") || !strings.Contains(got.out, "it runs on web-1") {
@@ -195,5 +200,60 @@ func TestASkipForALeaseThatIsOnlyRememberedWarns(t *testing.T) {
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(refusal)}}
 
 		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, says...)
+	}
+}
+
+// The second standby comes only after the attempt has ended, as when a host shuts down right at the tick.
+func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
+	store, open := inMemory()
+	payment := strings.Fields("--key k --run-id may --attempts 1 --standby 1h -- true")
+
+	held := taken(t, store, backends.Request{Key: "k", RunID: "may"})
+	if err := held.Release(t.Context(), backends.End{Outcome: backends.Failed, Signal: "TERM", Tries: 1}); err != nil {
+		t.Fatal(err)
+	}
+
+	invoke(t, open, nil, payment...).want(t, codeSkipped, "warning: not started again: .* may be half done")
+	invoke(t, open, nil, payment...).want(t, codeSkipped)
+
+	// Somebody who starts it without a standby is always told.
+	invoke(t, open, []string{"LOCKRUN_STANDBY=0"}, "--key", "k", "--run-id", "may", "--attempts", "1", "--", "true").
+		want(t, codeSkipped, "may be half done")
+}
+
+// overtaken is a store in which the first refusal is recorded only after something else has happened.
+type overtaken struct {
+	backends.Store
+	meanwhile func()
+}
+
+func (s overtaken) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	if strings.Contains(string(data), backends.SlowHolder) {
+		s.meanwhile()
+	}
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func TestOfRunsThatAreRefusedTogetherOneWarns(t *testing.T) {
+	var seconds atomic.Int64
+	store, open := withClock(func() time.Time { return time.Unix(1_790_000_000+seconds.Load(), 0) })
+	line := strings.Fields("--key k -- true")
+
+	for range 3 {
+		ran(t, store, "k", backends.End{Outcome: backends.Succeeded})
+		seconds.Add(1)
+	}
+	taken(t, store, backends.Request{Key: "k"})
+	seconds.Add(600)
+
+	var second spoken
+	slow := overtaken{store.Store, sync.OnceFunc(func() {
+		seconds.Add(1)
+		second = invoke(t, open, nil, line...)
+	})}
+	first := invoke(t, func(*config.Config) (full.Backend, error) { return full.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
+
+	if said := first.err + second.err; strings.Count(said, "too long") != 1 || second.code != codeSkipped {
+		t.Errorf("they said:\n%s", said)
 	}
 }

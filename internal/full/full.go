@@ -60,6 +60,9 @@ type Abilities interface {
 
 	// Enqueue gives a refused request its place in the queue at once, as Wait would, and returns the number of its ticket.
 	Enqueue(ctx context.Context, r backends.Request) (ticket int64, _ error)
+
+	// FirstToWarn reports true to only one of the runs of a key that ask with the same subject.
+	FirstToWarn(ctx context.Context, key, subject, owner string) (bool, error)
 }
 
 // Lease is a backends.Lease with all abilities.

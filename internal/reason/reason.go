@@ -24,10 +24,7 @@ const PauseAfter = "--pause-after"
 func HeldBy(holder string) string { return heldBy + holder }
 
 // IsHeld reports whether a reason begins with [HeldBy].
-func IsHeld(reason string) bool { return IsHeldBy(reason, "") }
-
-// IsHeldBy reports whether a reason begins with [HeldBy] for this holder.
-func IsHeldBy(reason, holder string) bool { return strings.HasPrefix(reason, HeldBy(holder)) }
+func IsHeld(reason string) bool { return strings.HasPrefix(reason, heldBy) }
 
 // PausedBy begins the reason of a run that was skipped because the key was paused.
 func PausedBy(operator string) string { return pausedBy + operator }
@@ -64,15 +61,10 @@ const (
 // IsOutOfAttempts reports whether a run was refused because its run id has had all the starts that --attempts allows.
 func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, "no attempt left") }
 
-const halfDone = ", so its work may be half done"
-
 // HalfDone ends the reason of a run that was refused after an attempt on this host was cut short in that way.
 func HalfDone(holder, how string) string {
-	return fmt.Sprintf("the last attempt started on %s and was cut short (%s)%s", holder, how, halfDone)
+	return fmt.Sprintf("the last attempt started on %s and was cut short (%s), so its work may be half done", holder, how)
 }
-
-// IsHalfDone reports whether a reason has [HalfDone].
-func IsHalfDone(reason string) bool { return strings.Contains(reason, halfDone) }
 
 // For is the reason why a further key is held: the job with this key has it beside its own.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }

@@ -5,7 +5,7 @@ import "testing"
 // These reasons are as 1.0.0 has stored them.
 func TestStoredReasonsAreStillUnderstood(t *testing.T) {
 	for stored, understood := range map[string]func(string) bool{
-		"held by web-1: minimum hold":                                  func(s string) bool { return IsHeldBy(s, "web-1") && !IsPaused(s) },
+		"held by web-1: minimum hold":                                  func(s string) bool { return IsHeld(s) && !IsPaused(s) },
 		"paused by ann until resumed: held by mistake":                 func(s string) bool { return IsPaused(s) && !IsHeld(s) },
 		"interrupted while waiting; held by web-1":                     func(s string) bool { return !IsHeld(s) && IsHeld(Obstacle(s)) },
 		`"k": the command was stopped: replaced by web-2 (redis://r1)`: IsReplaced,

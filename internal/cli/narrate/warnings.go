@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
-	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -72,18 +71,12 @@ const startsApart = 50 * time.Second
 // notAgainWarning is for a run that may not repeat an attempt. After a crash, nobody else would say that the job was not done.
 // It never says that nothing ran: a person who believes that allows another attempt, and may pay twice.
 //
-// With --catch-up a line may fire each minute, so only a start at the tick warns. Of the standbys that have waited, one does.
+// With --catch-up a line may fire each minute, so only a start at the tick warns. Of the standbys of an attempt, one does.
 func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) string {
-	req := n.run.Request
-
-	refusedAlike := func(r backends.Record) bool {
-		return r.RunID == req.RunID && (reason.IsOutOfAttempts(r.Reason) || reason.IsHalfDone(r.Reason))
-	}
-
 	switch {
 	case n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart:
 		return ""
-	case n.Cfg.Standby > 0 && req.Waited > 0 && n.othersHaveWarned(held.Since, refusedAlike):
+	case n.Cfg.Standby > 0 && held.Token != 0 && !n.run.FirstToWarn(fmt.Sprint("ended ", held.Token)):
 		return ""
 	}
 	return "not started again: " + e.Reason

@@ -94,6 +94,15 @@ func (r *Run) History(q backends.Query) ([]backends.Record, error) {
 	return askAfterwards(r, func(ctx context.Context) ([]backends.Record, error) { return r.Store.History(ctx, q) })
 }
 
+// FirstToWarn reports whether no other run of the key has warned of this subject, or is about to. Without an answer it reports
+// true, since one warning too many is better than none.
+func (r *Run) FirstToWarn(subject string) bool {
+	first, err := askAfterwards(r, func(ctx context.Context) (bool, error) {
+		return r.Store.FirstToWarn(ctx, r.Spec.Key, subject, r.Request.Owner)
+	})
+	return first || err != nil
+}
+
 // askAfterwards sends a request at the end of a run. Neither a silent store nor a shutdown has to wait long for it.
 func askAfterwards[T any](r *Run, ask func(context.Context) (T, error)) (answer T, _ error) {
 	err := r.shutdown.Hurry(func(ctx context.Context) (err error) {

@@ -134,6 +134,14 @@ func (f *fallback) Enqueue(ctx context.Context, r backends.Request) (int64, erro
 	return f.store.Enqueue(ctx, mapped)
 }
 
+func (f *fallback) FirstToWarn(ctx context.Context, key, subject, owner string) (first bool, err error) {
+	err = f.with(ctx, key, func(name string) (err error) {
+		first, err = f.store.FirstToWarn(ctx, name, subject, owner)
+		return err
+	})
+	return first, err
+}
+
 func (f *fallback) Abandon(ctx context.Context, r backends.Request) error {
 	mapped, _ := f.repeated(r) // an owner that has not asked has nothing under any name
 	return f.store.Abandon(ctx, mapped)

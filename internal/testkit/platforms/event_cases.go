@@ -209,8 +209,8 @@ func wantBothOnce(f *fleet, w *work) {
 	w.want(payment, finished)
 
 	f.wantSuccesses(2)
-	f.wantMails("starts again", 0, 0)
-	f.wantMails("may be half done", 0, 0)
+	f.wantMails("starts again", 0)
+	f.wantMails("may be half done", 0)
 }
 
 func wantOnlyTheReportAgain(f *fleet, w *work) {
@@ -218,9 +218,9 @@ func wantOnlyTheReportAgain(f *fleet, w *work) {
 	w.want(payment, interrupted)
 
 	f.wantSuccesses(1)
-	f.wantMails("starts again", 1, 1)
-	f.wantMails("may be half done", 1, len(f.hosts))
-	f.wantMails("nothing ran", 0, 0)
+	f.wantMails("starts again", 1)
+	f.wantMails("may be half done", 1)
+	f.wantMails("nothing ran", 0)
 }
 
 func (f *fleet) wantSuccesses(want int) {
@@ -230,8 +230,8 @@ func (f *fleet) wantSuccesses(want int) {
 	}
 }
 
-func (f *fleet) wantMails(words string, least, most int) {
-	if got := strings.Count(f.mail(), words); got < least || got > most {
-		fail("cron's mails say %q %d times, and not %d to %d", words, got, least, most)
+func (f *fleet) wantMails(words string, want int) {
+	if got := strings.Count(f.mail(), words); got != want {
+		fail("cron's mails say %q %d times, and not %d", words, got, want)
 	}
 }

@@ -41,6 +41,7 @@ type Document struct {
 	Layout  LayoutNote    `json:"layout,omitzero"`
 	Ledger  Ledger        `json:"ticks,omitzero"`
 	Broken  []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
+	Warned  []string      `json:"warned,omitempty"` // the last warnings that only one run is to give, see NoteWarning
 	Streak  Streak        `json:"streak,omitzero"`
 	Main    string        `json:"main,omitempty"` // see Claim
 	MainKey string        `json:"main_key,omitempty"`

@@ -1,0 +1,24 @@
+package lease
+
+import (
+	"context"
+
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// FirstToWarn implements full.Backend. A conditional write decides, because runs that are refused together may each read the
+// history before the refusal of the other has arrived there.
+func (b *backend) FirstToWarn(ctx context.Context, key, subject, owner string) (first bool, _ error) {
+	err := b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {
+		warner := d.WarnerOf(subject)
+		first = warner == "" || warner == owner
+
+		if warner != "" || d.Gone() {
+			return storage.ErrUnchanged
+		}
+		d.NoteWarning(subject, owner)
+		return nil
+	})
+	return first, b.store.Explain("note a warning", err)
+}

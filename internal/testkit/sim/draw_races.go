@@ -175,4 +175,23 @@ func (d *drawing) crashBesideARefusal() {
 	d.add(Run{Slots: 2, Job: 3 * time.Second})
 	d.add(Run{At: time.Second, Slots: 2, Job: 10 * time.Second, Mishap: death})
 	d.add(Run{At: 20 * time.Second, Slots: 2})
+
+	if d.either() {
+		d.doubtAboutAFullStore(10 * time.Minute)
+	}
+}
+
+// doubtAboutAFullStore lets a run come for the run id of a dead host, while the store takes no write. That run has to wait for
+// a late report again and again, although nobody is in its way.
+func (d *drawing) doubtAboutAFullStore(at time.Duration) {
+	line := Run{At: at, Key: "web", RunID: d.runID(1), TTL: 10 * time.Second, Job: 10 * time.Second}
+
+	dying := line
+	dying.Mishap = Mishap{Harm: Kill, After: 2 * time.Second}
+	d.add(dying)
+
+	d.add(Outage{At: at + 5*time.Second, For: 5 * time.Minute, ReadOnly: true})
+
+	line.At, line.Host, line.Wait = at+time.Minute, "b", pick(d.Rand, 0, 20*time.Second)
+	d.add(line)
 }

@@ -101,10 +101,12 @@ func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]
 func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	const front = 8
 
-	turnIsNear := w != nil && len(w.ahead) > 0 && path.Base(w.ahead[0]) <= d.Queue.Served
+	turnIsNear := w != nil && (len(w.ahead) == 0 || path.Base(w.ahead[0]) <= d.Queue.Served)
 	if q.store.Can.Pager != nil && turnIsNear {
 		names, err := q.store.ListFrom(ctx, storage.Places.Folder(d.Key), "", front)
-		if err != nil || slices.Contains(names, w.name) {
+
+		reachesWaiter := len(names) < front || names[len(names)-1] >= w.name
+		if err != nil || reachesWaiter {
 			return names, err
 		}
 	}

@@ -112,6 +112,37 @@ func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 	})
 }
 
+// A holder writes the key once more after its release if it archives old records. The next waiter then has to decide again.
+func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &nameCounter{Store: memory.New(nil)}
+		l := Acquired(t, host(s), Request(""))
+
+		first, r := host(s), Request("")
+		waited := make(chan error)
+		go func() { waited <- first.Wait(t.Context(), r) }()
+		time.Sleep(time.Millisecond)
+		served := queueUp(t, s, 20, time.Millisecond)
+
+		Must(t, l.Release(t.Context(), Success))
+		Must(t, <-waited)
+
+		items, _, err := s.Load(t.Context(), KeyName(r.Key))
+		Must(t, err)
+		_, _, err = s.Swap(t.Context(), items[0].Name, items[0].Version, items[0].Data)
+		Must(t, err)
+
+		s.names.Store(0)
+		l = Acquired(t, first, r)
+		if n := s.names.Load(); n > 0 {
+			t.Errorf("it listed %d names", n)
+		}
+
+		Must(t, l.Release(t.Context(), Success))
+		served()
+	})
+}
+
 func TestAWaiterThatMovesUpListsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &listCounter{Store: memory.New(nil)}

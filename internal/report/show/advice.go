@@ -55,6 +55,15 @@ func (a Adviser) Run(key, runID string, attempts int) string {
 	return shellLine(words) + " -- COMMAND"
 }
 
+// MarkDone returns the line that records a success for the tick or run id of this run, without starting its job.
+func (a Adviser) MarkDone(r *backends.Record) string {
+	words := slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", r.Key})
+	if r.Schedule != "" {
+		words = append(words, "--schedule", r.Schedule)
+	}
+	return shellLine(append(words, "--run-id", r.RunID)) + " -- true"
+}
+
 // OwnLine returns what to add to a job's own line, so that it runs this tick at once.
 func OwnLine(tick string, attempts int) string {
 	return "--standby 0 " + shellLine(runOptions(tick, attempts))

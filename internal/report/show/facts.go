@@ -85,7 +85,12 @@ func howToRepeat(e *backends.Entry, run *backends.Record, advise Adviser) (all [
 	if caution := repeat.Caution(); caution != "" {
 		all, title = wrapped(caution), "if it is safe to start it from the beginning"
 	}
-	return append(all, howToRun(title, advise, e.Key, run.Schedule, run.RunID, repeat.Attempts())...)
+	all = append(all, howToRun(title, advise, e.Key, run.Schedule, run.RunID, repeat.Attempts())...)
+
+	if repeat.NoAttemptLeft {
+		all = append(all, "if all its work is done, mark it as succeeded:", indent+advise.MarkDone(run))
+	}
+	return all
 }
 
 func howToRun(title string, advise Adviser, key, schedule, runID string, attempts int) []string {

@@ -37,6 +37,7 @@ var mistakes = []mistake{
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
 	{"a doubt ends as a skip", TrueRefusals, inHolder, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
+	{"a new password has to come within seconds", LosesNoRun, inHolder, `c.logins <= maxLogins`, `c.logins <= 2`},
 	{"a standby gives up a refused login at once", AwaitsStore, inHolder, `o.loginBy = «o.Now() + longest»`, `0`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
 	{"a wait for the store changes the tick", TrueTick, inHolder, `s.Tick(«r.started»)`, `timeOf(r.answer)`},

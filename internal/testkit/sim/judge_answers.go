@@ -97,10 +97,14 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 		w.reach("a job recovers")
 	}
 
-	mayHaveGoneWrong := func(o *run) bool {
-		return o.life.from < r.life.to && (o.troubled() || w.disturbed(o.life) || (o.granted() && o.outcome != backends.Succeeded))
+	// A run may have one of its keys, and not yet the others. If that one is unlocked, the history has a problem, and no run has.
+	mayBeHarmed := func(o *run) bool {
+		return o.troubled() || w.disturbed(o.life) || (o.bid && w.commandedAny(Unlock, o, o.life))
 	}
-	hadProblem := r.troubled() || w.disturbed(r.life) || slices.ContainsFunc(rivals, mayHaveGoneWrong)
+	mayHaveGoneWrong := func(o *run) bool {
+		return o.life.from < r.life.to && (mayBeHarmed(o) || (o.granted() && o.outcome != backends.Succeeded))
+	}
+	hadProblem := mayBeHarmed(r) || slices.ContainsFunc(rivals, mayHaveGoneWrong)
 
 	switch {
 	case fired > 1, fired == 1 && (r.outcome != backends.Succeeded || !hadProblem):

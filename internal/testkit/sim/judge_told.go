@@ -57,6 +57,7 @@ func (w *world) judgeSecondStart(r *run, rivals []*run) {
 	last, isClear := w.lastAttemptBefore(r, rivals)
 	isClear = isClear && !r.Old && !(r.troubled() && r.bid)
 	repeatsInterrupted := last != nil && last.job.interrupted()
+	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // until its report, a job counts as interrupted
 
 	switch {
 	case !isClear:
@@ -64,7 +65,7 @@ func (w *world) judgeSecondStart(r *run, rivals []*run) {
 		w.violate(SaysWhatHappened, "%s starts %q again after %s was interrupted, and warns of %q", r.name, r.RunID, last.name, r.warnedOf)
 	case r.granted() && repeatsInterrupted:
 		w.reach("a second start is told")
-	case r.granted() && r.warnedOf != "" && (last == nil || last.released()):
+	case r.granted() && r.warnedOf != "" && (last == nil || reportedInTime):
 		w.violate(SaysWhatHappened, "%s warns of %s, but no attempt was interrupted", r.name, r.warnedOf)
 
 	case r.outcome != backends.Skipped || !repeatsInterrupted || !strings.Contains(r.refusal.Error(), "no attempt left"):

@@ -22,6 +22,14 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 				Run{At: 3 * s, With: "cdn", RunID: "r", Attempts: 1},
 			}}},
 
+		{"a key is unlocked while its run still lacks the others", "succeeded succeeded succeeded",
+			Plan{Seed: 20086, Stores: []Store{{Piecemeal: true, Latency: 30 * ms}}, Steps: []Step{
+				Run{At: 2 * ms, Key: "cdn", With: "web db", Wait: 4373 * ms, Hooks: true},
+				Run{At: 17 * ms},
+				Run{At: 17 * ms, Key: "cdn", With: "web db"},
+				Command{At: 19 * ms, Verb: Unlock, Key: "cdn"},
+			}}},
+
 		{"a host of 0.2.0 obeys a further key", "succeeded skipped",
 			Plan{Steps: []Step{
 				Run{With: "cdn", Job: 2 * s},

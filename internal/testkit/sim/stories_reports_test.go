@@ -15,6 +15,18 @@ func TestATickIsMissedBetweenAJobAndItsLateReport(t *testing.T) {
 	}
 }
 
+// The standby cannot know that the job has ended by itself, so its warning is right.
+func TestAStandbyTakesOverBeforeALateReport(t *testing.T) {
+	result := Play(t, Plan{Steps: []Step{
+		Run{RunID: "x", Fails: true, Mishap: Mishap{Harm: Cut, Request: 2, For: 13 * s}},
+		Run{At: 3 * s, RunID: "x", Standby: 3600 * s},
+	}})
+
+	if len(result.Violations) > 0 {
+		t.Error(result.Trace)
+	}
+}
+
 // The quick and the patient tries of its report coincide every 15 seconds.
 func TestALateReportReplays(t *testing.T) {
 	plan := Plan{Steps: []Step{

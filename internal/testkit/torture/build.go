@@ -30,7 +30,9 @@ func (b *builder) buildJob() (string, error) {
 // release is an earlier lockrun. The zero value stands for today's.
 type release struct {
 	program string
+	commit  string
 	basic   bool // it lacks the features for a fleet
+	hasty   bool // it repeats an attempt without waiting for a late report
 }
 
 // earlierReleases returns those that can share a store with today's lockrun.
@@ -40,7 +42,7 @@ func earlierReleases() (all []release, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, release{program: built.Program, basic: !r.Fleet})
+		all = append(all, release{program: built.Program, commit: r.Commit, basic: !r.Fleet, hasty: !r.Keys})
 	}
 	return all, nil
 }

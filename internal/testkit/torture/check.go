@@ -68,7 +68,7 @@ func (g *game) judge() *checker {
 
 func (k *checker) wrong(rule, what string, rs ...*run) {
 	for _, r := range rs {
-		what += fmt.Sprintf("; run %d on %s with a TTL of %v", r.n, r.key, r.ttl)
+		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older.commit, "today's lockrun"), r.key, r.ttl)
 		if r.job != nil {
 			what += fmt.Sprintf(", token %d, slot %s, from %v to %v", r.job.token, r.job.slot, r.job.start, r.job.seen)
 		}
@@ -231,6 +231,7 @@ func (k *checker) repeats(rs []*run) {
 		for _, r := range rs {
 			switch outcome := first.confirmed(); {
 			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
+			case r.older.hasty && strings.Contains(first.stderr, "has run twice"): // its report came late, and says so
 			case outcome == backends.Succeeded:
 				k.wrong(ruleOnce, "it ran again", first, r)
 			case r.key == "standby" && first.act.kind != storm && !k.lostSince(first, true):

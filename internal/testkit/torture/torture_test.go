@@ -47,6 +47,8 @@ func TestChecker(t *testing.T) {
 		"two at once after forget":            {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
 		"again after forget":                  {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
 		"again after prune":                   {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
+		"again before a late report":          {change: reportedLate(release{}), want: []string{ruleOnce}},
+		"the same by a release before 1.1.0":  {change: reportedLate(release{hasty: true})},
 		"stop returns early":                  {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
 		"a true history":                      {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
 		"a run is missing":                    {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
@@ -92,6 +94,14 @@ func linger(harm act) func(a, b *run) {
 func meet(a, b *run) {
 	a.ended, a.gone = 230*ms, 230*ms
 	b.job.met = []meeting{{1, 230 * ms}}
+}
+
+// reportedLate has a release repeat a run id before the first run's report has come.
+func reportedLate(by release) func(a, b *run) {
+	return func(a, b *run) {
+		sameID(a, b)
+		a.stderr, b.older = `"id" of "k" has run twice`, by
+	}
 }
 
 func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {

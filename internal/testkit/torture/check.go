@@ -38,7 +38,7 @@ type checker struct {
 	slack   time.Duration
 	now     time.Duration
 
-	history      []backends.Record
+	history      []shown
 	wholeHistory bool
 
 	spoiled map[int]bool // runs that are part of an overlap

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -58,8 +57,8 @@ type game struct {
 	done    map[string]int // to runs and to the store
 	found   []violation    // while playing
 
-	history      []backends.Record // all that lockrun history has shown
-	wholeHistory bool              // it includes a complete reading after the last run
+	history      []shown // all that lockrun history has shown
+	wholeHistory bool    // it includes a complete reading after the last run
 }
 
 // window is a time in which something was wrong with the store.

@@ -5,9 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 )
+
+// shown is a record as lockrun history has printed it.
+type shown struct {
+	backends.Record
+	askedAt time.Duration
+}
 
 // holder is the name under which the history knows a run.
 func (r *run) holder() string { return fmt.Sprint("run-", r.n) }
@@ -24,9 +31,14 @@ func (r *run) confirmed() backends.Outcome {
 	return map[int]backends.Outcome{0: backends.Succeeded, jobFailure: backends.Failed, 80: backends.Stopped, 124: backends.TimedOut}[r.code]
 }
 
+// reportedLate reports whether a run has said that its lease was over before the store heard of its end.
+func (r *run) reportedLate() bool {
+	return strings.Contains(r.stderr, "its lease was gone by then") || strings.Contains(r.stderr, "goes on reporting")
+}
+
 // compareHistory holds what lockrun history has said against what the jobs really did.
 func (k *checker) compareHistory() {
-	records := map[string][]backends.Record{}
+	records := map[string][]shown{}
 	for _, record := range k.history {
 		records[record.Holder] = append(records[record.Holder], record)
 	}
@@ -38,15 +50,17 @@ func (k *checker) compareHistory() {
 	}
 }
 
-func (k *checker) compareRecords(r *run, records []backends.Record) {
+func (k *checker) compareRecords(r *run, records []shown) {
 	outcome, recorded := r.confirmed(), false
 
 	for _, record := range records {
 		recorded = recorded || record.Outcome == outcome
+		awaitsReport := record.Outcome == backends.Crashed && r.reportedLate() && record.askedAt < r.ended
 
 		switch {
 		case record.Outcome == backends.Succeeded && (r.job == nil || r.job.wrote == 0 || r.mode == "failing"):
 			k.wrong(ruleHistory, "it is recorded as a success, which the job was not", r)
+		case awaitsReport:
 		case outcome != "" && record.Token == r.job.token && record.Outcome != outcome && !k.lostSince(r, false):
 			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s", outcome, record.Outcome), r)
 		}

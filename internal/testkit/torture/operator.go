@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -41,6 +42,7 @@ func (g *game) order(args ...string) (stdout []byte, ok bool) {
 
 // readHistory keeps what lockrun history says for the checker, and reports whether it has answered.
 func (g *game) readHistory(args ...string) bool {
+	askedAt := boottime.Now()
 	out, ok := g.order(append([]string{"history", "--json"}, args...)...)
 
 	g.mu.Lock()
@@ -51,7 +53,7 @@ func (g *game) readHistory(args ...string) bool {
 		if err := json.Unmarshal(line, &record); err != nil {
 			g.found = append(g.found, violation{ruleHistory, fmt.Sprintf("%v in %q", err, line)})
 		}
-		g.history = append(g.history, record)
+		g.history = append(g.history, shown{record, askedAt})
 	}
 	return ok
 }

@@ -63,7 +63,8 @@ func TestChecker(t *testing.T) {
 			k := &checker{runs: []run{a, b}, windows: []window{c.window}, late: []delay{{210 * ms, c.late}}, now: time.Minute}
 			for i, outcome := range c.history {
 				k.wholeHistory = true
-				k.history = append(k.history, backends.Record{Holder: k.runs[i].holder(), Token: k.runs[i].job.token, Outcome: outcome})
+				record := backends.Record{Holder: k.runs[i].holder(), Token: k.runs[i].job.token, Outcome: outcome}
+				k.history = append(k.history, shown{record, k.now})
 			}
 
 			k.check()
@@ -101,6 +102,20 @@ func reportedLate(by release) func(a, b *run) {
 	return func(a, b *run) {
 		sameID(a, b)
 		a.stderr, b.older = `"id" of "k" has run twice`, by
+	}
+}
+
+func TestACrashMayBeShownOnlyUntilTheLateReport(t *testing.T) {
+	r := run{n: 1, ended: 100 * ms, job: &life{token: 5, wrote: 1}, stderr: "its lease was gone by then"}
+	crash := backends.Record{Token: 5, Outcome: backends.Crashed}
+
+	for askedAt, want := range map[time.Duration]int{50 * ms: 0, 150 * ms: 1} {
+		k := &checker{}
+		k.compareRecords(&r, []shown{{crash, askedAt}})
+
+		if len(k.found) != want {
+			t.Errorf("asked at %v: %v", askedAt, k.found)
+		}
 	}
 }
 

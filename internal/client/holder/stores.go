@@ -39,7 +39,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 			part.Provisional = max(r.Provisional, timeToAsk(ctx))
 		}
 
-		lease, err := store.Acquire(ctx, part)
+		lease, err := acquireInTime(ctx, store, part)
 		if refusal, held := errors.AsType[*backends.HeldError](err); held && i > 0 {
 			on(store, refusal)
 		}
@@ -60,6 +60,17 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 	}
 
 	return s.confirm(ctx, r.Request, granted, last)
+}
+
+// acquireInTime asks one store, and keeps a tenth of the time back. Otherwise a slow store could answer at the last moment, and
+// the next request would time out instead. A run that may go on without a store would then leave out the wrong one.
+func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (backends.Lease, error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/10))
+		defer cancel()
+	}
+	return store.Acquire(ctx, r)
 }
 
 // acquireFrom starts again with a higher slot, because the stores that were asked have granted different ones.

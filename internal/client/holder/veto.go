@@ -69,7 +69,10 @@ func (a *asker) consult(ctx context.Context) error {
 		return nil
 	}
 
-	veto := Veto(ctx, a.Others, a.req, a.Options)
+	half, cancelHalf := share(ctx, 2) // a last request has less than the timeout
+	defer cancelHalf()
+
+	veto := Veto(half, a.Others, a.req, a.Options)
 	if !errors.As(veto, new(*backends.HeldError)) || backends.IsDrained(veto) {
 		return veto
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -141,8 +142,10 @@ func (w *world) judgeDroppedRun(r *run) {
 
 // queuedElsewhere reports whether a waiter may have stood in the queue of another store than the main one. Each has its own.
 func (w *world) queuedElsewhere(r *run) bool {
-	return len(w.plan.Stores) > 1 && (w.mayBePausedFor(r, r.life) ||
-		slices.ContainsFunc(w.rivalsOf(r), func(o *run) bool { return o.troubled() || o.Slots > 1 || o.Hold+o.Delay > 0 }))
+	mayHoldOneStore := func(o *run) bool { return o.troubled() || o.Slots > 1 || o.Hold+o.Delay > 0 }
+	forKey := func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), mayHoldOneStore) }
+
+	return len(w.plan.Stores) > 1 && (w.mayBePausedFor(r, r.life) || slices.ContainsFunc(cmp.Or(r.whole, r).parts(), forKey))
 }
 
 // maybePausedOn is maybePaused for one host. Its own stores keep a pause that was resumed from another.

@@ -24,6 +24,29 @@ func TestStoriesOfSeveralStores(t *testing.T) {
 				Run{At: 500 * ms, RunID: "r", Standby: 60 * s},
 			}}},
 
+		{"a silent store leaves the last request time to ask the other", "unavailable succeeded succeeded",
+			Plan{Seed: 35249, Stores: []Store{{}, {Latency: 30 * ms}}, Steps: []Step{
+				Run{RunID: "id0"},
+				Run{At: 3 * ms, RunID: "id4", Standby: 6259 * ms, Anyway: true},
+				Outage{At: 18 * ms, Store: 1, For: 11367 * ms, Silent: true},
+				Run{At: 1003 * ms, RunID: "id0", Standby: 3600 * s, Job: 61 * s},
+			}}},
+
+		{"a store that answers at the last moment does not make the other look down", "",
+			Plan{Seed: 36587, Stores: []Store{{}, {Local: true}, {Role: storeset.Fallback, Local: true}}, Steps: []Step{
+				Run{At: 10771 * ms, Schedule: everyTenSeconds, Job: 521 * ms, Mishap: Mishap{Flaky: 40}},
+				Run{At: 10964 * ms, Host: "b"},
+			}}},
+
+		{"a waiter that has queued in the fallback gets its turn by that clock", "succeeded succeeded succeeded succeeded",
+			Plan{Seed: 34294, Stores: []Store{{}, {Role: storeset.Fallback, Latency: 5 * ms, Offset: 3 * s}}, Steps: []Step{
+				Run{At: 1 * ms, Key: "left"},
+				Outage{At: 18 * ms, For: 473 * ms, Silent: true, Loses: 680 * ms},
+				Run{At: 1001 * ms, Key: "left", With: "right", Wait: 3600 * s},
+				Run{At: 2001 * ms, Key: "right", Job: 9538 * ms},
+				Run{At: 3001 * ms, Key: "right", With: "left", Wait: 3600 * s},
+			}}},
+
 		{"a host whose own store is paused makes nobody skip", "skipped succeeded",
 			Plan{Stores: withLocal, Steps: []Step{
 				Command{Verb: Pause},

@@ -154,6 +154,7 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
+	d.LiftOwnHold(r.Owner, at)
 	if !turn && d.LeaseOf(r.Owner, at) == nil {
 		if err := a.memory.see(d, r, a.waiter.ownPlace(), at); err != nil {
 			return err

@@ -29,6 +29,19 @@ func TestStoriesOfGuards(t *testing.T) {
 		{"the minimum hold stays", "skipped succeeded",
 			Plan{Steps: []Step{held, Run{At: 10 * s}, Run{At: 61 * s}}}},
 
+		{"a lock delay holds its run id, although the minimum hold lasts longer", "stopped skipped",
+			Plan{Steps: []Step{
+				Run{RunID: "1", Slots: 2, Hold: 20 * s, Delay: 10 * s, Job: 9 * s},
+				Command{At: 1 * s, Verb: Stop},
+				Run{At: 6 * s, RunID: "1", Slots: 2},
+			}}},
+
+		{"a job that fails by itself has no lock delay for its run id", "failed succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "1", Slots: 2, Hold: 20 * s, Delay: 10 * s, Fails: true},
+				Run{At: 4 * s, RunID: "1", Slots: 2},
+			}}},
+
 		{"a lock delay holds an old host off too, and a standby outwaits it", "skipped succeeded",
 			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{delayed, Run{At: 22 * s, Old: true}, Run{At: 22 * s, RunID: "1", Standby: 9 * s}}}},
 

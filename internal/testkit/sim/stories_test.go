@@ -54,6 +54,12 @@ func TestStoriesOfClocks(t *testing.T) {
 				Run{At: 37 * s, Schedule: everyTenSeconds, CatchUp: 4 * s},
 			}}},
 
+		{"a run is not held back by a lease of its own that has run out unused", "succeeded",
+			Plan{Seed: 32034, Steps: []Step{
+				Run{Delay: 12791 * ms},
+				ClockStep{At: 1 * ms, By: 9566 * ms},
+			}}},
+
 		{"a waiter takes no live lease after the clock was set back", "succeeded succeeded",
 			Plan{Seed: 1993, Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{At: 1156 * ms, Job: 7696 * ms},

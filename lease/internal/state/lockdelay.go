@@ -32,8 +32,16 @@ func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	case !endedByItself(end):
 		l.startLockDelay(ago, at)
 	case l.HoldAtLeast > 0:
-		l.Hold = l.At.Add(l.HoldAtLeast)
+		l.Hold, l.LockDelay = l.At.Add(l.HoldAtLeast), 0
 	default:
+		l.Hold, l.LockDelay = time.Time{}, 0
+	}
+}
+
+// LiftOwnHold is for an owner that asks again after its lease has run out. It never heard of that lease, and has started no job.
+// So no minimum hold or lock delay is due.
+func (d *Document) LiftOwnHold(owner string, at Moment) {
+	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released && !l.Live(at) }); l != nil {
 		l.Hold = time.Time{}
 	}
 }
@@ -58,14 +66,15 @@ func (l *Slot) holdReason() string {
 	return backends.MinimumHold
 }
 
-// lockDelayRefusal refuses a run id during the lock delay of its last attempt, even if another slot is free.
+// lockDelayRefusal refuses a run id during the lock delay of its last attempt, even if another slot is free. A minimum
+// hold that lasts longer hides the end of the delay, so the refusal lasts as long.
 func (d *Document) lockDelayRefusal(id string, at Moment) error {
-	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.holdReason() == backends.LockDelay })
+	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.LockDelay > 0 })
 	if l == nil {
 		return nil
 	}
 
-	no := l.heldError(d.Key, backends.LockDelay, l.Hold, at)
+	no := l.heldError(d.Key, l.holdReason(), l.Hold, at)
 	no.SameRun = true
 	return no
 }

@@ -76,6 +76,7 @@ func (w *world) judgeCatchUp(r *run) {
 // wrongTick says why a run of a series should not have started or declined its tick, or returns "".
 func (t *timetable) wrongTick(r *run) string {
 	tick, current := tickOf(r.RunID), t.currentTicks(r)
+	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // after the pause
 
 	switch {
 	case errors.Is(r.refusal, catchup.ErrTooOld):
@@ -94,7 +95,7 @@ func (t *timetable) wrongTick(r *run) string {
 		return "follows a start that is too late"
 	case r.job.ran.from < t.around(tick).from:
 		return "is not due yet"
-	case t.w.owed(r) && t.surelyPaused(tick):
+	case t.w.owed(r) && t.surelyPaused(tick) && !ownStartHadLease:
 		return "came during a pause"
 	case t.w.owed(r) && t.around(tick).to < t.begins:
 		return "came before the first run"

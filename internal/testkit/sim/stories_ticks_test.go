@@ -182,6 +182,15 @@ func TestTheFatesOfAMonthAddUp(t *testing.T) {
 
 func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 	tell(t, []story{
+		{"a tick of a pause is owed once its own start has outlasted the pause, and has lost its lease", "",
+			Plan{Seed: 30139, Stores: withFallback, Steps: []Step{
+				Run{At: 10898 * ms, Schedule: everyTenSeconds},
+				Command{At: 22127 * ms, Verb: Pause, For: 33660 * ms},
+				Run{At: 40003 * ms, Host: "b", Schedule: everyTenSeconds, CatchUp: 25 * s, Wait: 4 * s,
+					Mishap: Mishap{Harm: FreezeHost, Request: 7, For: 16456 * ms}},
+				Run{At: 60001 * ms, Schedule: everyTenSeconds, CatchUp: 25 * s},
+			}}},
+
 		{"a tick is missed if the store cannot know that the job still ran", "lost",
 			Plan{Stores: []Store{{Witnesses: true}}, Strict: true, Steps: []Step{
 				Run{At: 180935 * ms, Schedule: everyMinute, TTL: 60 * s, Job: 100 * s},

@@ -18,7 +18,7 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 	}
 
 	starts := 0
-	limits := []limit{w.broken(r, r.job.ran.from)}
+	limits := []limit{w.goneBeforeStart(r)}
 	for _, o := range rivals {
 		if r.sameRun(o) && o.started() && !o.outage && o.grantedAt < r.grantedAt {
 			starts++

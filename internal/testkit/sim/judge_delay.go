@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -53,6 +54,7 @@ func (w *world) delayBegins(r *run) time.Duration {
 func (w *world) delayedUntil(r *run) time.Duration {
 	// A script's release learns of the delay only from the store. If an old host has dropped that, the last renewal's stays.
 	forgotten := r.Script && w.oldWrote(r.Key, r.life) != ""
+	unlocked := r.outcome == backends.Lost && w.broken(cmp.Or(r.whole, r), r.life.to) != "" // one key is enough
 	longest := r.Delay + r.Delay/500 + w.tolerance() // clocks may differ by a thousandth, in either direction
 
 	switch {
@@ -60,7 +62,7 @@ func (w *world) delayedUntil(r *run) time.Duration {
 		return 0
 	case r.guard.heir != nil:
 		return r.guard.heir.life.to + longestDelay + longest
-	case r.job.cutShort() || forgotten:
+	case r.job.cutShort() || forgotten || unlocked:
 		return r.life.to + longest
 	}
 	return 0

@@ -17,7 +17,7 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 		}
 
 		limits := slices.Concat(w.markLimits(o, r.grantedAt), w.leaseLimits(o, r.grantedAt), []limit{
-			w.broken(r, r.job.ran.from),
+			w.goneBeforeStart(r),
 			limitIf(r.outage || o.outage, onUnavailable),
 			w.silenced(o, r),
 		})

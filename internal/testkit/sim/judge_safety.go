@@ -90,7 +90,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 			continue
 		}
 
-		limits := append(w.markLimits(o, r.grantedAt), w.broken(r, r.job.ran.from))
+		limits := append(w.markLimits(o, r.grantedAt), w.goneBeforeStart(r))
 		switch {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
@@ -184,7 +184,8 @@ func (w *world) judgeStop(c *command) {
 
 	for _, r := range w.runs {
 		i := slices.IndexFunc(c.stopped, func(s storeset.Stopped) bool { return s.Job.Holder == r.name && r.Key == c.Key })
-		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.has(c.life.to) {
+		fellBackLater := r.outage && r.job.ran.from > c.life.from // the lease that was stopped had no job yet
+		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.has(c.life.to) && !fellBackLater {
 			w.violateUnless(w.leaseLimits(r, c.life.to), StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
 		}
 

@@ -179,8 +179,10 @@ func (w *world) mayBePausedFor(r *run, during span) bool {
 
 // strandedIn applies if a pause of many keys may have taken an old host's key in the fallback for a local job's.
 func (w *world) strandedIn(s *server) limit {
-	unrecorded := slices.ContainsFunc(w.runs, func(r *run) bool { return r.Old && r.troubled() })
-	paused := slices.ContainsFunc(w.commands, func(c *command) bool { return c.Verb == Pause && c.All })
+	strands := func(c *command) bool {
+		unrecorded := func(r *run) bool { return r.Old && (r.troubled() || r.life.meets(c.life)) }
+		return c.Verb == Pause && c.All && slices.ContainsFunc(w.runs, unrecorded)
+	}
 
-	return limitIf(s.Role == storeset.Fallback && unrecorded && paused, oldHost)
+	return limitIf(s.Role == storeset.Fallback && slices.ContainsFunc(w.commands, strands), oldHost)
 }

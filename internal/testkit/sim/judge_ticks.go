@@ -199,7 +199,7 @@ func (t *timetable) judgeGap(gap backends.Record) {
 		switch {
 		case t.surelyStarted(tick) && t.w.forgot(t.key, nameOf(tick), span{0, never}) == "":
 			fate = "has run"
-		case t.surelyPaused(tick):
+		case t.surelyPaused(tick) && t.w.forgot(t.key, "", span{tick, never}) == "": // the pause is forgotten with its key
 			fate = "came during a pause"
 		case t.surelySkipped(tick):
 			fate = "came during a run"

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -85,6 +86,13 @@ func (w *world) earlyEnds(store int, r *run, at time.Duration) []limit {
 // broken applies if an operator may have unlocked the run's lease until that time.
 func (w *world) broken(r *run, until time.Duration) limit {
 	return limitIf(w.commandedAny(Unlock, r, span{r.askedAt, until}), unlocked)
+}
+
+// goneBeforeStart applies if the run's lease may have been unlocked or lost between its grant and the start of its job. Another
+// run can then do the same work first.
+func (w *world) goneBeforeStart(r *run) limit {
+	start := r.job.ran.from
+	return cmp.Or(w.broken(r, start), w.lostData(span{r.askedAt, r.grantedAt}, start))
 }
 
 // jumpedPast applies if a forward step of a store's clock may have ended the run's lease until that time.

@@ -182,6 +182,33 @@ func TestTheFatesOfAMonthAddUp(t *testing.T) {
 
 func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 	tell(t, []story{
+		{"a tick is missed if its pause was forgotten with the key", "succeeded",
+			Plan{Seed: 48344, Stores: withRecord, Steps: []Step{
+				Command{At: 187131 * ms, Verb: Pause},
+				Run{At: 187393 * ms, Schedule: everyTenSeconds, Wait: 3600 * s, Replace: true},
+				Command{At: 194972 * ms, Verb: Forget},
+			}}},
+
+		{"a run that has lost one key to unlock leaves a lock delay on the others", "lost skipped",
+			Plan{Steps: []Step{
+				Run{Key: "job", With: "db", Delay: 5 * s, Job: 160 * ms},
+				Command{At: 14 * ms, Verb: Unlock},
+				Run{At: 19 * ms, Key: "job", Wait: 4 * s},
+			}}},
+
+		{"a run falls back after the stop of a lease that it never got", "succeeded",
+			Plan{Seed: 40832, Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{
+				Run{At: 402 * ms, Job: 817 * ms, Mishap: Mishap{Harm: Cut, Request: 8, For: 10468 * ms}},
+				Command{At: 490 * ms, Verb: Stop},
+			}}},
+
+		{"the store loses a lease before its job starts", "succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "r", Mishap: Mishap{Harm: Freeze, Request: 2, For: 4 * s}},
+				Outage{At: 82 * ms, Loses: 82 * ms},
+				Run{At: 120 * ms, RunID: "r"},
+			}}},
+
 		{"a tick of a pause is owed once its own start has outlasted the pause, and has lost its lease", "",
 			Plan{Seed: 30139, Stores: withFallback, Steps: []Step{
 				Run{At: 10898 * ms, Schedule: everyTenSeconds},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -143,12 +144,25 @@ func TestCluster(t *testing.T) {
 	frozen.Thaw()
 	leader().Kill()
 	backendtest.Renew(t, l)
-	backendtest.Findings(t, driver.Open(t, s.Name()), `^advice servers: .*connection refused; .*$`)
+	awaitAdviceOfDeadServer(t, driver.Open(t, s.Name()))
 	leader().Kill()
 	err := l.Renew(backendtest.Within(t, time.Second), time.Minute)
 	if err == nil || backends.Positive(err) {
 		t.Errorf("one of three says %v", err)
 	}
+}
+
+// awaitAdviceOfDeadServer asks doctor until that is all it finds. The dead server may have led the cluster too, and not only the
+// stream. Until a second election is over, doctor's request for a consumer then gets no answer.
+func awaitAdviceOfDeadServer(t *testing.T, s *Store) {
+	t.Helper()
+
+	backendtest.Await(t, "doctor's advice about the dead server", func() bool {
+		found := slices.DeleteFunc(s.Doctor(backendtest.Within(t, 5*time.Second)), func(c backends.Check) bool { return c.OK && c.Remedy == "" })
+		t.Logf("doctor found %+v", found)
+
+		return len(found) == 1 && found[0].OK && found[0].Check == "servers" && strings.Contains(found[0].Cause, "connection refused")
+	})
 }
 
 func TestWrongURLs(t *testing.T) {

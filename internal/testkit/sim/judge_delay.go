@@ -55,7 +55,7 @@ func (w *world) delayedUntil(r *run) time.Duration {
 	// A script's release learns of the delay only from the store. If an old host has dropped that, the last renewal's stays.
 	forgotten := r.Script && w.oldWrote(r.Key, r.life) != ""
 	unlocked := r.outcome == backends.Lost && w.broken(cmp.Or(r.whole, r), r.life.to) != "" // one key is enough
-	longest := r.Delay + r.Delay/500 + w.tolerance() // clocks may differ by a thousandth, in either direction
+	longest := r.Delay + r.Delay/500 + w.tolerance()                                        // clocks may differ by a thousandth, in either direction
 
 	switch {
 	case r.Delay == 0 || !r.bid:

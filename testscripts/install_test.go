@@ -40,7 +40,7 @@ func TestLicensesCoverWhatIsLinked(t *testing.T) {
 	text, err := cmd.Output()
 	check(t, err)
 
-	info, err := buildinfo.ReadFile(filepath.Join(binDir, "lockrun"))
+	info, err := buildinfo.ReadFile(released(t))
 	check(t, err)
 
 	titles := []string{"Go ", "musl", "modernc.org/sqlite@"}

@@ -1,7 +1,8 @@
 # Takes a lock for one command, or for the rest of the job. The workflows in examples/ci show both.
 #
-# It uses the lockrun on the PATH, which has to be 1.0 or later. If there is none, it downloads this release, and adds it
-# to the PATH. Any option of lockrun that has no input is a variable in env, like LOCKRUN_RUN_ID. An input wins over its variable.
+# It uses the lockrun on the PATH, which has to be 1.0 or later. If there is none, it downloads this release from the
+# action's own repository, and adds it to the PATH. Any option of lockrun that has no input is a variable in env, like
+# LOCKRUN_RUN_ID. An input wins over its variable.
 name: lockrun
 description: Run a command or the rest of a job, unless another workflow or host is running it already
 inputs:

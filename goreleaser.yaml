@@ -1,4 +1,5 @@
-# The archives and packages. make dist builds them, and .github/workflows/release.yml publishes them.
+# The archives and packages. make dist builds them, and .github/workflows/release.yml publishes them
+# in the repository of the git remote.
 # The Linux builds need a C compiler for each architecture (Debian: musl-tools for amd64, gcc-aarch64-linux-gnu for arm64):
 # for SQLite's C driver, and so that jobs inherit all ignored signals.
 # The Nix expression needs nix-hash (Debian: nix-bin), and is left out without it.
@@ -74,7 +75,7 @@ nfpms:
     file_name_template: "{{ .ConventionalFileName }}"
     section: admin
     maintainer: The lockrun maintainers <maintainers@lockrun.invalid>
-    homepage: https://github.com/lockrun/lockrun
+    homepage: &homepage '{{ if isEnvSet "GITHUB_REPOSITORY" }}https://github.com/{{ .Env.GITHUB_REPOSITORY }}{{ end }}'
     license: Apache-2.0
     description: |-
       run a command, unless another host is running it already
@@ -105,10 +106,10 @@ sboms:
 # These two are written into dist/, to be copied into a tap or a package set by hand. Without the name of a repository,
 # they would be left out.
 homebrew_casks:
-  - repository: {owner: lockrun, name: homebrew-tap}
+  - repository: {name: homebrew-tap}
     skip_upload: true
     description: Run a command, unless another host is running it already
-    homepage: https://github.com/lockrun/lockrun
+    homepage: *homepage
     manpages: [man/lockrun.1]
     completions: {bash: completions/lockrun.bash, zsh: completions/_lockrun, fish: completions/lockrun.fish}
     hooks:
@@ -117,18 +118,15 @@ homebrew_casks:
           system_command "/usr/bin/xattr", args: ["-dr", "com.apple.quarantine", "#{staged_path}/lockrun"] if OS.mac?
 
 nix:
-  - repository: {owner: lockrun, name: nur}
+  - repository: {name: nur}
     skip_upload: true
     description: Run a command, unless another host is running it already
-    homepage: https://github.com/lockrun/lockrun
+    homepage: *homepage
     license: asl20
     main_program: lockrun
     extra_install: |
       installManPage man/lockrun.1
       installShellCompletion --cmd lockrun --bash completions/lockrun.bash --fish completions/lockrun.fish --zsh completions/_lockrun
-
-release:
-  github: {owner: lockrun, name: lockrun}
 
 checksum:
   name_template: checksums.txt

@@ -21,7 +21,6 @@ COPY scripts/licenses scripts/
 RUN scripts/licenses >THIRD-PARTY-LICENSES
 
 FROM scratch
-LABEL org.opencontainers.image.source=https://github.com/lockrun/lockrun
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /usr/share/zoneinfo /usr/share/zoneinfo
 COPY --from=build /src/THIRD-PARTY-LICENSES /usr/share/doc/lockrun/THIRD-PARTY-LICENSES

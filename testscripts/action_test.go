@@ -46,21 +46,24 @@ func TestGitHubActionIsCancelled(t *testing.T) {
 	h.lockrun(1, "status", "k")
 }
 
-// Without a lockrun on the PATH, the action takes its own release, which this machine serves.
+// Without a lockrun on the PATH, the action takes the release of its own repository, which this machine serves.
 func TestGitHubActionDownloads(t *testing.T) {
 	t.Parallel()
-	tools := []string{"bash", "dirname", "grep", "gzip", "node", "sed", "sha256sum", "tar", "tr", "uname"}
-	need(t, append(tools, "curl")...)
+	tools := []string{"bash", "curl", "dirname", "grep", "gzip", "node", "sed", "sha256sum", "tar", "tr", "uname"}
+	need(t, tools...)
 
 	h := example(t)
-	release := h.release("1.2.3")
+	release, server := h.release("1.2.3")
 	for _, name := range tools {
 		path, err := exec.LookPath(name)
 		check(t, err)
 		check(t, os.Symlink(path, h.file(name)))
 	}
-	bare := h.with("PATH=" + h.dir)
 
+	local := h.with("PATH="+h.dir, "GITHUB_SERVER_URL="+server)
+	local.action(h.file("action"), "exit 3").wants(1).says("lockrun: a local copy of the action downloads nothing")
+
+	bare := local.with("GITHUB_ACTION_REPOSITORY=Some-Fork/locks")
 	bare.action(h.file("action"), "exit 3").wants(3)
 	added := strings.TrimSpace(h.read(h.file("path")))
 	check(t, exec.Command(filepath.Join(added, "lockrun"), "version").Run())
@@ -83,10 +86,10 @@ func (h *host) runnerVariables() []string {
 		"GITHUB_REPOSITORY=me/app", "GITHUB_RUN_ID=1"}
 }
 
-// release serves this lockrun as GitHub does, and returns the release's folder. The host's curl asks here instead of there.
-func (h *host) release(version string) string {
+// release serves this lockrun as GitHub does, and returns the release's folder and the server's URL.
+func (h *host) release(version string) (folder, url string) {
 	h.t.Helper()
-	folder := h.file("www/lockrun/lockrun/releases/download/v" + version)
+	folder = h.file("www/Some-Fork/locks/releases/download/v" + version)
 	changelog := "# Changelog\n\n## [Unreleased]\n\n## [" + version + "] - 2027-01-02\n\n## [1.2.2] - 2027-01-01\n"
 	for _, dir := range []string{folder, h.file("action")} {
 		check(h.t, os.MkdirAll(dir, 0o755))
@@ -111,11 +114,7 @@ func (h *host) release(version string) string {
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(h.file("www"))))
 	h.t.Cleanup(server.Close)
-	curl, err := exec.LookPath("curl")
-	check(h.t, err)
-	h.program("curl", `for a; do shift; case $a in https://github.com/*) a=`+server.URL+`/${a#https://github.com/};; esac; set -- "$@" "$a"; done
-exec `+curl+` "$@"`)
-	return folder
+	return folder, server.URL
 }
 
 // githubJob returns the example's steps after the checkout as one script. The host's store is the secret.

@@ -12,22 +12,19 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// buildService builds the program of docs/go.md as a module of its own.
+// buildService builds the program of docs/go.md with the commands of that page. They work without a download.
 func buildService(t *testing.T) string {
-	const module = "github.com/lockrun/lockrun"
+	page := &document{t: t, name: "docs/go.md"}
 
-	dir := t.TempDir()
-	requirements := strings.Replace(readRepo(t, "go.mod"), "module "+module, "module example.com/service", 1)
-	for name, text := range map[string]string{
-		"main.go": fence.FindStringSubmatch(readRepo(t, "docs/go.md"))[2],
-		"go.mod":  requirements + "require " + module + " v0.0.0\nreplace " + module + " => \"" + repo + "\"\n",
-		"go.sum":  readRepo(t, "go.sum"),
-	} {
-		write(t, filepath.Join(dir, name), []byte(text), 0o644)
-	}
+	dir := filepath.Join(t.TempDir(), "service")
+	check(t, os.Mkdir(dir, 0o755))
+	check(t, os.Symlink(repo, filepath.Join(dir, "../lockrun")))
+	write(t, filepath.Join(dir, "main.go"), []byte(page.block("go")), 0o644)
 
-	if out, err := exec.Command("go", "build", "-C", dir, "-ldflags=-s -w", "-o", "service").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v: %s", err, out)
+	build := exec.Command("sh", "-ec", page.block("shell module"))
+	build.Dir, build.Env = dir, append(os.Environ(), "GOPROXY=off", "GOSUMDB=off")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("the commands of docs/go.md: %v: %s", err, out)
 	}
 	return filepath.Join(dir, "service")
 }

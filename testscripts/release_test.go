@@ -19,6 +19,7 @@ const (
 	jobImageFile    = "examples/kubernetes/Dockerfile"
 	releaseWorkflow = ".github/workflows/release.yml"
 	ciWorkflow      = ".github/workflows/ci.yml"
+	smokeWorkflow   = ".github/workflows/smoke.yml"
 )
 
 type releaserConfig struct {
@@ -27,12 +28,16 @@ type releaserConfig struct {
 }
 
 type releaseJob struct {
-	Needs, Uses, If string
-	Permissions     map[string]string
-	Strategy        struct {
+	Needs       []string
+	Uses, If    string
+	Permissions map[string]string
+	Strategy    struct {
 		Matrix struct{ Include []struct{ Arch string } }
 	}
-	Steps []struct{ Run string }
+	Steps []struct {
+		Run  string
+		With struct{ Run string } // in a virtual machine
+	}
 }
 
 func releaseJobs(t *testing.T, file string) map[string]releaseJob {
@@ -50,7 +55,7 @@ func releaseJobs(t *testing.T, file string) map[string]releaseJob {
 
 func (j releaseJob) script() (script string) {
 	for _, step := range j.Steps {
-		script += step.Run + "\n"
+		script += step.Run + step.With.Run + "\n"
 	}
 	return script
 }
@@ -151,11 +156,49 @@ func TestNothingIsPublishedBeforeCI(t *testing.T) {
 		t.Errorf("the job ci does not run .ci/run")
 	}
 
+	if jobs["smoke"].Uses != "./"+smokeWorkflow {
+		t.Errorf("the job smoke does not run %s", smokeWorkflow)
+	}
+
 	// The images wait for the packages, because goreleaser checks the tag.
-	order := map[string]string{"ci": "", "packages": "ci", "images": "packages", "manifest": "images"}
+	order := map[string]string{"ci": "", "smoke": "", "packages": "ci smoke", "images": "packages", "manifest": "images"}
 	for name, job := range jobs {
-		if before, known := order[name]; !known || job.Needs != before || job.If != "" {
+		if before, known := order[name]; !known || strings.Join(job.Needs, " ") != before || job.If != "" {
 			t.Errorf("the job %s needs %q, with the condition %q; the order is %v", name, job.Needs, job.If, order)
+		}
+	}
+}
+
+func TestEachPublishedSystemHasASmokeTest(t *testing.T) {
+	var releaser releaserConfig
+	readYAML(t, "goreleaser.yaml", &releaser)
+
+	smoke := releaseJobs(t, smokeWorkflow)
+	jobs := map[string]releaseJob{"darwin": smoke["macos"], "freebsd": smoke["freebsd"], "linux": releaseJobs(t, releaseWorkflow)["images"]}
+	for _, b := range releaser.Builds {
+		for _, system := range b.Goos {
+			if !strings.Contains(jobs[system].script(), "scripts/smoke ") {
+				t.Errorf("no job runs scripts/smoke on %s", system)
+			}
+		}
+	}
+}
+
+func TestImagesGoToTheWorkflowsOwnAccount(t *testing.T) {
+	t.Parallel()
+	need(t, "bash")
+
+	h := newHost(t, "", "").with("GITHUB_REPOSITORY=Some-Fork/Locks", "GITHUB_REF_NAME=v1.2.3", "ARCH=arm64")
+	h.program("docker", `cat >/dev/null; echo "$*"`)
+
+	jobs := releaseJobs(t, releaseWorkflow)
+	for job, want := range map[string]string{
+		"images":   "push ghcr.io/some-fork/locks:1.2.3-arm64\n",
+		"manifest": "--tag ghcr.io/some-fork/locks:latest ghcr.io/some-fork/locks:1.2.3-amd64 ghcr.io/some-fork/locks:1.2.3-arm64\n",
+	} {
+		steps := jobs[job].Steps
+		if calls := h.bash(steps[len(steps)-1].Run).wants(0).stdout(); !strings.HasSuffix(calls, want) {
+			t.Errorf("the job %s calls docker with\n%s", job, calls)
 		}
 	}
 }

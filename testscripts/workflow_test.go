@@ -69,7 +69,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 		check(t, os.MkdirAll(h.file("app/composite"), 0o755))
 		write(t, h.file("app/composite/action.yml"), []byte(compositeAction), 0o644)
 
-		log := h.workflow("exit 9", "uses: lockrun/lockrun@v1", "uses: ./composite").slow().wants(1).stdout()
+		log := h.workflow("exit 9", "uses: OWNER/lockrun@v1", "uses: ./composite").slow().wants(1).stdout()
 		h.lastRun(`"outcome":"failed"`)
 		if !strings.Contains(log, "Failure - Main ./smoke-test") {
 			t.Errorf("the log is\n%s", log)
@@ -104,7 +104,7 @@ func (h *host) workflow(last string, edits ...string) *run {
 	check(h.t, os.CopyFS(h.file("app/action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
 	write(h.t, h.file("app/action/action.yml"), []byte(readRepo(h.t, "action.yml")), 0o644)
 
-	local := strings.NewReplacer(append(edits, "lockrun/lockrun@v1", "./action")...)
+	local := strings.NewReplacer(append(edits, "OWNER/lockrun@v1", "./action")...)
 	write(h.t, h.file("app/workflow.yml"), []byte(local.Replace(readRepo(h.t, "examples/ci/github-actions-steps.yml"))), 0o644)
 
 	note := fmt.Sprintf(`lockrun status -b %s --mine --holder "$GITHUB_REPOSITORY#$GITHUB_RUN_ID" staging && echo "${0#./} $*: held" >>%s`,

@@ -1,4 +1,4 @@
-# Publishes a release when its tag is pushed. Each job starts only if the one before it has passed.
+# Publishes a release when its tag is pushed. It goes to the repository that this runs in, and only once all tests have passed.
 name: release
 on:
   push:
@@ -6,16 +6,17 @@ on:
 permissions:
   contents: read
 
-env:
-  IMAGE: ghcr.io/lockrun/lockrun
-
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  # There are archives for macOS and FreeBSD, which ci only compiles.
+  smoke:
+    uses: ./.github/workflows/smoke.yml
+
   # goreleaser.yaml stops this job before any upload if the tag is not the version in main.go.
   packages:
-    needs: ci
+    needs: [ci, smoke]
     permissions:
       contents: write
     runs-on: ubuntu-latest
@@ -42,7 +43,7 @@ jobs:
 
   # Each image is built and tried on a machine of its own architecture.
   images:
-    needs: packages
+    needs: [packages]
     permissions:
       contents: read
       packages: write
@@ -56,7 +57,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: {persist-credentials: false}
-      - run: docker build -f packaging/Dockerfile -t lockrun .
+      - run: docker build -f packaging/Dockerfile -t lockrun --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
 
       - name: Try the image's program
         run: |
@@ -70,11 +71,12 @@ jobs:
           ARCH: ${{ matrix.arch }}
         run: |
           echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          docker tag lockrun "$IMAGE:${GITHUB_REF_NAME#v}-$ARCH"
-          docker push "$IMAGE:${GITHUB_REF_NAME#v}-$ARCH"
+          image=ghcr.io/${GITHUB_REPOSITORY,,} # a registry takes only lower case
+          docker tag lockrun "$image:${GITHUB_REF_NAME#v}-$ARCH"
+          docker push "$image:${GITHUB_REF_NAME#v}-$ARCH"
 
   manifest:
-    needs: images
+    needs: [images]
     permissions:
       packages: write
     runs-on: ubuntu-latest
@@ -85,5 +87,6 @@ jobs:
           TOKEN: ${{ github.token }}
         run: |
           echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          release=$IMAGE:${GITHUB_REF_NAME#v}
-          docker buildx imagetools create --tag "$release" --tag "$IMAGE:latest" "$release-amd64" "$release-arm64"
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
+          release=$image:${GITHUB_REF_NAME#v}
+          docker buildx imagetools create --tag "$release" --tag "$image:latest" "$release-amd64" "$release-arm64"

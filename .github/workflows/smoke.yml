@@ -1,6 +1,10 @@
 # Starts the builds that make ci can only compile.
 name: smoke
-on: [push, pull_request]
+on:
+  push:
+    branches: ["**"]
+  pull_request:
+  workflow_call: # for a tag, from release.yml
 permissions:
   contents: read
 

@@ -13,7 +13,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: Wait for one of three staging environments
         id: lock
-        uses: lockrun/lockrun@v1
+        uses: OWNER/lockrun@v1 # replace OWNER with the account that you have lockrun from
         with:
           key: staging
           backend: ${{ secrets.LOCKRUN_BACKEND }}

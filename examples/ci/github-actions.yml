@@ -21,7 +21,7 @@ jobs:
       - name: Keep an outdated commit out of the queue
         run: ./newest.sh main
       - name: Deploy, one at a time
-        uses: lockrun/lockrun@v1
+        uses: OWNER/lockrun@v1 # replace OWNER with the account that you have lockrun from
         with:
           key: deploy-production
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379

@@ -1,0 +1,48 @@
+package testscripts
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	// foreignAccount matches the ways to name the account lockrun on GitHub, which is not this project's. GitHub ignores case.
+	foreignAccount = regexp.MustCompile(`(?i)(github(usercontent)?\.com(/repos)?[/:]|ghcr\.io/|uses: *["']?)lockrun\b|` +
+		`\bowner: *["']?lockrun\b|(^|[^/\w.-])lockrun/lockrun($|[^.\w])`)
+
+	// modulePath matches the name where Go takes it for that of a package, and fetches nothing.
+	modulePath = regexp.MustCompile(`("|^module |-X |-require |-replace )github\.com/lockrun/lockrun\b`)
+)
+
+func TestNothingLeadsToAForeignAccount(t *testing.T) {
+	t.Parallel()
+	exempt := []string{".git", "dist", "dist-docs", "dist-tools", "lockrun", "CHANGELOG.md", "testscripts/account_test.go"}
+
+	check(t, fs.WalkDir(os.DirFS(repo), ".", func(file string, entry fs.DirEntry, err error) error {
+		skipped := slices.Contains(exempt, file)
+		if skipped && entry.IsDir() {
+			return fs.SkipDir
+		}
+		if err != nil || skipped || !entry.Type().IsRegular() {
+			return err
+		}
+
+		readByGo := path.Ext(file) == ".go" || path.Base(file) == "go.mod" || file == "docs/go.md"
+		for line := range strings.Lines(readRepo(t, file)) {
+			if readByGo && strings.Contains(line, "github.com") {
+				line = modulePath.ReplaceAllString(line, "")
+			}
+
+			mentions := strings.Contains(strings.ToLower(line), "lockrun") // much faster than the pattern
+			if mentions && foreignAccount.MatchString(line) {
+				t.Errorf("%s leads to somebody else's account; write OWNER, or take the name from the runner: %s", file, line)
+			}
+		}
+		return nil
+	}))
+}

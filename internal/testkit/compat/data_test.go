@@ -98,7 +98,12 @@ func TestLongHistories(t *testing.T) {
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 
-		for _, sharing := range releases.Sharing() {
+		// Each release reads its own runs and today's. The first and the last that share a store read those of the others too.
+		for i, sharing := range releases.Sharing() {
+			if sharing != r && i > 0 && sharing != releases.Latest() {
+				continue
+			}
+
 			reader, _ := hosts(t, sharing, "", today.env...)
 			runAll(reader, 76, 20, 60)
 			if runs := reader.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {

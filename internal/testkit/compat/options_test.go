@@ -69,6 +69,7 @@ var companions = map[string]string{
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
 	"crontab print":     "--apply empty.cron", "crontab force": "--apply empty.cron", "crontab apply": "empty.cron",
+	"crontab to":  "--apply --system empty.cron",
 	"pushgateway": "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
 }
 

@@ -127,6 +127,10 @@ func testSharing(t *testing.T, s store, r releases.Release) {
 		old.leaveDelayAndStreak()
 		today.obeysDelayAndStreak()
 	}
+	if r.Ends {
+		old.leaveInterruptedRun()
+		today.obeysInterruptedRun()
+	}
 
 	// A release between these two talks to the servers as one of them does. fleet_test.go runs it beside today's on one store.
 	if r == releases.Sharing()[0] || r == releases.Latest() {

@@ -33,6 +33,7 @@ type release struct {
 	commit  string
 	basic   bool // it lacks the features for a fleet
 	hasty   bool // it repeats an attempt without waiting for a late report
+	wary    bool // it may skip a new key after an outage
 }
 
 // earlierReleases returns those that can share a store with today's lockrun.
@@ -42,7 +43,7 @@ func earlierReleases() (all []release, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, release{program: built.Program, commit: r.Commit, basic: !r.Fleet, hasty: !r.Keys})
+		all = append(all, release{program: built.Program, commit: r.Commit, basic: !r.Fleet, hasty: !r.Keys, wary: !r.Ends})
 	}
 	return all, nil
 }

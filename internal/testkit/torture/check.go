@@ -115,8 +115,7 @@ func (k *checker) alone(r *run) {
 	if r.code == 64 || r.code == 70 || r.code == 99 { // wrong options, a fault of lockrun's own, a fault of the job's
 		k.wrong(ruleWorks, "", r)
 	}
-	isToday := r.older.program == "" // 1.1.0 skips a new key after an outage, and nothing can mend that now
-	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && isToday {
+	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.wary {
 		k.wrong(ruleSkip, "nobody else asked for this key", r)
 	}
 	if r.follows != 0 {

@@ -36,7 +36,7 @@ func TestChecker(t *testing.T) {
 		"a run id succeeds once":        {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
 		"a skip":                        {change: func(a, b *run) { b.code, b.job = 75, nil }},
 		"a skip without a holder":       {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
-		"a skip by an old release":      {change: func(a, b *run) { b.code, b.job, b.key, b.older.program = 75, nil, "lonely-1-1", "old" }},
+		"a skip by an old release":      {change: func(a, b *run) { b.code, b.job, b.key, b.older.wary = 75, nil, "lonely-1-1", true }},
 		"a tree outlives lockrun":       {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
 		"a failover that never comes":   {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
 		"no failover in an outage":      {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},

@@ -23,6 +23,7 @@ type Release struct {
 	Fleet  bool // it has the queue, ranges of ticks, stop, --standby and crontab
 	Ledger bool // it has the ledger of ticks, shared pauses and hosts
 	Keys   bool // it has --with, --lock-delay, --pause-after, late reports and crontab --adopt
+	Ends   bool // it counts a job that ends without its lease, warns of a second start, and has crontab --to
 
 	systemFile string // the variable with the path of the host's config file
 }
@@ -39,6 +40,7 @@ var All = []Release{
 	{Commit: "ee1233c", Layout: 1, Fleet: true, systemFile: inConfig},
 	{Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
 	{Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
+	{Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
 }
 
 // Latest returns the newest release.
@@ -62,6 +64,11 @@ func Ledgers() []Release {
 // WithKeys returns the releases that can hold several keys, and have the other features of 1.1.0.
 func WithKeys() []Release {
 	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Keys })
+}
+
+// WithEnds returns the releases that count a job that ends without its lease, and have the other features of 1.2.0.
+func WithEnds() []Release {
+	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Ends })
 }
 
 // Built is a release that is ready to run.

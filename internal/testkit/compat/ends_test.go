@@ -1,0 +1,54 @@
+package compat
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+)
+
+// These tests cover what came with 1.2.0: runs that were interrupted or ended without their lease, and crontab --to.
+
+// leaveInterruptedRun stores a run id whose job was ended by a shutdown of its host.
+func (h host) leaveInterruptedRun() {
+	h.t.Helper()
+	h.exits(143, "-k payment --run-id 7 --holder web-1 -- sh -c", "kill $PPID; exec sleep 60")
+}
+
+// obeysInterruptedRun checks what leaveInterruptedRun has left.
+func (h host) obeysInterruptedRun() {
+	h.t.Helper()
+	h.exits(75, "-k payment --run-id 7 --attempts 1 -- true").says("not started again").says("half done")
+	h.exits(0, "-k payment --run-id 7 --standby 1m -- true").says("web-1")
+}
+
+func TestAnInterruptedRunInAMixedFleet(t *testing.T) {
+	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+		first.leaveInterruptedRun()
+		second.obeysInterruptedRun()
+		first.exits(76, "-k payment --run-id 7 -- true")
+	})
+}
+
+// The job ends before its first heartbeat, so only the release can find out.
+func TestAnUnlockedFurtherKeyInAMixedFleet(t *testing.T) {
+	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+		deploy := first.start("-k deploy --with db --ttl 1h").running()
+		second.exits(0, "unlock db --force")
+		deploy.end().wants(79)
+	})
+}
+
+func TestASystemCrontabInAMixedFleet(t *testing.T) {
+	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+		first.write("source", "# lockrun: defaults --prefix shop/ --ttl 10m\n# lockrun: --key report\n0 3 * * * root /bin/true\n")
+		apply := "crontab --apply --system source --to " + filepath.Join(first.dir, "shop")
+
+		first.exits(0, apply)
+		second.exits(0, apply)
+		if keys := keysOfJobs(read(t, first.dir, "shop")); strings.Join(keys, " ") != "shop/report" {
+			t.Errorf("the file has the keys %q", keys)
+		}
+	})
+}

@@ -1,10 +1,17 @@
 package lock_test
 
 import (
+	"errors"
+	"path"
+	"reflect"
+	"runtime"
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/backends/sqlite"
+	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/lock"
 )
 
@@ -14,4 +21,33 @@ func TestOpenAsksForAURL(t *testing.T) {
 	if err == nil || !strings.HasSuffix(err.Error(), "write scheme://host/path") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestEachStoreRefusesTheURLsOfTheOthers(t *testing.T) {
+	nameOf := func(open backends.OpenFunc) string {
+		return path.Base(runtime.FuncForPC(reflect.ValueOf(open).Pointer()).Name())
+	}
+
+	for own, open := range drivers.ByScheme {
+		for other, right := range drivers.ByScheme {
+			// A quorum gives each of its servers to the store that it is made of.
+			inQuorum := strings.HasSuffix(own, "+quorum") && strings.HasPrefix(other, "redis")
+			if inQuorum || nameOf(open) == nameOf(right) {
+				continue
+			}
+
+			_, err := lock.Open(open, other+"://127.0.0.1:1/jobs")
+			if wrong, ok := errors.AsType[*backends.UsageError](err); !ok || !strings.HasSuffix(wrong.Why, "is for another store") {
+				t.Errorf("%s with %s://: %v", nameOf(open), other, err)
+			}
+		}
+	}
+}
+
+func TestASchemeOfNoStoreIsLeftToTheDriver(t *testing.T) {
+	client, err := lock.Open(redis.Open, "valkey://127.0.0.1:1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	client.Close()
 }

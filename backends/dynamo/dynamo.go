@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -30,6 +31,10 @@ const example = "dynamodb://table?region=eu-west-1"
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "dynamo"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("region", "endpoint", "account", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -33,6 +34,10 @@ type Store struct {
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "etcd"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("tls", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}
@@ -50,12 +55,12 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	s.Connections = poll.ForRequests(o.Connections)
 	s.Direct = config == nil // a proxy would see the password; etcdctl ignores HTTP_PROXY too
 
-	scheme := "http://"
+	protocol := "http://"
 	if config != nil {
-		scheme = "https://"
+		protocol = "https://"
 	}
 	for _, addr := range u.Addrs("2379") {
-		s.urls = append(s.urls, scheme+addr)
+		s.urls = append(s.urls, protocol+addr)
 	}
 	return s, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/googleauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -34,6 +35,10 @@ const example = "firestore://project/collection"
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "firestore"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("database", "credentials", "quota_project", "endpoint", "emulator"); err != nil {
 		return nil, err
 	}

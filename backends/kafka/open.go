@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // target is what the URL and the options say. All links of a store share what its pointers point to.
@@ -35,6 +36,10 @@ const example = "kafka://b1:9092,b2:9092/topic"
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "kafka"); err != nil {
+		return nil, err
+	}
+
 	if err := checkURL(u); err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/kubeauth"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -41,6 +42,10 @@ type Store struct {
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "kubernetes"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("context"); err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -42,6 +43,10 @@ type place struct {
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "nats"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("credentials", "domain", "handshake_first", "tls", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
@@ -46,9 +47,13 @@ func parameters(kind string) urlparams.Table {
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
-	scheme, kind, _ := strings.Cut(u.Scheme, "+")
+	if err := scheme.Check(u, "redis"); err != nil {
+		return nil, err
+	}
+
+	protocol, kind, _ := strings.Cut(u.Scheme, "+")
 	secure := urlparams.Nothing
-	if scheme == "rediss" {
+	if protocol == "rediss" {
 		secure = urlparams.On
 	}
 
@@ -71,7 +76,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	config, err := u.OptionalTLS()
-	if scheme == "rediss" {
+	if protocol == "rediss" {
 		config, err = u.TLS()
 	}
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
@@ -69,6 +70,10 @@ var (
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "sqldb"); err != nil {
+		return nil, err
+	}
+
 	d := mysqlDialect
 	if u.Scheme != "mysql" {
 		d = postgresDialect

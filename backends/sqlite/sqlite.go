@@ -24,6 +24,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // The name of the table has its version, so nobody has to ask for it. A table with another one belongs to another lockrun.
@@ -60,6 +61,10 @@ var (
 
 // Open returns the store of sqlite:///absolute/path. The first operation opens the file, and makes it unless o.ReadOnly is set.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "sqlite"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only(); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
 // Store is a backends.Store.
@@ -34,6 +35,10 @@ const example = "zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun"
 
 // Open does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
+	if err := scheme.Check(u, "zookeeper"); err != nil {
+		return nil, err
+	}
+
 	if err := u.Only("tls", "ca", "cert", "key", "server_name"); err != nil {
 		return nil, err
 	}

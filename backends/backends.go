@@ -1,8 +1,15 @@
-// Package backends defines what lockrun needs from the systems that keep its leases.
+// Package backends is for those who write a store: a system that keeps lockrun's leases. To run a function under a lock, use
+// package lock instead. Its users need only [HeldError] from here.
 //
-// There are two levels. A [Store] keeps documents and knows nothing about leases; each folder here has one. Package lease turns
-// any Store into a [Backend], which the rest of lockrun uses. To add a store, read store.go.
+// A [Store] keeps documents and knows nothing about leases; each folder here has one, and memory is the smallest. A new store
+// needs few of this package's names:
 //
+//   - [Store], [Item] and [ErrConflict] are its contract;
+//   - [OpenFunc], [URL] and [Options] open it;
+//   - [Error] says what has failed, and what a person can do about it;
+//   - [Initer], [Doctor] and [Watcher] are optional.
+//
+// Most other names belong to a [Backend], which package lease makes of any Store, and which the rest of lockrun uses.
 // Each operation of a Backend ends in one of three ways:
 //
 //   - nil: the store did it;

@@ -1,11 +1,14 @@
-// Package lease decides who may run a job. It is written once, for all stores.
+// Package lease decides who may run a job. It is written once, for all stores. To run a function under a lock, use
+// package lock instead. This one is for a program that renews its leases itself, or that reads and changes them as an
+// operator does.
 //
 // A store (see backends.Store) only keeps small documents, and can replace one if nobody else has changed it. Each key has
 // one document that decides everything about its leases. An operation reads it, applies a rule, and writes it if it is
 // still the same. If not, it decides again. So nothing is ever half done: slot, token, attempt, done-mark and record
 // change together, or not at all. Other documents hold the queue, requests to stop, refusals, the roster of hosts, and
 // what is too old to stay in the key's.
-//
+package lease
+
 // This package has the operations on leases, and the queue. The rest is in internal packages, each of which imports only
 // those above it in this list:
 //
@@ -15,7 +18,6 @@
 //	legacy    the data of earlier releases
 //	history   status and history
 //	cleanup   compacts, sweeps, prunes and forgets
-package lease
 
 import (
 	"context"

@@ -3,6 +3,7 @@ package lock_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,67 @@ func TestANestedRunDoesNotWaitForItself(t *testing.T) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
+}
+
+func TestAFunctionThatRanIsNotSkipped(t *testing.T) {
+	client, _ := newClient(t)
+	wantError(t, client.Run(t.Context(), "step", nothing, lock.RunID("1")), nil)
+
+	for key, want := range map[string]error{"k": lock.ErrHeld, "step": lock.ErrDone} {
+		var inner error
+		outer := client.Run(t.Context(), "k", func(ctx context.Context) error {
+			inner = client.Run(ctx, key, nothing, lock.RunID("1"))
+			return fmt.Errorf("half way: %w", inner)
+		})
+
+		wantError(t, outer, want)
+		if !lock.Skipped(inner) || lock.Skipped(outer) {
+			t.Errorf("%v: the inner run is skipped: %v, and the outer one: %v", outer, lock.Skipped(inner), lock.Skipped(outer))
+		}
+	}
+}
+
+// afterDeadline runs a function that returns this error once its time is up.
+func afterDeadline(t *testing.T, client *lock.Client, result error, options ...lock.Option) error {
+	for limit := 50 * time.Millisecond; ; limit *= 2 { // on a busy machine, the time may be up before the function starts
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		called := false
+
+		err := client.Run(ctx, "k", func(ctx context.Context) error {
+			called = true
+			<-ctx.Done()
+			return result
+		}, options...)
+		cancel()
+
+		if called || !errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+	}
+}
+
+func TestNoStandbyRepeatsAFunctionThatRanOutOfTime(t *testing.T) {
+	client, store := newClient(t)
+	options := []lock.Option{lock.RunID("tonight"), lock.Standby(time.Minute)}
+
+	wantError(t, afterDeadline(t, client, context.DeadlineExceeded, options...), context.DeadlineExceeded)
+	store.wantOutcome(t, backends.TimedOut)
+
+	wantError(t, client.Run(t.Context(), "k", nothing, options...), lock.ErrHeld)
+}
+
+func TestASuccessAfterTheDeadlineCounts(t *testing.T) {
+	client, _ := newClient(t)
+
+	wantError(t, afterDeadline(t, client, nil, lock.RunID("id")), nil)
+	wantError(t, client.Run(t.Context(), "k", nothing, lock.RunID("id")), lock.ErrDone)
+}
+
+func TestLockDelayFollowsATimeout(t *testing.T) {
+	client, _ := newClient(t)
+
+	wantError(t, afterDeadline(t, client, context.DeadlineExceeded, lock.LockDelay(time.Hour)), context.DeadlineExceeded)
+	wantError(t, client.Run(t.Context(), "k", nothing), lock.ErrHeld)
 }
 
 func TestAStoreWithoutAnAnswerIsUnavailable(t *testing.T) {

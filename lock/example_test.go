@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/lock"
@@ -151,9 +152,23 @@ func ExampleStandby() {
 	// closing the day at 02:00
 }
 
-// payOnce is the program's own function. A payment that has failed half-way must not be sent again.
-func payOnce(ctx context.Context, client *lock.Client, order string, pay func(context.Context) error) error {
-	return client.Run(ctx, "payments", pay, lock.RunID(order), lock.Attempts(1))
+// payOnce is the program's own function. It is safe to call again, since no order starts twice.
+func payOnce(ctx context.Context, client *lock.Client, order string, pay func(context.Context) error) string {
+	if order == "" {
+		return "no order number"
+	}
+
+	err := client.Run(ctx, "payments", pay, lock.RunID(order), lock.Attempts(1), lock.Wait(time.Minute))
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+
+	switch {
+	case err == nil, lock.Skipped(err) && errors.Is(err, lock.ErrDone):
+		return "paid"
+	case lock.Skipped(err) && isHeld && held.Attempts > 0:
+		return "may be half done: call a person"
+	default:
+		return "try again: " + err.Error()
+	}
 }
 
 // A test gives the function a client on the memory store, which follows the same rules as any other.
@@ -164,21 +179,12 @@ func Example_testing() {
 	}
 	defer client.Close()
 
-	payments := 0
-	pay := func(context.Context) error {
-		payments++
-		return errors.New("the bank did not answer")
+	pay := func(context.Context) error { return errors.New("the bank did not answer") }
+	for range 2 {
+		fmt.Println(payOnce(context.Background(), client, "order-17", pay))
 	}
 
-	first := payOnce(context.Background(), client, "order-17", pay)
-	second := payOnce(context.Background(), client, "order-17", pay)
-
-	fmt.Println(first)
-	fmt.Println("skipped:", lock.Skipped(second))
-	fmt.Println("payments:", payments)
-
 	// Output:
-	// the bank did not answer
-	// skipped: true
-	// payments: 1
+	// try again: the bank did not answer
+	// may be half done: call a person
 }

@@ -89,13 +89,20 @@ func (f *function) Work(_ func(), ended func(run.Result)) {
 // complete fills in the result of a function that has just ended.
 func (f *function) complete(result run.Result) run.Result {
 	result.Duration = boottime.Now() - result.StartedAt
-	if f.shutdown.TellJob() {
-		result.Signal = "cancellation"
-	}
 
 	if f.err != nil || result.Panicked { // its error may hold secrets, so the text stays out of the history
 		result.Failed, result.Detail = true, "the function has failed"
 	}
+
+	// A cancellation is this host's shutdown, so a standby takes over. A deadline would cut off the standby too.
+	contextEnded := f.shutdown.TellJob()
+	switch {
+	case contextEnded && errors.Is(f.shutdown.Context.Err(), context.Canceled):
+		result.Signal = "cancellation"
+	case contextEnded && result.Failed:
+		result.Cause, result.Detail = run.TimeIsUp, "the deadline of its context"
+	}
+
 	if stop := f.stop.Load(); stop != nil {
 		result.Cause = stop.cause
 	}

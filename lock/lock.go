@@ -20,9 +20,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// The errors of [Client.Run]. Test for them with [errors.Is].
+// The errors of [Client.Run]. Test for them with [errors.Is]. If the function calls Run itself and returns that error, they
+// speak of the inner function; [Skipped] tells the two apart.
 var (
-	// ErrHeld means that the function was not called, because another run has one of its keys, or one of them is paused.
+	// ErrHeld means that the function was not called, because another run has one of its keys, one of them is paused, or
+	// no attempt is left. [errors.As] finds a [*backends.HeldError] with the details, unless an enclosing run has the key.
 	ErrHeld = errors.New("skipped")
 
 	// ErrDone means that the function was not called, because its tick or run id has already succeeded.
@@ -43,8 +45,19 @@ var (
 	ErrUnrecorded = errors.New("the release was not confirmed")
 )
 
-// Skipped reports whether err is [ErrHeld] or [ErrDone]. An outage is never a skip.
-func Skipped(err error) bool { return errors.Is(err, ErrHeld) || errors.Is(err, ErrDone) }
+// Skipped reports whether [Client.Run] has returned [ErrHeld] or [ErrDone] without calling its function. An outage is never a
+// skip, and neither is a function that returns the skip of an inner Run.
+func Skipped(err error) bool {
+	_, called := errors.AsType[*innerSkip](err)
+	refused := errors.Is(err, ErrHeld) || errors.Is(err, ErrDone)
+
+	return refused && !called
+}
+
+// innerSkip marks a skip that a function has returned. That function has run, and may have done half of its work.
+type innerSkip struct{ error }
+
+func (e *innerSkip) Unwrap() error { return e.error }
 
 // connections is how many connections a client has at most to each server of its store.
 const connections = 10
@@ -60,7 +73,7 @@ type Client struct {
 }
 
 // Open returns a client for the store at url, written as for lockrun --backend. driver is the Open function of that store's
-// package, so a program links only the stores that it imports. Open does not use the network.
+// package, so a program links only the stores that it imports. Open does not use the network, and refuses another store's URL.
 func Open(driver backends.OpenFunc, url string) (*Client, error) {
 	u, err := backends.ParseURL(url)
 	if err != nil {
@@ -87,6 +100,9 @@ func (c *Client) Close() error { return c.store.Close() }
 //
 // fn's context ends with ctx, when the lease is about to be lost, or when somebody stops the run; [context.Cause] says which.
 // The lease is renewed until fn returns, even after that. A panic of fn is recorded as a failure, and goes on.
+//
+// A deadline of ctx is a timeout: if fn fails after it, the run has timed out, and no [Standby] repeats it. A cancellation is
+// a shutdown of this host: if fn fails after that, a standby takes over.
 func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) error, options ...Option) error {
 	spec, err := c.newSpec(key, options)
 	if err != nil {
@@ -104,6 +120,10 @@ func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) e
 	e := job.run.Do(job)
 	if e.Refusal != nil {
 		return refusalOf(e)
+	}
+
+	if Skipped(job.err) {
+		job.err = &innerSkip{job.err}
 	}
 
 	own := job.errorOf(e)

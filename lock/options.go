@@ -24,11 +24,12 @@ func Grace(d time.Duration) Option { return func(s *settings) { s.Grace = d } }
 // Wait is how long to wait in the queue if the key is held or paused. By default Run returns [ErrHeld] at once.
 func Wait(d time.Duration) Option { return func(s *settings) { s.Wait = d } }
 
-// LockDelay keeps the key held this long after a function that did not end by itself: its context was cancelled, it panicked, or
-// the program died. It is for work that outlives its client, like an SQL statement. After a death it counts from the last renewal.
+// LockDelay keeps the key held this long after a function that did not end by itself: it was cancelled, timed out or panicked,
+// or the program died. It is for work that outlives its client, like an SQL statement. After a death it counts from the last renewal.
 func LockDelay(d time.Duration) Option { return func(s *settings) { s.LockDelay = d } }
 
-// RunID allows one successful run with this id.
+// RunID allows one successful run with this id. An empty id is no id, and allows any number of runs: check one that comes from
+// your data, like an order's number.
 func RunID(id string) Option { return func(s *settings) { s.RunID = id } }
 
 // Schedule allows one successful run for each tick of a cron expression. It does not wait for the tick.
@@ -53,11 +54,11 @@ func WithSlot(key string, n int) Option {
 }
 
 // Attempts starts a tick or run id at most n times, on all hosts together. A crash counts, so 1 means at most once.
-// Further runs get [ErrHeld]. It needs [Schedule] or [RunID].
+// Further runs get [ErrHeld], with a [backends.HeldError] whose Attempts is above 0. It needs [Schedule] or [RunID].
 func Attempts(n int) Option { return func(s *settings) { s.Attempts = n } }
 
 // Standby waits up to d while another host runs this tick or run id, and takes over if that host dies. If the other run
-// succeeds, Run returns [ErrDone], and if it fails, [ErrHeld]. It needs [Schedule] or [RunID].
+// succeeds, Run returns [ErrDone], and if it fails or times out, [ErrHeld]. It needs [Schedule] or [RunID].
 func Standby(d time.Duration) Option { return func(s *settings) { s.Standby = d } }
 
 // About says what the job is, for lockrun status, check and history, and for the web page.

@@ -205,7 +205,8 @@ func TestLinksLeadSomewhere(t *testing.T) {
 		files = append(files, must(filepath.Glob(pattern))...)
 	}
 	for _, file := range files {
-		for _, m := range regexp.MustCompile(`\]\(([^):]*)\)`).FindAllStringSubmatch(readFile(file), -1) {
+		prose := regexp.MustCompile("(?ms)^```go\n.*?^```$").ReplaceAllString(readFile(file), "") // a generic call looks like a link
+		for _, m := range regexp.MustCompile(`\]\(([^):]*)\)`).FindAllStringSubmatch(prose, -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			to := filepath.Join(filepath.Dir(file), path)
 			if path == "" {

@@ -15,6 +15,7 @@ const (
 	replacedBy  = "replaced by "
 	newSchedule = " came before the store first saw this schedule, so it is not owed"
 	interrupted = "interrupted while waiting; "
+	noAttempt   = "no attempt left"
 )
 
 // PauseAfter stands in the place of the operator in a pause that a key has given itself.
@@ -58,8 +59,13 @@ const (
 	Unordered  = "the store is back, and the runs that have waited for it are taking their places"
 )
 
-// IsOutOfAttempts reports whether a run was refused because its run id has had all the starts that --attempts allows.
-func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, "no attempt left") }
+// OutOfAttempts begins the reason of a run that was refused because its run id has had all the starts that --attempts allows.
+func OutOfAttempts(runID string, used, allowed int) string {
+	return fmt.Sprintf("run %q has %s (%d of %d used)", runID, noAttempt, used, allowed)
+}
+
+// IsOutOfAttempts reports whether a reason contains [OutOfAttempts].
+func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, noAttempt) }
 
 // HalfDone ends the reason of a run that was refused after an attempt on this host was cut short in that way.
 func HalfDone(holder, how string) string {

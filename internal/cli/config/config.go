@@ -64,7 +64,7 @@ type Config struct {
 
 	Token     int64         // unlock, renew, release, logs, stop
 	Status    *int          // release
-	Force     bool          // unlock
+	Force     bool          // unlock, crontab
 	WhilePID  int           // acquire
 	For       time.Duration // pause
 	Reason    string        // pause

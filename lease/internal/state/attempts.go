@@ -105,7 +105,7 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 
 	mark := d.Runs[r.RunID]
 	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: mark.At, Until: mark.At}
-	no.Reason = fmt.Sprintf("run %q has no attempt left (%d of %d used)", r.RunID, n, r.Attempts)
+	no.Reason = reason.OutOfAttempts(r.RunID, n, r.Attempts)
 
 	last := d.startedAttempt(r, n, at)
 	if last == nil {

@@ -1,0 +1,29 @@
+package installed
+
+import (
+	"os"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+)
+
+// Debian's cron reads a link in cron.d only if the link is root's too, and not just the file behind it.
+func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("only root can give a link away")
+	}
+
+	for owner, ignored := range map[int]bool{0: false, 65534: true} {
+		cron := hostWith(t, crontab.Vixie, "linux", "etc/cron.d/other", "other")
+		target, link := cron.path("etc/shop.cron"), cron.path("etc/cron.d/shop")
+		write(t, target, "shop", 0o644)
+		check(t, os.Symlink(target, link))
+		check(t, os.Lchown(link, owner, owner))
+
+		in, err := cron.File(link, nil).Read()
+		check(t, err)
+		if in.Ignored != ignored {
+			t.Errorf("a link of user %d: %+v", owner, in)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package archive
+
+import (
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// A host that was frozen may archive a mark long after the run id has succeeded, and another host has archived that.
+func TestTheNewerMarkStaysInWhicheverOrderTheyAreWritten(t *testing.T) {
+	open := state.Mark{Rev: 3, Attempts: 1, At: Clock(0).Now}
+	done := state.Mark{Rev: 9, Attempts: 2, At: Clock(time.Minute).Now, Done: Clock(time.Minute).Now}
+
+	for _, marks := range [][]state.Mark{{open, done}, {done, open}} {
+		store := memory.New(nil)
+		client := storage.New(store, backends.Options{})
+		name := storage.MarkNames("k", "id", open.At, open.At)[0]
+
+		for _, mark := range marks {
+			Must(t, writeMark(t.Context(), client, name, mark))
+		}
+
+		if got, want := Stored(t, store, name), string(state.MarshalPreserving(&done)); got != want {
+			t.Errorf("after the revisions %d and %d, the archive has %s", marks[0].Rev, marks[1].Rev, got)
+		}
+	}
+}

@@ -21,6 +21,7 @@ type command struct {
 	err      error
 	resumed  bool     // there was a pause to end
 	keys     []string // that a pause has named, or a prune has removed
+	broken   []string // the holders whose leases an unlock has ended
 	stopped  []storeset.Stopped
 	records  []backends.Record
 }
@@ -42,7 +43,7 @@ func (w *world) startCommand(spec Command) *command {
 
 		c.sync(func() {
 			c.answered, c.err, c.keys, c.stopped, c.records = true, told.err, told.keys, told.stopped, told.records
-			c.resumed = told.resumed
+			c.resumed, c.broken = told.resumed, told.broken
 			w.log(c.name, "ends; done: %t, refused: %t", c.succeeded(), c.refused())
 		})
 	})
@@ -68,7 +69,11 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 	case Stop:
 		told.stopped, err = set.Stop(c.ctx, storeset.StopRequest{Key: c.Key, Reason: "by " + c.name, Wait: stopWait})
 	case Unlock:
-		_, err = set.Unlock(c.ctx, c.Key, 0, "by "+c.name)
+		var broken []backends.State
+		broken, err = set.Unlock(c.ctx, c.Key, 0, "by "+c.name)
+		for _, lease := range broken {
+			told.broken = append(told.broken, lease.Holder)
+		}
 	case Forget:
 		err = set.Forget(c.ctx, storeset.ForgetRequest{Key: c.Key, RunID: c.RunID})
 	case Prune:

@@ -106,7 +106,7 @@ func (c *connection) Swap(ctx context.Context, name, version string, data []byte
 	what := fmt.Sprintf("swap %s@%s for %d bytes, %08x%s", name, version, len(data), crc32.ChecksumIEEE(data), caption(data))
 
 	got, err := call(ctx, c, what, func(reply func(reading, error)) {
-		it, err := c.server.swap(name, version, data)
+		it, err := c.server.swap(c.p, name, version, data)
 		if err != nil {
 			c.p.w.log(c.server.name, "%s conflicts with %s@%s", c.p.name, name, it.Version)
 		} else {
@@ -135,7 +135,7 @@ func (c *connection) CreateIf(ctx context.Context, name string, data []byte, oth
 		}
 
 		c.p.w.reach("a key is written unread")
-		it, err := c.server.swap(name, "", data)
+		it, err := c.server.swap(c.p, name, "", data)
 		c.p.noteCopy(c.server, name, data)
 		reply(reading{items: []backends.Item{it}, now: c.server.clock()}, err)
 	})
@@ -168,7 +168,7 @@ func (c *connection) List(ctx context.Context, prefix string) ([]string, error) 
 func (c *connection) Delete(ctx context.Context, names ...string) error {
 	_, err := call(ctx, c, "delete "+strings.Join(names, " "), func(reply func(struct{}, error)) {
 		for _, name := range names {
-			c.server.delete(name)
+			c.server.delete(c.p, name)
 		}
 		reply(struct{}{}, nil)
 	})
@@ -182,7 +182,7 @@ func (c *connection) Remove(ctx context.Context, name, version string) error {
 	}
 
 	_, err := call(ctx, c, "remove "+name+"@"+version, func(reply func(struct{}, error)) {
-		reply(struct{}{}, c.server.remove(name, version))
+		reply(struct{}{}, c.server.remove(c.p, name, version))
 	})
 	return err
 }

@@ -107,7 +107,7 @@ func (d *drain) limits(r *run, until time.Duration) []limit {
 	shared := func(s *server) bool { return r.consulted(s) && (s.index == 0 || d.reached(s)) }
 
 	return []limit{
-		d.w.lostData(d.life, until),
+		d.w.lostWrites(d.process, until),
 		d.w.oldWrote(r.Key, span{d.life.from, until}),
 		limitIf(!slices.ContainsFunc(d.w.servers, shared), onUnavailable),
 	}
@@ -146,7 +146,7 @@ func (d *drain) judge(r *run) {
 
 	idle := span{d.idleAt, sure.to}
 	if r.started() && sure.has(d.idleAt) && r.job.ran.meets(idle) && sure.has(max(r.grantedAt, d.idleAt)) {
-		limits := slices.Concat(d.limits(r, r.life.to), w.leaseLimits(r, r.life.to))
+		limits := slices.Concat(d.limits(r, r.life.to), w.overrunLimits(r, max(d.idleAt, r.job.ran.from)))
 		w.violateUnless(limits, DrainsHold, "%s says that the host is idle, but the job of %s runs", d.name, r.name)
 	}
 

@@ -22,7 +22,7 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 	for _, o := range rivals {
 		if r.sameRun(o) && o.started() && !o.outage && o.grantedAt < r.grantedAt {
 			starts++
-			limits = append(limits, w.markLimits(o, r.grantedAt)...)
+			limits = append(limits, w.markRemoved(o, r.grantedAt), w.miscounted(o, r, rivals))
 		}
 	}
 
@@ -32,6 +32,15 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 	case r.grant.Attempt <= starts && !w.mayRerun(r):
 		w.violateUnless(limits, FewAttempts, "%s is start %d of %q, but is told %d", r.name, starts+1, r.RunID, r.grant.Attempt)
 	}
+}
+
+// miscounted applies if the main store has granted a start of the run id, up to that of r, while it had lost an earlier one.
+// The two then have the same number.
+func (w *world) miscounted(earlier, r *run, rivals []*run) limit {
+	return limitIf(slices.ContainsFunc(append(slices.Clone(rivals), r), func(o *run) bool {
+		between := o != earlier && r.sameRun(o) && o.grantedAt <= r.grantedAt
+		return between && w.lostMarkIn(w.serversAt(0)[0], earlier, o.granting(earlier)) != ""
+	}), dataLoss)
 }
 
 // mayBeSpent reports whether other runs may have used up the attempts of this one. One with a fault may have had a lease

@@ -56,20 +56,17 @@ func (w *world) judgeCatchUp(r *run) {
 	}
 
 	t := w.timetableOf(r.Key)
-	withoutMainStore := r.outage || (r.troubled() && w.mayGoOn(r))
-	limits := append(t.limits(), limitIf(withoutMainStore, onUnavailable))
-
 	rightBy := func(clock Store) bool { // without the main store, another names the tick
 		other := *t
 		other.clock = clock
 		return other.wrongTick(r) == ""
 	}
 	if wrong := t.wrongTick(r); wrong != "" && !(r.outage && slices.ContainsFunc(w.plan.Stores[1:], rightBy)) {
-		w.violateUnless([]limit{t.lostData()}, CatchesUp, "%s ends as %q with the tick %s, which %s", r.name, r.outcome, r.RunID, wrong)
+		w.violateUnless([]limit{t.lostData(tickOf(r.RunID))}, CatchesUp, "%s ends as %q with the tick %s, which %s", r.name, r.outcome, r.RunID, wrong)
 	}
 
 	if r.started() {
-		t.judgeOrder(r, limits)
+		t.judgeOrder(r)
 	}
 }
 
@@ -118,7 +115,7 @@ func (t *timetable) mayPredateSchedule(r *run, tick time.Duration) bool {
 	betweenTicks := r.beganAt+r.mishap.For > t.around(tick).from+cadenceOf(r.Schedule).every/2
 	ranBefore := slices.ContainsFunc(t.runs, func(o *run) bool { return o != r && o.bid && o.life.from < r.refusedAt })
 
-	known := t.every != 0 && t.begun < t.around(tick).from && firstOf(t.limits()) == ""
+	known := t.every != 0 && t.begun < t.around(tick).from && firstOf(t.limits(tick)) == ""
 	return betweenTicks && ranBefore && !known
 }
 
@@ -132,7 +129,7 @@ func (t *timetable) surelyInterrupted(tick time.Duration, r *run) bool {
 }
 
 // judgeOrder looks for an older tick that a run of a series has passed, although it was owed.
-func (t *timetable) judgeOrder(r *run, limits []limit) {
+func (t *timetable) judgeOrder(r *run) {
 	if t.w.owed(r) {
 		t.w.reach("a tick is caught up")
 	}
@@ -142,6 +139,7 @@ func (t *timetable) judgeOrder(r *run, limits []limit) {
 
 	current := t.currentTicks(r)
 	tooLate := t.around(current.from).from < r.life.to-r.CatchUp // then only --rerun runs a tick
+	withoutMainStore := r.outage || (r.troubled() && t.w.mayGoOn(r))
 	repeatsCrashes := r.Attempts == 0 && r.Slots == 1 && !r.troubled() && len(t.w.plan.Stores) == 1 && !t.w.disturbed(r.life)
 
 	for _, tick := range t.lastTicks(r.beganAt) {
@@ -150,6 +148,7 @@ func (t *timetable) judgeOrder(r *run, limits []limit) {
 		}
 
 		if !t.maybeStarted(tick, r.grantedAt) || (repeatsCrashes && t.surelyInterrupted(tick, r)) {
+			limits := append(t.limits(tick), limitIf(withoutMainStore, onUnavailable))
 			t.w.violateUnless(limits, CatchesUp, "%s runs %s, and passes %s", r.name, r.RunID, nameOf(tick))
 		}
 	}

@@ -25,9 +25,12 @@ func (w *world) judgeLockDelay(r *run, rivals []*run) {
 			continue
 		}
 
-		if start < w.delayBegins(o)+o.Delay-o.Delay/500 { // the store's clock may run fast
-			since := span{o.sinceOpened().from, start}
-			limits := []limit{w.apart(r, o, start), w.jumped(since), limitIf(o.mishap.Harm == FreezeHost, frozenHost)}
+		over := w.delayBegins(o) + o.Delay - o.Delay/500 // the store's clock may run fast
+		if start < over {
+			skipped := w.setForward(span{o.sinceOpened().from, start})
+			frozenAtEnd := o.mishap.Harm == FreezeHost && o.frozen.meets(span{o.job.ran.to - o.TTL, o.job.ran.to})
+
+			limits := []limit{w.apart(r, o, start, w.leaseLimitIn), limitIf(start+skipped >= over, clockJump), limitIf(frozenAtEnd, frozenHost)}
 			w.violateUnless(limits, Delays, "%s starts %v after the job of %s was cut short", r.name, start-o.job.ran.to, o.name)
 		}
 	}

@@ -16,27 +16,32 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 			continue
 		}
 
-		limits := slices.Concat(w.markLimits(o, r.grantedAt), w.leaseLimits(o, r.grantedAt), []limit{
-			w.goneBeforeStart(r),
-			limitIf(r.outage || o.outage, onUnavailable),
-			w.silenced(o, r),
-		})
+		granting := r.granting(o)
+		limits := slices.Concat(w.markLimits(o, granting), []limit{w.goneBeforeStart(r), limitIf(r.outage || o.outage, onUnavailable)})
+		if o.releasedAt >= granting.from { // once the stores have the report, nothing that has happened to the lease matters
+			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, granting)})
+		}
+
 		w.violateUnless(limits, StaysFinished, "%s starts %q again, which has ended with 0 in %s", r.name, r.RunID, o.name)
 	}
 }
 
-// silenced applies if a run cannot have reported its success in the last seconds before another got the lease. An outage
-// is no reason, since it keeps the other out too.
-func (w *world) silenced(finished, next *run) limit {
-	lastChance := span{next.askedAt - 2*faultLasts, next.grantedAt}
-	if len(next.mishaps) > 0 { // an unanswered request may have got the lease
-		lastChance.from = finished.job.ran.to - faultLasts
+// silenced applies if a run has had no time to report its success before another got the lease. An outage is no reason, since
+// it keeps the other out too. So it takes a fault of the run's own, which has lasted until the store was back.
+func (w *world) silenced(finished *run, granting span) limit {
+	lastChance := span{finished.job.ran.to, granting.to}
+	for _, o := range w.outages {
+		if back := o.At + o.For; o.Store == 0 && back < granting.from {
+			lastChance.from = max(lastChance.from, back)
+		}
 	}
 
 	switch {
+	case w.dueAt(finished) < granting.from:
+		return ""
 	case slices.ContainsFunc(finished.mishaps, lastChance.meets):
 		return cutOff
-	case !w.plan.Strict && w.reportTime(finished).to < next.grantedAt:
+	case !w.plan.Strict && w.reportTime(finished).to < granting.to:
 		return reportEnded
 	}
 	return ""
@@ -92,9 +97,9 @@ func (t *timetable) judgeEachTick(history []backends.Record) {
 
 		switch {
 		case last.CatchUp > 0 && !t.any(tick, finished):
-			t.w.violateUnless(t.limits(), EachTick, "the tick %s was not made up for", nameOf(tick))
+			t.w.violateUnless(t.limits(tick), EachTick, "the tick %s was not made up for", nameOf(tick))
 		case !t.surelyStarted(tick) && !slices.ContainsFunc(history, tells):
-			limits := append(t.limits(), limitIf(t.w.plan.Keep > 0, retention))
+			limits := append(t.limits(tick), limitIf(t.w.plan.Keep > 0, retention))
 			t.w.violateUnless(limits, EachTick, "the tick %s has not run, and the history does not say so", nameOf(tick))
 		}
 	}

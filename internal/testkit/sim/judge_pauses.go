@@ -75,7 +75,7 @@ func (w *world) judgePauses(r *run) {
 	for _, c := range w.commands {
 		if paused := w.surelyPaused(c, r.Key); paused.has(granting.from) && paused.has(granting.to) && !c.spares(r) {
 			limits := []limit{
-				w.lostData(c.life, r.grantedAt),
+				w.lostWrites(c.process, r.grantedAt),
 				w.missedPause(c, r),
 				limitIf(r.Old && !w.mustHaveListed(c, r.Key), oldHost),
 			}

@@ -17,6 +17,7 @@ func (w *world) judgeRuns() {
 
 		if r.started() {
 			w.judgeOverlap(r, rivals)
+			w.judgeNotice(r)
 			w.judgeLockDelay(r, rivals)
 			w.judgeRepeat(r, rivals)
 			w.judgeOldTick(r, rivals)
@@ -57,41 +58,107 @@ func (w *world) judgeRuns() {
 
 // judgeOverlap looks at the jobs that ran when this one started.
 func (w *world) judgeOverlap(r *run, rivals []*run) {
-	start := r.job.ran.from
-	running := slices.DeleteFunc(slices.Clone(rivals), func(o *run) bool { return !o.job.ran.has(start) })
-
-	slots := r.Slots
-	var limits []limit
-	clash := false
-	for _, o := range running {
-		slots = min(slots, o.Slots)
-		limits = append(limits, w.apart(r, o, start))
-		clash = clash || o.grant.Slot == r.grant.Slot || r.sameRun(o)
+	if r.grant.Slot >= r.Slots {
+		w.violate(NoOverlap, "%s has slot %d of %d", r.name, r.grant.Slot, r.Slots)
 	}
 
-	if !clash && len(running) < r.Slots { // only the smaller --slots of another forbids this start, and 0.2.0 drops that
-		for _, o := range running {
+	start := r.job.ran.from
+	running := slices.DeleteFunc(slices.Clone(rivals), func(o *run) bool { return !o.job.ran.has(start) })
+	if r.fitsBeside(running) {
+		return
+	}
+
+	var limits []limit
+	var unexcused []*run
+	for _, o := range running {
+		excuse := w.overlapLimit(r, o)
+		if limits = append(limits, excuse); excuse == "" {
+			unexcused = append(unexcused, o)
+		}
+	}
+
+	if !r.fitsBeside(unexcused) {
+		limits = nil
+	}
+	if !slices.ContainsFunc(unexcused, r.clashes) && len(unexcused) < r.Slots {
+		for _, o := range unexcused { // only the smaller --slots of another forbids this start, and 0.2.0 drops that
 			limits = append(limits, w.oldWrote(r.Key, span{o.askedAt, start}))
 		}
 	}
 
-	if clash || len(running) >= slots {
-		w.violateUnless(limits, NoOverlap, "%s starts beside %s", r.name, running[0].name)
+	w.violateUnless(limits, NoOverlap, "%s runs beside %s", r.name, append(unexcused, running...)[0].name)
+}
+
+// overlapLimit applies if no store can have kept two jobs apart, both when the second started and when one of them ended.
+func (w *world) overlapLimit(second, first *run) limit {
+	lastMoment := max(min(second.job.ran.to, first.job.ran.to)-1, second.job.ran.from)
+	if w.apart(second, first, lastMoment, w.overrunLimitIn) == "" {
+		return ""
 	}
-	if r.grant.Slot >= r.Slots {
-		w.violate(NoOverlap, "%s has slot %d of %d", r.name, r.grant.Slot, r.Slots)
+	return w.apart(second, first, second.job.ran.from, w.overrunLimitIn)
+}
+
+// fitsBeside reports whether the run may start while these jobs run.
+func (r *run) fitsBeside(running []*run) bool {
+	slots := r.Slots
+	for _, o := range running {
+		slots = min(slots, o.Slots)
 	}
+	return len(running) < slots && !slices.ContainsFunc(running, r.clashes)
+}
+
+func (r *run) clashes(o *run) bool { return o.grant.Slot == r.grant.Slot || r.sameRun(o) }
+
+// judgeNotice checks that a job is stopped in time if its lease has surely ended.
+func (w *world) judgeNotice(r *run) {
+	ended := w.surelyEnded(r)
+	if ended == never || !r.job.ran.has(ended) {
+		return
+	}
+
+	w.reach("a job runs when its lease is gone")
+	if due := w.stopsBy(r, ended); r.job.ran.has(due) {
+		w.violateUnless([]limit{r.outlives(due)}, Notices, "the job of %s still runs at %v, but its lease was gone at %v", r.name, due, ended)
+	}
+}
+
+// surelyEnded returns when an unlock or a loss of data must have ended the run's lease, or never.
+func (w *world) surelyEnded(r *run) time.Duration {
+	ended := never
+	if r.outage {
+		return ended
+	}
+
+	for _, c := range w.commands {
+		stands := !c.troubled() && w.lostWrites(c.process, never) == ""
+		if stands && slices.Contains(c.broken, r.name) && r.grantedAt < c.life.from {
+			ended = min(ended, c.life.to)
+		}
+	}
+
+	for _, o := range w.outages {
+		isBackend := func(s *server) bool { return s.Role == 0 && r.consulted(s) }
+		takesGrant := o.Loses > 0 && o.At-o.Loses <= r.earliestGrant() && r.grantedAt < o.At
+		if takesGrant && slices.ContainsFunc(w.serversAt(o.Store), isBackend) {
+			ended = min(ended, o.At)
+		}
+	}
+	return ended
 }
 
 // judgeRepeat looks for an earlier run of the same id that must not be repeated.
 func (w *world) judgeRepeat(r *run, rivals []*run) {
 	for _, o := range rivals {
-		if !r.sameRun(o) || w.mayRerun(r) || !w.heardOf(o, r) || o.grantedAt > r.grantedAt {
+		if !r.sameRun(o) || w.mayRerun(r) || o.grantedAt > r.grantedAt {
 			continue
 		}
 
-		limits := append(w.markLimits(o, r.grantedAt), w.goneBeforeStart(r))
+		told := w.toldOf(o, r)
+		remembers := func(s *server) bool { return w.lostMarkIn(s, o, r.granting(o)) == "" }
+		limits := []limit{w.markRemoved(o, r.grantedAt), limitIf(!slices.ContainsFunc(told, remembers), dataLoss), w.goneBeforeStart(r)}
+
 		switch {
+		case len(told) == 0:
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
@@ -117,7 +184,7 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 	for _, o := range rivals {
 		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseLimits(r, r.job.ran.from)) == ""
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
-			w.violateUnless([]limit{w.lostDataAndTime()}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+			w.violateUnless([]limit{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
 }
@@ -186,14 +253,15 @@ func (w *world) judgeStop(c *command) {
 		i := slices.IndexFunc(c.stopped, func(s storeset.Stopped) bool { return s.Job.Holder == r.name && r.Key == c.Key })
 		fellBackLater := r.outage && r.job.ran.from > c.life.from // the lease that was stopped had no job yet
 		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.has(c.life.to) && !fellBackLater {
-			w.violateUnless(w.leaseLimits(r, c.life.to), StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
+			w.violateUnless(w.overrunLimits(r, c.life.to), StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
 		}
 
 		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)
 		listens := !r.Script && !r.Old
 		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
 		if meant && listens && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
-			w.violateUnless(w.leaseLimits(r, notice), StopsWork, "%s does not notice the stop of %s in time", r.name, c.name)
+			limits := append(w.overrunLimits(r, notice), w.lostWrites(c.process, notice))
+			w.violateUnless(limits, StopsWork, "%s does not notice the stop of %s in time", r.name, c.name)
 		}
 	}
 }

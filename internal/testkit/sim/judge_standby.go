@@ -21,7 +21,8 @@ func (w *world) judgeOldTick(r *run, rivals []*run) {
 	for _, o := range rivals {
 		onTime := o.namedByClock || o.series != nil // a backfill may be ahead of its tick
 		if onTime && o.newerThan(r) && !o.outage && o.job.ran.from < asked {
-			limits := append(w.markLimits(o, r.grantedAt), limitIf(w.setBack() > 0, clockSetBack)) // the newer tick may lie ahead again
+			limits := w.markLimits(o, r.granting(o))
+			limits = append(limits, limitIf(w.setBack() > 0, clockSetBack)) // the newer tick may lie ahead again
 			w.violateUnless(limits, NoOldTick, "%s starts %s after %s has started %s", r.name, r.RunID, o.name, o.RunID)
 		}
 	}

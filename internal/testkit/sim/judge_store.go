@@ -65,7 +65,7 @@ func (w *world) tryDoneRuns(key string) {
 		tried[done.RunID] = true
 
 		if !w.isDone(done) {
-			w.violateUnless(w.markLimits(done, now()), DoneOnce, "%q is no longer done, although %s has done it", done.RunID, done.name)
+			w.violateUnless(w.markLimits(done, span{now(), now()}), DoneOnce, "%q is no longer done, although %s has done it", done.RunID, done.name)
 		}
 	}
 }
@@ -108,8 +108,8 @@ func (w *world) judgeRecords(r *run, records []backends.Record) {
 	limits := []limit{
 		w.forgot(r.Key, "", span{r.life.from - w.tolerance(), never}),
 		w.pruned(span{r.life.from - w.tolerance(), never}),
-		w.lostData(r.life.longer(never), never),
-		w.lostDataAndTime(),
+		w.lostRecord(r),
+		limitIf(slices.ContainsFunc(w.runs, func(o *run) bool { return w.lostToken(o) != "" }), dataLoss), // records go by tokens
 		limitIf(w.crowdedOut(r) || now()-r.life.from > historyAge-time.Hour, retention),
 	}
 

@@ -26,14 +26,14 @@ func (r *run) consulted(s *server) bool {
 }
 
 // apart applies if no store can have kept two jobs apart at that time. One that has both leases intact is enough.
-func (w *world) apart(a, b *run, at time.Duration) limit {
+func (w *world) apart(a, b *run, at time.Duration, applies limitIn) limit {
 	excuse := onUnavailable
 	for _, s := range w.servers {
 		if s.Role == storeset.Record || !a.consulted(s) || !b.consulted(s) {
 			continue
 		}
 
-		excuse = firstOf(slices.Concat(w.leaseLimitsIn(s.index, a, at), w.leaseLimitsIn(s.index, b, at)))
+		excuse = cmp.Or(applies(s.index, a, at), applies(s.index, b, at))
 		if excuse == "" {
 			break
 		}
@@ -41,9 +41,9 @@ func (w *world) apart(a, b *run, at time.Duration) limit {
 	return excuse
 }
 
-// heardOf reports whether a store that r has consulted must have known how an earlier run ended.
-func (w *world) heardOf(earlier, r *run) bool {
-	return slices.ContainsFunc(w.servers, func(s *server) bool {
+// toldOf returns the stores that r has consulted, and that must have been told how an earlier run ended.
+func (w *world) toldOf(earlier, r *run) []*server {
+	wasTold := func(s *server) bool {
 		if s.Role == storeset.Record {
 			looked := r.askedAt - w.reaction()
 			if r.troubled() && r.grant.Token != 0 { // the request for its lease may have been repeated
@@ -57,7 +57,9 @@ func (w *world) heardOf(earlier, r *run) bool {
 		// A report that had no fault came under the lease, and so before the next grant. Any other may have been late.
 		inTime := (earlier.released() && !earlier.troubled()) || w.reportedAt(earlier) < r.askedAt
 		return inTime && earlier.consulted(s) && r.consulted(s)
-	})
+	}
+
+	return slices.DeleteFunc(slices.Clone(w.servers), func(s *server) bool { return !wasTold(s) })
 }
 
 // missedPause applies if the run had to do without all stores that the operator has reached. A fallback hears of a
@@ -93,7 +95,8 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 	for _, o := range rivals {
 		seen := o.grantedAt < r.life.from && !o.outage && w.lostData(o.life, r.waitingAt) == ""
 		if seen && o.job.ran.has(start) && start < fault+o.TTL/2 {
-			w.violateUnless(w.earlyEnds(0, o, start), Remembers, "%s starts beside %s, whose lease it has seen", r.name, o.name)
+			limits := []limit{o.outlives(start), w.broken(o, start), limitIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
+			w.violateUnless(limits, Remembers, "%s starts beside %s, whose lease it has seen", r.name, o.name)
 		}
 	}
 }

@@ -80,21 +80,36 @@ func (t *timetable) lastTicks(until time.Duration) (ticks []time.Duration) {
 	return ticks
 }
 
-// lostData applies if the main store has ever lost writes.
-func (t *timetable) lostData() limit {
-	return limitIf(slices.ContainsFunc(t.w.outages, func(o Outage) bool { return o.Store == 0 && o.Loses > 0 }), dataLoss)
+// reaches reports whether a tick can be touched by something that has made the store forget the key at that time. The next
+// scheduled run tells the store the schedule again. A run may be named after the tick that follows its start.
+func (t *timetable) reaches(forgotAt, tick time.Duration) bool {
+	return !slices.ContainsFunc(t.runs, func(r *run) bool {
+		tells := r.Schedule != "" && r.granted() && !r.outage && r.earliestGrant() > forgotAt
+		return tells && r.grantedAt+t.every < t.around(tick).from
+	})
 }
 
-// limits are the reasons why the main store may not know what has happened to the key.
-func (t *timetable) limits() []limit {
-	ever := span{0, never}
-	forgets := func(c *command) bool { return c.Verb == Forget && c.Key == t.key }
+// lostData applies if the main store may have lost what it knew of the tick, or a pause.
+func (t *timetable) lostData(tick time.Duration) limit {
+	return limitIf(slices.ContainsFunc(t.w.undone, func(u undone) bool {
+		pauses := slices.ContainsFunc(t.w.commands, func(c *command) bool { return c.process == u.by && c.Verb == Pause })
+		return u.in.index == 0 && (pauses || t.reaches(u.lostAt, tick))
+	}), dataLoss)
+}
+
+// limits are the reasons why the main store may not know what has happened to the key at a tick.
+func (t *timetable) limits(tick time.Duration) []limit {
+	forgets := func(c *command) bool {
+		named := c.Key == t.key && (c.RunID == "" || c.RunID == nameOf(tick))
+		return c.Verb == Forget && named && t.reaches(c.effect().to, tick) && c.effect().from != never
+	}
+	prunes := func(c *command) bool { return c.Verb == Prune && c.For > 0 && t.reaches(c.effect().to, tick) }
 
 	return []limit{
-		t.lostData(),
+		t.lostData(tick),
 		limitIf(slices.ContainsFunc(t.w.commands, forgets), forgotten),
-		t.w.pruned(ever),
-		t.w.oldWrote(t.key, ever),
+		limitIf(slices.ContainsFunc(t.w.commands, prunes), idleKey),
+		t.w.oldWrote(t.key, span{0, never}),
 		limitIf(now()-t.begins > doneAge-day, retention),
 	}
 }
@@ -167,7 +182,7 @@ func (w *world) judgeFates(key string) {
 		t.judgeGap(gap)
 
 		if i > 0 && gap.Schedule == missed[i-1].Schedule && missed[i-1].StartedAt.Sub(gap.EndedAt) <= cadenceOf(gap.Schedule).every {
-			w.violateUnless(t.limits(), OneFate, "the gaps of %q from %s and %s are one", key, gap.RunID, missed[i-1].RunID)
+			w.violateUnless(t.limits(gap.EndedAt.Sub(epoch)), OneFate, "the gaps of %q from %s and %s are one", key, gap.RunID, missed[i-1].RunID)
 		}
 	}
 
@@ -176,7 +191,7 @@ func (w *world) judgeFates(key string) {
 			return !epoch.Add(tick).Before(gap.StartedAt) && !epoch.Add(tick).After(gap.EndedAt)
 		}
 		if !slices.ContainsFunc(missed, has) && !t.maybeStarted(tick, never) && !t.maybePaused(tick) && !t.maybeSkipped(tick) {
-			w.violateUnless(t.limits(), OneFate, "the tick %s of %q has no fate", nameOf(tick), key)
+			w.violateUnless(t.limits(tick), OneFate, "the tick %s of %q has no fate", nameOf(tick), key)
 		}
 	}
 }
@@ -190,9 +205,6 @@ func (t *timetable) judgeGap(gap backends.Record) {
 	if t.around(last).to < t.w.calmAt {
 		t.w.reach("a gap stays after a later run")
 	}
-
-	// Forgetting, cleaning and old hosts may lose gaps, but must not invent any.
-	limits := []limit{t.lostData()}
 
 	for tick := last; tick >= first && last-tick < 1000*every; tick -= every {
 		var fate string
@@ -208,6 +220,8 @@ func (t *timetable) judgeGap(gap backends.Record) {
 		default:
 			continue
 		}
-		t.w.violateUnless(limits, OneFate, "the tick %s of %q is missed, but %s", nameOf(tick), t.key, fate)
+
+		// Forgetting, cleaning and old hosts may lose gaps, but must not invent any.
+		t.w.violateUnless([]limit{t.lostData(tick)}, OneFate, "the tick %s of %q is missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

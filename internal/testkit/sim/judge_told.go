@@ -44,7 +44,7 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 	}
 
 	const recalled = 4 // the manual says that only the latest runs are known by their hosts
-	limits := slices.Concat(w.markLimits(last, r.asking().to), w.leaseLimits(last, r.asking().to), w.leaseLimits(r, r.asking().to))
+	limits := slices.Concat(w.markLimits(last, span{0, r.asking().to}), w.leaseLimits(last, r.asking().to), w.leaseLimits(r, r.asking().to))
 	return last, isClear && newer <= recalled && firstOf(limits) == "" && r.life.from-last.life.to < historyAge-day
 }
 

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file has the judge's excuses. Each needs a fault or a command of the plan that can have done this very harm.
+// This file has the judge's excuses. Each needs a fault or a command of the plan that can have done this very harm, and
+// ends when that can no longer act. See also limits_lease.go and limits_loss.go.
 
 // limit is an exception that the manual states. "" is none.
 type limit string
@@ -57,73 +56,6 @@ func limitIf(applies bool, l limit) limit {
 	return ""
 }
 
-// leaseLimits are the reasons why the job of a run may be without its lease at that time, in any of its stores.
-func (w *world) leaseLimits(r *run, at time.Duration) (limits []limit) {
-	for i, s := range w.plan.Stores {
-		if s.Role != storeset.Record {
-			limits = append(limits, w.leaseLimitsIn(i, r, at)...)
-		}
-	}
-	return limits
-}
-
-// leaseLimitsIn is leaseLimits for one store of the plan.
-func (w *world) leaseLimitsIn(store int, r *run, at time.Duration) []limit {
-	held := span{r.askedAt, at}
-	loses := func(o Outage) bool { return o.Store == store && o.Loses > 0 && held.meets(span{o.At, o.At}) }
-
-	return append(w.earlyEnds(store, r, at), limitIf(slices.ContainsFunc(w.outages, loses), dataLoss))
-}
-
-// earlyEnds are the limits of a lease for which a store that remembers everything would still call it over.
-func (w *world) earlyEnds(store int, r *run, at time.Duration) []limit {
-	frozen := r.mishap.Harm == FreezeHost && r.frozen.longer(time.Millisecond).has(at) // its guard kills the job at the thaw
-
-	return []limit{limitIf(frozen, frozenHost), limitIf(r.Continues && r.troubledAt+r.TTL/2 < at && r.job.ran.has(at), onLost),
-		w.broken(r, at), w.jumpedPast(store, r, at)}
-}
-
-// broken applies if an operator may have unlocked the run's lease until that time.
-func (w *world) broken(r *run, until time.Duration) limit {
-	return limitIf(w.commandedAny(Unlock, r, span{r.askedAt, until}), unlocked)
-}
-
-// goneBeforeStart applies if the run's lease may have been unlocked or lost between its grant and the start of its job. Another
-// run can then do the same work first.
-func (w *world) goneBeforeStart(r *run) limit {
-	start := r.job.ran.from
-	return cmp.Or(w.broken(r, start), w.lostData(span{r.askedAt, r.grantedAt}, start))
-}
-
-// jumpedPast applies if a forward step of a store's clock may have ended the run's lease until that time.
-//
-// Each answer tells a holder the store's time. So it has made up for a step by the time it gets its lease, or else at its
-// next heartbeat. A step does harm only if it skips that heartbeat, or if a fault keeps the holder from seeing it.
-func (w *world) jumpedPast(store int, r *run, until time.Duration) limit {
-	written := r.grantedAt - max(w.plan.Stores[0].Latency, time.Millisecond)
-	if len(w.plan.Stores) > 1 {
-		written = r.grantedAt - w.reaction()
-	}
-
-	var skipped time.Duration
-	for _, c := range w.clockSteps {
-		if c.Store != store || c.By <= 0 || c.At < r.sinceOpened().from || c.At > until {
-			continue
-		}
-		if c.At >= written {
-			skipped += c.By
-		}
-
-		skipsHeartbeat := skipped > 0 && skipped >= r.TTL-r.heartbeat()-w.tolerance()
-		hindered := r.troubledDuring(span{c.At - longestDelay, max(c.At, r.grantedAt) + r.heartbeat() + w.reaction()})
-		tooSmallToSee := c.By <= w.tolerance()+100*time.Millisecond && r.troubled()
-		if skipsHeartbeat || hindered || tooSmallToSee {
-			return clockJump
-		}
-	}
-	return ""
-}
-
 // jumped applies if any store's clock was set forward during that time.
 func (w *world) jumped(during span) limit {
 	return limitIf(w.setForward(during) > 0, clockJump)
@@ -147,35 +79,14 @@ func (w *world) setBack() (sum time.Duration) {
 	return sum
 }
 
-// markLimits are the reasons why the stores may no longer know at that time how a run has ended.
-func (w *world) markLimits(r *run, at time.Duration) []limit {
-	return []limit{
-		w.forgot(r.Key, r.RunID, span{r.askedAt, at}),
-		w.lostData(r.life, at),
-		w.lostCopies(span{r.life.from, at}),
-		limitIf(at-r.life.from > doneAge-day, retention),
-	}
+// markLimits are the reasons why the stores may not know at some time in during how a run has ended.
+func (w *world) markLimits(r *run, during span) []limit {
+	return []limit{w.markRemoved(r, during.to), w.lostMark(r, during)}
 }
 
-// lostData applies if a store has lost writes that were made at some time in made, and did so before until.
-func (w *world) lostData(made span, until time.Duration) limit {
-	return limitIf(slices.ContainsFunc(w.outages, func(o Outage) bool {
-		return o.Loses > 0 && o.At <= until && made.meets(span{o.At - o.Loses, o.At})
-	}), dataLoss)
-}
-
-// lostCopies applies if a store has lost writes during that time, in the middle of a prune. That may have copied done-marks
-// before the loss, and removed the originals after it.
-func (w *world) lostCopies(during span) limit {
-	return limitIf(slices.ContainsFunc(w.outages, func(o Outage) bool {
-		prunes := func(c *command) bool { return c.Verb == Prune && c.effect().has(o.At) }
-		return o.Loses > 0 && during.has(o.At) && slices.ContainsFunc(w.commands, prunes)
-	}), dataLoss)
-}
-
-// lostDataAndTime applies if a token may have been given twice.
-func (w *world) lostDataAndTime() limit {
-	return limitIf(w.setBack() > 0 && w.lostData(span{0, never}, never) != "", dataLoss)
+// markRemoved applies if the mark of the run's id may have been removed on purpose until that time.
+func (w *world) markRemoved(r *run, at time.Duration) limit {
+	return cmp.Or(w.forgot(r.Key, r.RunID, span{r.askedAt, at}), limitIf(at-r.life.from > doneAge-day, retention))
 }
 
 // commanded reports whether a command for the key may have taken effect during that time.

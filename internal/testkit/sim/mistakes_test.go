@@ -19,6 +19,8 @@ var mistakes = []mistake{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
 	{"a step of the clock goes unnoticed", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},
 	{"provisional leases are not confirmed", UndisturbedRun, inHolder, `sideBySide(«provisional»,`, `0`},
+	{"a holder runs on although its lease is gone", NoOverlap, inLease, `return «d.Renew(l.slot.Owner, l.slot.Token, ttl, at)»`, `nil`},
+	{"a holder takes a loss for an outage", Notices, inHolder, "case «errors.Is(err, backends.ErrLost)»:\n\t\tl.enter(Lost", `false`},
 
 	{"a release starts no lock delay", Delays, inState, `case «!endedByItself(end)»:`, `false`},
 	{"a renewal does not move the lock delay", Delays, inState, "l.Provisional = false\n\t«l.startLockDelay(0, at)»", ``},
@@ -34,6 +36,9 @@ var mistakes = []mistake{
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
 	{"waiters for the store lose their order", InOrder, inHolder, `answeredFor < regroup`, `false`},
+	{"a success after data loss sets no done-mark", DoneOnce, inState, `if «isLastAttempt || rec.Outcome == backends.Succeeded» {`,
+		`live || r.Known != nil || d.running(l.RunID)`},
+	{"a report after data loss does not restore the attempt", FewAttempts, inState, `«forgotten > 0» {`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
 	{"a doubt ends as a skip", TrueRefusals, inHolder, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},

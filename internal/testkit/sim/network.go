@@ -45,7 +45,9 @@ type exchange[T any] struct {
 	ctx   context.Context
 	what  string
 	serve func(reply func(T, error))
-	fate  fate
+
+	fate      fate
+	nthMishap int // its index among those of the process, unless it is delivered
 
 	finished bool
 	done     chan struct{}
@@ -85,9 +87,12 @@ func (x *exchange[T]) send() {
 	p.w.log(p.name, "%s: %s", x.server.name, x.what)
 	if x.fate != delivered {
 		x.trouble(string(x.fate))
-		p.mishaps = append(p.mishaps, span{now(), now()})
+		x.nthMishap = len(p.mishaps)
+		p.mishaps = append(p.mishaps, span{now(), never})
 	}
-	p.bid = p.bid || strings.HasSuffix(x.what, "(acquired by "+p.name+")")
+	if strings.HasSuffix(x.what, "(acquired by "+p.name+")") {
+		p.bid, p.bids = true, append(p.bids, now())
+	}
 
 	switch x.fate {
 	case requestLost:
@@ -182,6 +187,9 @@ func (x *exchange[T]) finish(value T, err error) {
 
 		if err == nil {
 			x.p.answers++
+		}
+		if x.fate != delivered {
+			x.p.mishaps[x.nthMishap].to = now()
 		}
 
 		x.finished, x.value, x.err = true, value, err

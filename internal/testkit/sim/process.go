@@ -40,11 +40,12 @@ type process struct {
 	cutTill    time.Duration
 	troubledAt time.Duration // when a fault first touched it
 	faults     []span        // each bad request, and its harm
-	mishaps    []span        // those of them that are not due to an outage
+	mishaps    []span        // those of them that are not due to an outage; a request lasts until it has ended
 	harmedAt   time.Duration
 	copiedAt   time.Duration    // the record store has its record
 	missed     map[*server]bool // the servers with which it had trouble
 	bid        bool             // it has sent a write that would give it a lease
+	bids       []time.Duration  // at these times
 }
 
 // newProcess draws from a generator of its own. So its luck stays the same when other steps are taken out of the plan.

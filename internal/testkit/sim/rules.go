@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ type Rule string
 // The rules that the judge checks. mistakes_test.go has a lockrun that breaks each.
 const (
 	NoOverlap        Rule = "jobs do not overlap"
+	Notices          Rule = "a job whose lease is gone is stopped at the next heartbeat"
 	Delays           Rule = "a key stays held for the lock delay"
 	DoneOnce         Rule = "a done run is not repeated"
 	Reports          Rule = "the end of a job is reported if the store can take it"
@@ -57,6 +59,7 @@ func (w *world) violate(rule Rule, format string, args ...any) {
 // The figures of the manual.
 const (
 	requestTimeout = 5 * time.Second // --backend-timeout
+	renewalPause   = 5 * time.Second // after a renewal that has failed, at most
 	manualTTL      = time.Minute     // --ttl
 	timeToReport   = 5 * time.Second // how long a repeat may wait for the report of the attempt before
 	historyAge     = 90 * day        // history_days
@@ -95,3 +98,6 @@ func (w *world) deadWaiter() time.Duration { return w.billed(15*time.Second, 45*
 
 // heartbeat is the time between two renewals of the run's lease.
 func (r *run) heartbeat() time.Duration { return r.TTL / 3 }
+
+// grace is the time between TERM and KILL.
+func (r *run) grace() time.Duration { return cmp.Or(r.Grace, min(10*time.Second, r.TTL/6)) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -152,6 +153,15 @@ func (r *run) earliestGrant() time.Duration {
 		return r.life.from
 	}
 	return r.askedAt
+}
+
+// granting is when a store can have granted its lease, if that was after the lease of another run.
+func (r *run) granting(after *run) span {
+	s := span{r.askedAt, r.grantedAt}
+	if i := slices.IndexFunc(r.bids, func(at time.Duration) bool { return at >= after.askedAt }); i >= 0 && r.troubled() {
+		s.from = min(s.from, r.bids[i])
+	}
+	return s
 }
 
 // asking is the time from its start to its answer.

@@ -33,6 +33,7 @@ type server struct {
 // change is a write, and what it replaced.
 type change struct {
 	at     time.Duration
+	by     *process
 	before backends.Item
 }
 
@@ -73,36 +74,36 @@ func (s *server) get(name string) backends.Item {
 	return it
 }
 
-func (s *server) swap(name, version string, data []byte) (backends.Item, error) {
+func (s *server) swap(by *process, name, version string, data []byte) (backends.Item, error) {
 	if is := s.get(name); is.Version != version {
 		return is, backends.ErrConflict
 	}
 
 	s.versions++
 	it := backends.Item{Name: name, Version: strconv.Itoa(s.versions), Data: data}
-	s.set(it)
+	s.set(by, it)
 
 	return it, nil
 }
 
-func (s *server) remove(name, version string) error {
+func (s *server) remove(by *process, name, version string) error {
 	if is := s.get(name); is.Version != "" && is.Version != version {
 		return backends.ErrConflict
 	}
 
-	s.delete(name)
+	s.delete(by, name)
 	return nil
 }
 
-func (s *server) delete(name string) {
+func (s *server) delete(by *process, name string) {
 	if s.get(name).Version != "" {
-		s.set(backends.Item{Name: name})
+		s.set(by, backends.Item{Name: name})
 	}
 }
 
 // set stores a document, or removes it if it has no version.
-func (s *server) set(it backends.Item) {
-	s.journal = append(s.journal, change{at: now(), before: s.get(it.Name)})
+func (s *server) set(by *process, it backends.Item) {
+	s.journal = append(s.journal, change{at: now(), by: by, before: s.get(it.Name)})
 	s.put(it)
 	s.w.written(s, it)
 
@@ -148,8 +149,11 @@ func (s *server) stop(o Outage) {
 	}
 
 	for o.Loses > 0 && len(s.journal) > 0 && s.journal[len(s.journal)-1].at >= now()-o.Loses {
-		s.put(s.journal[len(s.journal)-1].before)
+		last := s.journal[len(s.journal)-1]
 		s.journal = s.journal[:len(s.journal)-1]
+
+		s.put(last.before)
+		s.w.undone = append(s.w.undone, undone{change: last, in: s, lostAt: now()})
 	}
 }
 

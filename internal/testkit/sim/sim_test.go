@@ -27,6 +27,7 @@ var rareCases = []string{
 	"a half-done job is told",
 	"a gap stays after a later run",
 	"a job recovers",
+	"a job runs when its lease is gone",
 	"a key is removed",
 	"a key is written unread",
 	"a lease is taken over",

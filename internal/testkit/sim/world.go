@@ -24,6 +24,7 @@ type world struct {
 	commands   []*command
 	programs   map[string][]client // by host: those of a Program, until a run takes them
 	outages    []Outage
+	undone     []undone // by those of them that lose data
 	clockSteps []ClockStep
 
 	trace      strings.Builder

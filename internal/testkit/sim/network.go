@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -49,6 +50,7 @@ type exchange[T any] struct {
 	fate      fate
 	nthMishap int // its index among those of the process, unless it is delivered
 
+	unwatch  func() bool
 	finished bool
 	done     chan struct{}
 	value    T
@@ -61,10 +63,7 @@ func call[T any](ctx context.Context, c *connection, what string, serve func(rep
 
 	// A late report may send one request twice at the same instant. The two are not interchangeable, as their deadlines differ.
 	deadline, _ := ctx.Deadline()
-	label := c.server.name + " " + what + "\x00" + deadline.Format(time.RFC3339Nano)
-
-	c.p.post(label, x.send)
-	defer context.AfterFunc(ctx, func() { c.p.post(label, x.giveUp) })()
+	c.p.post(c.server.name+" "+what+"\x00"+deadline.Format(time.RFC3339Nano), x.send)
 
 	<-x.done
 	return x.value, x.err
@@ -72,9 +71,9 @@ func call[T any](ctx context.Context, c *connection, what string, serve func(rep
 
 func (x *exchange[T]) send() {
 	p := x.p
+	x.watchContext()
+
 	switch {
-	case x.finished:
-		return
 	case p.dead:
 		p.w.after(time.Millisecond, func() { x.fail(errDead) })
 		return
@@ -104,6 +103,16 @@ func (x *exchange[T]) send() {
 	}
 
 	p.sent()
+}
+
+// watchContext gives up when the caller's context ends. Equal requests of two goroutines may share one, and Go would wake their
+// watchers in any order. So they are numbered as they are sent.
+func (x *exchange[T]) watchContext() {
+	p := x.p
+	p.calls++
+
+	label := fmt.Sprint(x.server.name, " ", x.what, "\x00gives up ", p.calls)
+	x.unwatch = context.AfterFunc(x.ctx, func() { p.post(label, x.giveUp) })
 }
 
 func (x *exchange[T]) trouble(what string) {
@@ -192,6 +201,7 @@ func (x *exchange[T]) finish(value T, err error) {
 			x.p.mishaps[x.nthMishap].to = now()
 		}
 
+		x.unwatch()
 		x.finished, x.value, x.err = true, value, err
 		close(x.done)
 	})

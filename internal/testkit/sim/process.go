@@ -34,8 +34,9 @@ type process struct {
 	life       span
 	dead       bool
 	gone       atomic.Bool // dead, for those who ask outside an event
-	requests   int
-	answers    int // that a store has given it
+	calls      int         // to a store
+	requests   int         // those of them that were sent
+	answers    int         // that a store has given it
 	frozen     span
 	cutTill    time.Duration
 	troubledAt time.Duration // when a fault first touched it

@@ -1,0 +1,45 @@
+package sim
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/client/storeset"
+)
+
+// twins is a process whose goroutines send the same request with the same deadline, and then each one of its own. The keys of
+// a run do that, and so do the quick and the patient tries of a late report.
+type twins struct{}
+
+func (twins) start() time.Duration { return 0 }
+
+func (twins) play(w *world) {
+	p := newProcess(w, "twins", "", Mishap{})
+
+	p.launch(func(*storeset.Set) {
+		store := p.clients[0].connection
+		ctx, cancel := context.WithTimeout(p.ctx, time.Second)
+		defer cancel()
+
+		for _, own := range []string{"a", "b", "c", "d"} {
+			go func() {
+				_, _, _ = store.Load(ctx, "shared")
+				_, _, _ = store.Load(p.ctx, own)
+			}()
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(2 * time.Second)
+	})
+}
+
+func TestEqualRequestsTimeOutInTheOrderOfTheirSending(t *testing.T) {
+	plan := Plan{Steps: []Step{Outage{For: 500 * ms, Silent: true}, twins{}}}
+
+	first := Play(t, plan).Trace
+	for range 20 {
+		if again := Play(t, plan).Trace; again != first {
+			t.Fatalf("the same plan has given two traces:\n%s\n%s", first, again)
+		}
+	}
+}

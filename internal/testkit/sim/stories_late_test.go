@@ -10,5 +10,15 @@ func TestStoriesOfLateReports(t *testing.T) {
 				Run{At: 500 * ms, Host: "b", RunID: "x", Attempts: 1, Standby: 600 * s},
 				Outage{At: 1 * s, For: 20 * s},
 			}}},
+
+		{"on the embedded store too, although another job has taken the slot", "succeeded succeeded done done done",
+			Plan{Seed: 7109729, Stores: []Store{{Witnesses: true}}, Steps: []Step{
+				Run{RunID: "id0", TTL: 12 * s, Job: 61 * s},
+				Run{At: 2 * ms, Wait: 3600 * s},
+				Run{At: 1010 * ms, RunID: "id0", Standby: 3600 * s},
+				Run{At: 1011 * ms, RunID: "id0", Standby: 3600 * s},
+				Run{At: 1012 * ms, RunID: "id0", Standby: 3600 * s},
+				Outage{At: 60 * s, For: 14211 * ms, Silent: true},
+			}}},
 	})
 }

@@ -57,11 +57,10 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 		return new(l.Record(d.Key))
 	}
 
-	// Another run has taken the slot since, and has recorded a crash. That is only a guess.
+	// Another run has taken the slot since, and has recorded a crash. That is only a guess, even in a store that can see a holder
+	// die: the record does not say whether it has.
 	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == mark.Attempts })
 	switch {
-	case at.Died != nil: // the store would have seen a holder die
-		return nil
 	case last == nil: // its record has moved to a page
 		return &backends.Record{Holder: "an earlier attempt", StartedAt: mark.At}
 	case last.Outcome == backends.Crashed && last.Owner != r.Owner:

@@ -38,7 +38,7 @@ func (l *leases) attach(part heldIn, err error) error {
 	switch {
 	case err == nil:
 		l.all = append(l.all, part)
-	case errors.Is(err, backends.ErrLost) && len(l.all) > 0:
+	case errors.Is(err, backends.ErrLost):
 		l.gone = err
 	default:
 		return err

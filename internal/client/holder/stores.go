@@ -111,19 +111,31 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 		return nil, backends.ErrLost
 	}
 
+	return s.attachEach(ctx, states[i])
+}
+
+// attachEach finds the leases that the stores still have of the run described by like.
+func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {
-		lease, err := attachLike(ctx, store, states[i])
+		lease, err := attachLike(ctx, store, like)
 		if err := held.attach(heldIn{Lease: lease, store: store.Name()}, err); err != nil {
 			return nil, err
 		}
 	}
 
+	if len(held.all) == 0 {
+		return nil, held.gone
+	}
 	return held, nil
 }
 
 // attachLike finds the lease that a store gave to the run described by like.
 func attachLike(ctx context.Context, store full.Backend, like backends.State) (full.Lease, error) {
+	if combined, ok := store.(*stores); ok {
+		return combined.attachEach(ctx, like)
+	}
+
 	token, err := tokenIn(ctx, store, like)
 	if err != nil {
 		return nil, err

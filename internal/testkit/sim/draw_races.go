@@ -98,6 +98,29 @@ func (d *drawing) lossUnderAWaiter() {
 	d.add(Run{TTL: time.Minute, Job: 30 * time.Second})
 	d.add(Run{At: time.Second, Host: d.host(), Wait: time.Hour})
 	d.add(Outage{At: 3*time.Second + d.upTo(time.Second), For: d.upTo(3 * time.Second), Loses: time.Minute})
+
+	d.jobsWithoutTheirLeases()
+}
+
+// jobsWithoutTheirLeases draws jobs that run through such a loss, or are unlocked after it. The long ones must make way at their
+// next heartbeat. The short ones end before that, and must not be started again.
+func (d *drawing) jobsWithoutTheirLeases() {
+	for _, line := range []Run{{Key: "lost"}, {At: 8 * time.Second, Key: "unlocked"}} {
+		line.TTL, line.Job = 30*time.Second, time.Minute
+		d.add(line)
+
+		line.At, line.Host = 10*time.Second, "b"
+		d.add(line)
+	}
+	d.add(Command{At: 9 * time.Second, Verb: Unlock, Key: "unlocked"})
+
+	for _, line := range []Run{{Key: "import"}, {Key: "payment", Attempts: 1, Fails: true}} {
+		line.RunID, line.TTL, line.Job = d.runID(0), time.Minute, 10*time.Second
+		d.add(line)
+
+		line.At, line.Host = 30*time.Second, "b"
+		d.add(line)
+	}
 }
 
 // stopsAndReplacers aims an operator and several replacers at long jobs.

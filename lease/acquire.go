@@ -154,6 +154,10 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
+	if err := b.stoppedEarly(ctx, d, r, at); err != nil {
+		return err
+	}
+
 	d.LiftOwnHold(r.Owner, at)
 	if !turn && d.LeaseOf(r.Owner, at) == nil {
 		if err := a.memory.see(d, r, a.waiter.ownPlace(), at); err != nil {

@@ -24,8 +24,8 @@ func (b *backend) RequestStop(ctx context.Context, key string, token int64, reas
 	var holders []backends.State
 	err := b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
 		holders = slices.DeleteFunc(d.States(at), func(s backends.State) bool {
-			running, named := s.State == backends.Held && !s.Ended, token == 0 || s.Token == token
-			return !running || !named
+			named := token == 0 || s.Token == token
+			return !named || !d.RunsJob(s.Token, at)
 		})
 		if len(holders) == 0 {
 			return backends.ErrNotHeld
@@ -59,6 +59,24 @@ func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.R
 		w.asked = append(w.asked, token)
 	}
 	return nil
+}
+
+// stoppedEarly is the refusal of a run that was asked to stop under a lease that it never heard of, or nil. That lease has run
+// out, so whoever asked takes the job for gone. It must not start under a new one.
+func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
+	if !b.owners.has(r.Owner) { // it has sent no write
+		return nil
+	}
+	token := d.UnheardToken(r.Owner, at)
+	if token == 0 {
+		return nil
+	}
+
+	why, found, err := b.loadStop(ctx, storage.StopName(r.Key, token))
+	if !found {
+		return err
+	}
+	return &backends.HeldError{Key: r.Key, Final: true, Since: at.Now, Until: at.Now, Reason: "before its job could start, this run was " + why}
 }
 
 // stopDelay comes before the first look, so that a short job sends no request for it.
@@ -105,12 +123,17 @@ func (b *backend) readStop(ctx context.Context, name string) (reason string, fou
 	ctx, cancel := storage.Lingering(ctx) // the release needs the connection
 	defer cancel()
 
+	reason, found, _ = b.loadStop(ctx, name) // the next look may work
+	return reason, found
+}
+
+func (b *backend) loadStop(ctx context.Context, name string) (reason string, found bool, _ error) {
 	v, err := b.store.Timed().Load(ctx, name)
 	if err != nil || v.Items[0].Version == "" {
-		return "", false
+		return "", false, err
 	}
 
 	var request stopRequest
 	_ = json.Unmarshal(v.Items[0].Data, &request) // it counts without a reason too
-	return request.Reason, true
+	return request.Reason, true, nil
 }

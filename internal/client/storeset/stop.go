@@ -75,16 +75,25 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	return all, v.Err()
 }
 
-// askToStop reports whether one of the stores has taken the request. The holder looks in all of them.
-func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) bool {
-	return slices.ContainsFunc(h, func(l lease) bool {
-		return v.Ask(l.member, func(b full.Backend) error {
+// askToStop leaves the request in the first store that answers, since the holder looks in all of them. It reports false if none
+// does, or if that store knows of no job: it has just ended, or its run still lacks a key or a store.
+func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
+	for _, l := range h {
+		tries := 0
+		request := func(b full.Backend) error {
 			return v.set.retry(ctx, func(ctx context.Context) error {
 				_, err := b.RequestStop(ctx, l.Key, l.Token, reason)
-				return answered(err) // it may just have ended
+				tries++
+				asked = err == nil || tries > 1 // the job may have obeyed a try whose answer was lost
+				return answered(err)
 			})
-		})
-	})
+		}
+
+		if v.Ask(l.member, request) {
+			return asked
+		}
+	}
+	return false
 }
 
 // awaitStop waits for a record of the job. That its lease is gone proves nothing: if the store has lost it, the job runs

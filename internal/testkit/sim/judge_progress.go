@@ -73,7 +73,7 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		}
 
 	case backends.Skipped:
-		if r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) {
+		if r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) || w.mayBeStoppedEarly(r, rivals) {
 			return
 		}
 		if !slices.ContainsFunc(r.parts(), w.inTheWay) {
@@ -81,6 +81,17 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		}
 		w.judgeDroppedRun(r)
 	}
+}
+
+// mayBeStoppedEarly reports whether an operator or a replacer may have asked the run to stop under a lease that it never heard of.
+func (w *world) mayBeStoppedEarly(r *run, rivals []*run) bool {
+	if !r.bid || !r.troubled() {
+		return false
+	}
+
+	hadLease := span{r.bids[0], r.refusedAt}
+	replaces := func(o *run) bool { return o.Replace && o.asking().meets(hadLease) }
+	return w.commandedAny(Stop, r, hadLease) || slices.ContainsFunc(rivals, replaces)
 }
 
 // inTheWay reports whether anything may have kept a skipped run from the lease when it last asked.

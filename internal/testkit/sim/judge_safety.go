@@ -193,7 +193,8 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 func (w *world) judgeOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
 		lead := w.reaction()
-		if o.With != "" || o.whole != nil { // tickets of different queues are compared by the store's clock alone
+		// The store's clock alone compares tickets of different queues, and dates that of a run which has waited for the store.
+		if o.With != "" || o.whole != nil || r.troubled() {
 			lead += 2 * w.blur()
 		}
 
@@ -251,9 +252,11 @@ func (w *world) judgeStop(c *command) {
 
 	for _, r := range w.runs {
 		i := slices.IndexFunc(c.stopped, func(s storeset.Stopped) bool { return s.Job.Holder == r.name && r.Key == c.Key })
-		fellBackLater := r.outage && r.job.ran.from > c.life.from // the lease that was stopped had no job yet
-		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.has(c.life.to) && !fellBackLater {
-			w.violateUnless(w.overrunLimits(r, c.life.to), StopsWork, "%s says that the job of %s is gone, but it runs", c.name, r.name)
+		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.meets(span{c.life.to + 1, never}) {
+			// A run that never heard of its lease, and has gone on without that store, cannot learn of the request.
+			fellBack := c.stopped[i].Fate == storeset.Crashed && r.outage && r.job.ran.from > c.life.from
+			limits := append(w.overrunLimits(r, c.life.to), limitIf(fellBack, onUnavailable))
+			w.violateUnless(limits, StopsWork, "%s says that the job of %s is gone, but it runs until %v", c.name, r.name, r.job.ran.to)
 		}
 
 		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)

@@ -92,7 +92,7 @@ func (w *world) judgeCrashes() {
 
 		// A run that asks at the wrong moment may take the news with it, or find it a second time.
 		unreliable := func(o *run) bool {
-			return o.life.to > r.life.from && (o.troubled() || o.Old || o.Script || o.whole != nil || o.outage)
+			return o.life.to > r.life.from && o.whole == nil && (o.troubled() || o.Old || o.Script || o.outage)
 		}
 		whole := span{r.life.from, never}
 		isClear := !slices.ContainsFunc(rivals, unreliable) && !w.disturbed(whole) && !w.commandedAny(Unlock, r, whole) &&

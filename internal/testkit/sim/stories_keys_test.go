@@ -44,6 +44,25 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 	})
 }
 
+func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
+	tell(t, []story{
+		{"a script frees a further key in the second store, although it was unlocked in the first", "lost succeeded",
+			Plan{Stores: withLocal, Steps: []Step{
+				Run{Host: "c", Key: "job", With: "cdn", TTL: 60 * s, Script: true, Job: 3 * s},
+				Command{At: 1 * s, Verb: Unlock, Key: "cdn"},
+				Run{At: 6 * s, Host: "c", Key: "cdn"},
+			}}},
+
+		{"a crash is told although another job has held the key since", "killed succeeded succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{Job: 9 * s, Mishap: killed},
+				Run{At: 10 * s, Key: "deploy", With: "db"},
+				Run{At: 11 * s},
+				Run{At: 12 * s},
+			}}},
+	})
+}
+
 func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 	tell(t, []story{
 		{"a replacer keeps its place when it moves to the queue of a further key", "stopped succeeded succeeded succeeded",

@@ -83,6 +83,15 @@ func TestStoriesOfClocks(t *testing.T) {
 				ClockStep{At: 5800 * ms, By: -60 * s},
 			}}},
 
+		{"a run that has waited for the store takes its place by a clock of whole seconds", "succeeded succeeded succeeded",
+			Plan{Seed: 7108436, Stores: []Store{{Piecemeal: true, Blur: 1 * s}}, Steps: []Step{
+				Run{At: 16 * ms, Key: "web", Delay: 26391 * ms, Job: 8576 * ms, Mishap: Mishap{Harm: Kill, After: 1307 * ms}},
+				Run{At: 114 * ms, Key: "web"},
+				Run{At: 232 * ms, Key: "web", Wait: 60 * s},
+				Run{At: 281 * ms, Key: "web", Wait: 60 * s},
+				Run{At: 498 * ms, Key: "web", Standby: 3600 * s, Mishap: Mishap{Flaky: 40}},
+			}}},
+
 		{"a job is dead before its lease ends on a clock that runs fast", "lost succeeded",
 			Plan{Stores: []Store{{Watches: true, Drift: 900}}, Steps: []Step{
 				Run{TTL: 2700 * s, Job: 3000 * s, Stubborn: true, Mishap: Mishap{Harm: Cut, After: 1 * s, For: 3000 * s}},

@@ -1,13 +1,28 @@
 package state
 
-import "github.com/lockrun/lockrun/backends"
+import (
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+)
 
 // Nobody is there to tell of a crash when it happens. So the job's next request does, whether it is granted or not, and marks
-// the slot so that no later one does it again.
+// the slot so that no later one does it again. Another job that only holds the key has no hook for it, and leaves a note.
 
 // crashed reports whether r finds this lease of another run ended without a release.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
+}
+
+// UnheardToken returns the token of a lease that has run out although its owner still asks for one, or 0.
+func (d *Document) UnheardToken(owner string, at Moment) int64 {
+	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
+		return l.Token
+	}
+	if rec := d.Log.Newest(func(r backends.Record) bool { return r.Owner == owner && r.Outcome == backends.Crashed }); rec != nil {
+		return rec.Token
+	}
+	return 0
 }
 
 // mustLeaveCrashes reports whether r must not act on a crash. A drained host touches no key. And a run that still doubts the
@@ -35,6 +50,34 @@ func (d *Document) TellCrashes(r backends.Request, at Moment) (crashes []backend
 			crashes = append(crashes, *rec)
 		}
 	}
+
+	return append(d.tellLeftCrashes(r, at), crashes...)
+}
+
+// mostUntold limits Document.Untold.
+const mostUntold = 16
+
+// leaveCrash keeps the news of a crash for the key's own job, if r is of another and is about to clear that slot.
+func (d *Document) leaveCrash(l *Slot, r backends.Request, at Moment) {
+	if r.Job != "" && l.Job == "" && !l.Told && l.crashed(r, at) {
+		d.Untold = append(d.Untold[max(0, len(d.Untold)-mostUntold+1):], l.Token)
+	}
+}
+
+// tellLeftCrashes is TellCrashes for those of leaveCrash. A late report may have corrected one since.
+func (d *Document) tellLeftCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
+	if len(d.Untold) == 0 || d.mustLeaveCrashes(r, at) {
+		return nil
+	}
+
+	for _, token := range d.Untold {
+		if rec := d.Log.Find(token); rec != nil && rec.Outcome == backends.Crashed {
+			d.Did = "found crashed by " + r.Holder
+			crashes = append(crashes, *rec)
+		}
+	}
+
+	d.Untold = nil
 	return crashes
 }
 
@@ -45,5 +88,5 @@ func (d *Document) ShowsCrash(token int64) bool {
 	if rec != nil && rec.Outcome != backends.Crashed {
 		return false
 	}
-	return (l != nil && l.Told) || (l == nil && rec != nil)
+	return (l != nil && l.Told) || (l == nil && rec != nil && !slices.Contains(d.Untold, token))
 }

@@ -41,6 +41,7 @@ type Document struct {
 	Layout  LayoutNote    `json:"layout,omitzero"`
 	Ledger  Ledger        `json:"ticks,omitzero"`
 	Broken  []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
+	Untold  []int64       `json:"untold,omitempty"` // the tokens of crashes that only another job has found, see leaveCrash
 	Warned  []string      `json:"warned,omitempty"` // the last warnings that only one run is to give, see NoteWarning
 	Streak  Streak        `json:"streak,omitzero"`
 	Main    string        `json:"main,omitempty"` // see Claim

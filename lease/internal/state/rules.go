@@ -23,6 +23,11 @@ func (d *Document) LeaseOf(owner string, at Moment) *Slot {
 	return d.FindSlot(func(l *Slot) bool { return l.Owner == owner && l.Live(at) })
 }
 
+// RunsJob reports whether a job may run under the lease with this token. None does under a provisional one.
+func (d *Document) RunsJob(token int64, at Moment) bool {
+	return d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) && !l.Provisional }) != nil
+}
+
 func (d *Document) free(n int) {
 	d.Slots = slices.DeleteFunc(d.Slots, func(l Slot) bool { return l.N == n })
 }
@@ -103,6 +108,8 @@ func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) 
 	if old == nil {
 		return false
 	}
+
+	d.leaveCrash(old, r, at)
 
 	crashed = !old.Released
 	if crashed && !old.Recorded {

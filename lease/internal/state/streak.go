@@ -210,6 +210,7 @@ func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) 
 	}
 
 	for _, l := range dead {
+		d.leaveCrash(l, r, at)
 		if !l.Recorded {
 			d.Log.add(l.CrashRecord(d.Key, at), d.Retention(k), at)
 		}

@@ -9,6 +9,7 @@ set -eu
 day=${1:-$(date -u +%F)}
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 already_done=76
+trap 'exit 130' INT # or bash would go on to the next step, if the running one outlives the signal
 
 for step in extract transform load; do
 	lockrun --key "warehouse/$step" --run-id "$day" --ttl 10m --wait 6h --attempts 3 -- "$step" "$day" || {

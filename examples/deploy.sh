@@ -14,11 +14,14 @@ export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.pro
 # --while-pid: a background process renews the lease until this script exits, for any reason.
 token=$(lockrun acquire --key "$key" --ttl 10m --wait 20m --while-pid $$)
 
-# --status records the script's exit code. Without it, a failed deployment would count as a success.
-trap 'lockrun release --key "$key" --token "$token" --status $? || exit $?' EXIT
+# With these, a signal waits for the running step. Otherwise bash would release at once, and with exit code 0.
 trap 'exit 129' HUP
 trap 'exit 130' INT
+trap 'exit 141' PIPE
 trap 'exit 143' TERM
+
+# --status records the script's exit code. Without it, a failed deployment would count as a success.
+trap 'lockrun release --key "$key" --token "$token" --status $? || exit $?' EXIT
 
 # mine: nothing stops a script that loses its lease (to an unlock or a long store outage), so check before each step that must
 # not run twice. Exit 79 means another deployment may be running.

@@ -12,6 +12,17 @@ segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 [ $# -gt 0 ] || { echo "usage: segments.sh COMMAND [ARG...]" >&2; exit 64; }
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
 
+# Runs in the background ignore Ctrl-C, and would outlive this script. Each gets TERM, and ends its job or its wait.
+cancel() {
+	kill $(pgrep -P $$) 2>/dev/null
+	wait
+	exit "$1"
+}
+trap 'cancel 129' HUP
+trap 'cancel 130' INT
+trap 'cancel 141' PIPE
+trap 'cancel 143' TERM
+
 pids=
 n=0
 while [ "$n" -lt "$segments" ]; do

@@ -55,10 +55,18 @@ func (d *document) scripts() {
 	need(d.t, "sqlite3")
 	d.withProd()
 
+	d.program("migrate", "echo migrating")
+	d.program("switch", "echo switching over")
 	for _, name := range []string{"deploy.sh", "report.sh"} {
 		d.program(name, d.block("shell "+name))
 	}
 	d.run()
+}
+
+func (d *document) ci() {
+	d.program("migrate", "true")
+	d.run()
+	d.shell(d.block("shell steps"))
 }
 
 // troubleshooting also looks in the program for each phrase that the page quotes.

@@ -10,6 +10,7 @@ set -eu
 order=${1:?usage: handler.sh ORDER}
 submit=${SUBMIT:-"systemd-run --user $(dirname "$0")/worker.sh"}
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
+trap 'exit 130' INT # or bash would take an interrupted submit for a refused one, and release the lease of a worker
 
 # No --while-pid, because this process exits before the work is done. The TTL must last until the worker's first renewal.
 token=$(lockrun acquire --key "order-$order" --ttl "${TTL:-10m}") || {

@@ -40,7 +40,7 @@ lockrun renew --key "$key" --token "$token" || exit
 
 setsid "$work" "$order" "$token" & # in a process group of its own, so that its children can be stopped too
 job=$!
-trap : HUP INT TERM # a signal only ends the wait below
+trap : HUP INT PIPE TERM # a signal only ends the wait below
 keep_lease &
 keeper=$!
 

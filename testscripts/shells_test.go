@@ -1,0 +1,246 @@
+package testscripts
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// lockScript says how to start a script that takes a lock. All of its steps are the program stepProgram.
+type lockScript struct {
+	args, env []string
+
+	isPipeline bool // its lines are steps of CI, which starts none after a failure or a cancel
+	takesToken bool // it gets the token of the key order-1 before its arguments
+	stopsSteps bool // it passes a signal on, which takes its time
+	keepsLock  bool // it may end without a release, and leave that to somebody else or to the TTL
+}
+
+// lockScripts are named after their files, and those of the manual after their page and the end of their first fence.
+var lockScripts = map[string]lockScript{
+	"docs/ci.md steps":            {isPipeline: true, keepsLock: true},
+	"docs/scripts.md deploy.sh":   {},
+	"examples/chain.sh":           {},
+	"examples/deploy.sh":          {args: []string{"v1"}, env: []string{"STEPS=."}},
+	"examples/handoff/handler.sh": {args: []string{"1"}, env: []string{"SUBMIT=step"}, keepsLock: true},
+	"examples/handoff/worker.sh":  {args: []string{"1"}, env: []string{"WORK=step", "EVERY=1"}, takesToken: true},
+	"examples/pool.sh":            {args: []string{"step"}},
+	"examples/readers-writer.sh":  {args: []string{"write", "step"}},
+	"examples/rollout.sh":         {args: []string{"v1", "step"}},
+	"examples/segments.sh":        {args: []string{"step"}, env: []string{"SEGMENTS=2", "SLOTS=1"}, stopsSteps: true},
+}
+
+// The drill locks nothing of its user's: it starts a server of its own, and breaks that. TestDrillExample runs it.
+const drillScript = "examples/drill.sh"
+
+const stepNames = "step fetch migrate switch deploy extract transform load"
+
+// stepProgram works until the file go appears. A signal makes it fail, but no sooner, like a step that has to clean up.
+const stepProgram = `end=finished
+trap 'end=cut; echo signalled >>steps' INT TERM
+echo began >>steps
+until test -e go; do sleep 0.05; done
+while state=$(lockrun status --json); test $? -gt 128; do :; done
+case $state in *'"state":"held"'*) ;; *) echo unlocked >>steps ;; esac
+echo $end >>steps
+test $end = finished`
+
+var (
+	takesLock = regexp.MustCompile(`\blockrun +(acquire|renew|release|run|-)`)
+	mentions  = regexp.MustCompile(`(?m)^\s*#.*|logger -t lockrun`)
+	holdsLock = regexp.MustCompile(`\blockrun +acquire\b`)
+)
+
+// findLockScripts returns the text of each script in examples/ and in the manual that takes a lock.
+func findLockScripts(t *testing.T) map[string]string {
+	found := map[string]string{}
+	locks := func(text string) bool { return takesLock.MatchString(mentions.ReplaceAllString(text, "")) }
+	isScript := func(text string) bool { return strings.HasPrefix(text, "#!") && locks(text) }
+
+	for _, top := range []string{"README.md", "docs", "examples"} {
+		check(t, fs.WalkDir(os.DirFS(repo), top, func(file string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || file == drillScript {
+				return err
+			}
+
+			text := readRepo(t, file)
+			if isScript(text) || (filepath.Ext(file) == ".sh" && locks(text)) {
+				found[file] = text
+			}
+
+			for _, block := range fence.FindAllStringSubmatch(text, -1) {
+				kind, name, _ := strings.Cut(block[1], " ")
+				if isScript(block[2]) || (kind != "console" && holdsLock.MatchString(block[2])) {
+					found[file+" "+name] += block[2]
+				}
+			}
+			return nil
+		}))
+	}
+	return found
+}
+
+// cancel is a signal for a script's shell, or for its whole group.
+type cancel struct {
+	signal syscall.Signal
+	group  bool
+}
+
+func (c cancel) String() string {
+	if c.group {
+		return unix.SignalName(c.signal) + " to the group"
+	}
+	return unix.SignalName(c.signal) + " to the shell"
+}
+
+var cancels = []cancel{
+	{signal: syscall.SIGTERM}, {signal: syscall.SIGTERM, group: true},
+	{signal: syscall.SIGINT}, {signal: syscall.SIGINT, group: true},
+	{signal: syscall.SIGPIPE}, // as when the reader of its output has gone
+}
+
+func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
+	found := findLockScripts(t)
+
+	for name := range found {
+		if _, known := lockScripts[name]; !known {
+			t.Errorf("%s takes a lock; say in lockScripts how to start it", name)
+		}
+	}
+	for name := range lockScripts {
+		if found[name] == "" {
+			t.Errorf("%s is not among the scripts that take a lock", name)
+		}
+	}
+}
+
+// TestCancelledScripts cancels each script in its first step. What the script does undisturbed says how much work a success needs.
+func TestCancelledScripts(t *testing.T) {
+	t.Parallel()
+	need(t, "bash", "busybox", "dash", "pgrep", "setsid")
+
+	for name, text := range findLockScripts(t) {
+		for _, shell := range []string{"dash", "bash", "busybox sh"} {
+			t.Run(name+" under "+shell, func(t *testing.T) {
+				t.Parallel()
+				s := lockScripts[name]
+
+				whole := s.play(t, shell, text, nil)
+				isRecorded := whole.successes > 0 || s.keepsLock
+				if whole.code != 0 || whole.finished == 0 || whole.unlocked > 0 || !isRecorded {
+					t.Fatalf("undisturbed: %+v", whole)
+				}
+
+				for _, c := range cancels {
+					got := s.play(t, shell, text, &c)
+					if fault := got.faultAgainst(whole); fault != "" {
+						t.Errorf("after %v, %s: %+v", c, fault, got)
+					}
+				}
+			})
+		}
+	}
+}
+
+// scriptEnd is what a script has done.
+type scriptEnd struct {
+	code                      int
+	began, finished, unlocked int // steps
+	successes                 int // in the history
+	said                      string
+}
+
+// faultAgainst judges a script that was cancelled in its first step.
+func (e scriptEnd) faultAgainst(whole scriptEnd) string {
+	earned := e.finished * whole.successes / whole.finished
+
+	switch {
+	case e.unlocked > 0:
+		return "a step ran without the lock"
+	case e.successes > earned:
+		return "unfinished work is recorded as a success"
+	case e.began > 1:
+		return "another step began"
+	case e.code == 0 && e.finished < whole.finished:
+		return "the script exited 0"
+	}
+	return ""
+}
+
+// play runs the script until nothing of it is left, and its lock is free.
+func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd {
+	h := newHost(t, "prod", "").with(s.env...)
+	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
+	write(t, h.file("config.toml"), fmt.Appendf(nil, "backend_timeout = '1m'\n[backends.prod]\nurl = 'sqlite://%s'\n", h.file("prod.db")), 0o600)
+	if s.isPipeline {
+		text = "set -e\ntrap 'exit 130' INT\n" + text
+	}
+	write(t, h.file("script"), []byte(text), 0o644)
+	h.touch("steps")
+	for name := range strings.FieldsSeq(stepNames) {
+		h.program(name, stepProgram)
+	}
+
+	args := append(strings.Fields(shell), "script")
+	if s.takesToken {
+		args = append(args, strings.TrimSpace(h.lockrun(0, "acquire", "--key", "order-1", "--ttl", "1h").stdout()))
+	}
+
+	sh := *h
+	sh.binary = args[0]
+	script := sh.startWith(startAdopted, slices.Concat(args[1:], s.args)...)
+	steps := func(word string) int { return strings.Count(h.read(h.file("steps")), word) }
+
+	if c != nil {
+		h.await("the first step begins", func() bool { return steps("began") > 0 })
+
+		pid := script.cmd.Process.Pid
+		if c.group {
+			pid = -pid
+		}
+		check(t, syscall.Kill(pid, c.signal))
+
+		if s.stopsSteps {
+			h.await("the step gets a signal", func() bool { return steps("signalled") > 0 })
+		}
+		holdsWithin(200*time.Millisecond, script.over) // a safe script may wait for its step, so there is no event to wait for
+	}
+
+	h.touch("go")
+	h.await("the script and its steps end", func() bool { return script.over() && len(processesIn(h.dir)) == 0 })
+	if !s.keepsLock {
+		h.await("the lock is free", func() bool { return !strings.Contains(h.printed("status", "--json"), `"state":"held"`) })
+	}
+
+	return scriptEnd{
+		code: script.code, began: steps("began"), finished: steps("finished"), unlocked: steps("unlocked"),
+		successes: strings.Count(h.printed("history", "--json"), `"outcome":"succeeded"`), said: script.stderr(),
+	}
+}
+
+// printed returns what a command of lockrun prints, whatever its exit code.
+func (h *host) printed(args ...string) string {
+	r := h.start(args...)
+	<-r.done
+	return r.stdout()
+}
+
+// processesIn returns those that work in a folder.
+func processesIn(dir string) (found []string) {
+	links, _ := filepath.Glob("/proc/[0-9]*/cwd")
+	for _, link := range links {
+		if cwd, _ := os.Readlink(link); cwd == dir {
+			found = append(found, link)
+		}
+	}
+	return found
+}

@@ -9,7 +9,7 @@ import (
 // TestAnsibleExample plays the example on this host. A host that is still on the last release has to find its tick done.
 func TestAnsibleExample(t *testing.T) {
 	t.Parallel()
-	need(t, "ansible-playbook", "bash")
+	need(t, "ansible-playbook", "bash", "root", "unshare", "cron")
 	h := example(t)
 
 	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o600)
@@ -18,21 +18,24 @@ func TestAnsibleExample(t *testing.T) {
 
 	// Ansible would poll a thousand times a second, and write into the account's real home.
 	write(t, h.file("ansible.cfg"), []byte("[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n"), 0o644)
-	const play = `ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/shop" \
+
+	// The play stops at any warning, so its folder has to be the one that cron reads.
+	const play = `mkdir cron.d; unshare --mount --propagation private sh -ec 'mount --bind cron.d /etc/cron.d; exec "$@"' sh \
+		ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/cron.d/shop" \
 		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`
 	if said := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(said, "shop/invoices") || !strings.Contains(said, "changed=1") {
 		t.Errorf("the play says:\n%s", said)
 	}
-	if said := h.lockrun(0, "crontab", "--system", "--check", "shop").stderr(); said != "" {
+	if said := h.lockrun(0, "crontab", "--system", "--check", "cron.d/shop").stderr(); said != "" {
 		t.Errorf("the check says %s", said)
 	}
 
-	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("shop")))
+	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("cron.d/shop")))
 	edited := strings.NewReplacer("{{ app_user }}", "shop", "{{ app_folder }}", "/srv/old").Replace(readRepo(t, "examples/ansible/jobs.cron"))
 	write(t, h.file("edited"), []byte(edited), 0o644)
 	older := regexp.MustCompile(`(?m)^0 2 \* \* \* shop (.*)\n`).FindStringSubmatch(h.lockrun(0, "crontab", "--system", "edited").stdout())
 	if played == nil || older == nil {
-		t.Fatalf("the play has written:\n%s", h.read(h.file("shop")))
+		t.Fatalf("the play has written:\n%s", h.read(h.file("cron.d/shop")))
 	}
 
 	h.bash(played[1]).wants(0)

@@ -41,6 +41,22 @@ func IsSource(text string, o Options) bool {
 	})
 }
 
+// IsSystem reports whether a text has jobs, each with its times and a user, and beside them only variables and comments.
+func IsSystem(text string) bool {
+	for line := range strings.Lines(forUnix(text)) {
+		times, rest := cutTimes(strings.TrimPrefix(line, "-"))
+		user, command := cutFields(rest, 1)
+
+		fits := timesStart().MatchString(times) && userName().MatchString(user) && strings.TrimSpace(command) != ""
+		if isJob(line) && !fits {
+			return false
+		}
+	}
+	return HasJobs(text)
+}
+
+var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
+
 // checkWrapped checks a line that calls lockrun already.
 func (f *filter) checkWrapped(j *job) {
 	const remedy = "put the whole line into lockrun's -c '...'"

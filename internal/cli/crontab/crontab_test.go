@@ -50,8 +50,8 @@ func keysIn(t *testing.T, text string) (keys []string) {
 
 func TestWrap(t *testing.T) {
 	const kept = "# comment\n\nTZ = 'Asia/Tokyo'\n@reboot start\n0 0 31 2 * never\n# lockrun: skip\n# why\n0~5 * * * * local\n" +
-		"L=/usr/bin/lockrun -b prod\n@daily $L -k a -- x\n@daily runitor -- lockrun -k b -- x\n" +
-		"@daily bash -lc 'cd /srv && lockrun -k c -- x'\n"
+		"L=/usr/bin/lockrun -b prod --wait 1h\n@daily $L -k a -- x\n@daily runitor -- lockrun -k b --wait 1h -- x\n" +
+		"@daily bash -lc 'cd /srv && lockrun -k c --wait 1h -- x'\n"
 	const job = " 0  2 * * *\tbackup.sh 'a b' \\%F >out%in%put"
 	const want = " 0  2 * * *\t/opt/lockrun --key backup-4f526202 -b prod --about backup.sh --wait 30s --standby 30s " +
 		`--schedule 'CRON_TZ=Europe/Berlin 0 2 * * *' -c 'backup.sh '\''a b'\'' \%F >out'%in%put` + "\n"
@@ -182,13 +182,13 @@ func TestRulesOfSupercronic(t *testing.T) {
 }
 
 func TestCheck(t *testing.T) {
-	const run = "0 0 * * * lockrun -k k "
+	const run = "0 0 * * * lockrun -b prod -k k --wait 1h "
 	for text, want := range map[string]string{
-		run + "--schedule @daily -- a $(date) >>log 2>&1":         "",
-		run + "-c 'a | b >file' >/dev/null || true":               "",
-		"LOCKRUN_CATCH_UP=7d\n" + run + "--schedule @weekly -- a": "",
-		"@daily cd /srv && . ./env && lockrun -k k -- a":          "",
-		"@daily t=$(lockrun acquire -k k) && a":                   "",
+		run + "--schedule @daily -- a $(date) >>log 2>&1":          "",
+		run + "-c 'a | b >file' >/dev/null || true":                "",
+		"LOCKRUN_CATCH_UP=7d\n" + run + "--schedule @weekly -- a":  "",
+		"@daily cd /srv && . ./env && lockrun -k k --wait 1h -- a": "",
+		"@daily t=$(lockrun acquire -k k) && a":                    "",
 
 		"@daily a":                                  "no lock",
 		run + "-- a | gzip >file":                   `"gzip" runs outside`,

@@ -66,6 +66,8 @@ func (f *filter) checkJobLine(line int, text string) {
 		user, command = cutFields(command, 1)
 	}
 
+	days, forwards := backwardDays(times)
+
 	switch wrong := h.Cron.refusedField(times); {
 	case wrong != "" && times[0] == '@':
 		f.refuse(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
@@ -73,12 +75,48 @@ func (f *filter) checkJobLine(line int, text string) {
 		f.doubt(line, fmt.Sprintf("%s misreads %s among the times; %s, and 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
 	case wrong != "":
 		f.refuse(line, "%s among the times; %s", ui.Quoted(wrong), remedy)
+	case days != "" && h.Cron == Vixie:
+		f.risk(line, "%s never starts a job on the days %s, since that range runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
+	case days != "" && h.Cron == Cronie:
+		f.doubt(line, fmt.Sprintf("not every release of cronie takes the days %s; write %s", ui.Quoted(days), forwards))
 	case h.Cron != Vixie:
 	case len(command) > maxCommand:
 		f.refuse(line, "a command of more than %d bytes; move it into a script", maxCommand)
 	case f.NeedsUsers && !h.hasAccount(user):
 		f.refuse(line, "a file with the unknown user %s; add that user first", ui.Quoted(user))
 	}
+}
+
+const weekdays = "sun mon tue wed thu fri sat"
+
+// backwardDays returns the first range of weekdays that has Sunday at the wrong end, like mon-sun, and the same days in order.
+func backwardDays(times string) (entry, forwards string) {
+	fields := strings.Fields(times)
+	if len(fields) != 5 {
+		return "", ""
+	}
+
+	number := func(day string) int {
+		if n, err := strconv.Atoi(day); err == nil {
+			return n
+		}
+		return slices.Index(strings.Fields(weekdays), strings.ToLower(day))
+	}
+
+	for entry := range strings.SplitSeq(fields[4], ",") {
+		days, _, _ := strings.Cut(entry, "/")
+		first, last, _ := strings.Cut(days, "-")
+		step := entry[len(days):]
+
+		switch low, high := number(first), number(last); {
+		case high < 0 || low <= high:
+		case low == 7:
+			return entry, fmt.Sprintf("0-%d%s", high, step)
+		case high == 0:
+			return entry, fmt.Sprintf("%d-7%s", low, step)
+		}
+	}
+	return "", ""
 }
 
 // busyBoxStarts matches times whose fields each begin well. BusyBox keeps what it has read of a field up to a mistake, and
@@ -98,7 +136,7 @@ func (c Cron) refusedField(times string) string {
 	}
 
 	fields := []timeField{{high: 59}, {high: 23}, {low: 1, high: 31},
-		{low: 1, high: 12, names: "jan feb mar apr may jun jul aug sep oct nov dec"}, {high: 7, names: "sun mon tue wed thu fri sat"}}
+		{low: 1, high: 12, names: "jan feb mar apr may jun jul aug sep oct nov dec"}, {high: 7, names: weekdays}}
 	if c == BusyBox { // for a 7 it logs an error, and starts the job each day
 		fields[4].high = 6
 	}

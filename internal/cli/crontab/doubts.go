@@ -43,6 +43,11 @@ var doubts = []doubt{
 	{check: picksHost, of: converted},
 	{check: stillLocked, of: skipped},
 
+	// A line with a lock still runs its job more than once.
+	{check: noSharedStore, of: converted | byHand, shared: true},
+	{check: lateHost, of: byHand},
+	{check: beyondDefaults, of: byHand},
+
 	// Lines depend on each other.
 	{check: sharedLockFile, of: converted},
 	{check: sharedData, of: converted},

@@ -191,9 +191,14 @@ func standbyAtShutdown(p *plan, _ *others) string {
 
 func passwordInLine(p *plan, _ *others) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
+		remedy := "move the URL to the config file"
+		if among("backend record fallback", name) { // a waiting run reads only that file again, after a change of the password
+			remedy = "name the store in the config file, with a password_file"
+		}
+
 		for _, url := range p.flags[name] {
 			if hasPassword(url) {
-				return fmt.Sprintf("--%s has a password, and cron puts the line into its log and its mails; move the URL to the config file", name)
+				return fmt.Sprintf("--%s has a password, and cron puts the line into its log and its mails; %s", name, remedy)
 			}
 		}
 	}

@@ -165,12 +165,12 @@ func TestDoubts(t *testing.T) {
 		}},
 		{options, `2: lockrun would not start the job: LOCKRUN_TTL`, []string{"LOCKRUN_TTL=soon\n@daily a"}},
 
-		{given(t, "-b", "redis://:hunter2@h"), `1: --backend has a password.*\(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
+		{given(t, "-b", "redis://:hunter2@h"), `1: --backend has a password.*with a password_file \(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
 		{given(t, "--ping", "https://h/hunter2"), `1: several jobs have one --ping.*\(also line 2\)`, []string{"@daily a\n@daily b"}},
 		{options, `2: several jobs have one --ping`, []string{"LOCKRUN_PING=https://h/hunter2\n@daily a\n@daily b"}},
 
 		{options, `2: MAILTO is empty`, []string{"MAILTO=\"\"\n@daily a >>app.log 2>&1"}},
-		{options, `1: lockrun's errors go to /dev/null`, []string{"@daily lockrun -k k -- a >/dev/null 2>&1"}},
+		{options, `1: lockrun's errors go to /dev/null`, []string{"@daily lockrun -b prod -k k --schedule @daily -- a >/dev/null 2>&1"}},
 		{options, `1: .* looks after this host.*; also, the job goes into the background`, []string{"@daily updatedb &"}},
 	} {
 		for _, text := range c.texts {
@@ -230,15 +230,15 @@ func TestMarksWithoutTheirEffect(t *testing.T) {
 	wrapped, _ := Wrap("@daily a", options)
 
 	for text, want := range map[string]string{
-		"@daily a\n# lockrun: skip":                                    "2: no job follows",
-		"@reboot a # lockrun: --key a":                                 "1: @reboot gets no lock",
-		"#Ansible: a\n# lockrun: skip\n@daily a":                       "3: Ansible takes the line below",
-		"#Ansible: a\n# lockrun: ok\n@daily a":                         "3: Ansible takes the line below",
-		"# lockrun: ok --ttl 5m\n" + wrapped:                           "2: the job has a lock already",
-		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'": "1: the mark is inside the quotes",
-		"# lockrun: skip\n" + wrapped:                                  "2: the job is marked skip, but has a lock",
-		"# lockrun: --key b\n" + wrapped:                               "2: the job has a lock already, and keeps its old options (--key)",
-		"@daily lockrun -k k -- a # lockrun: --timeout 1h":             "1: the job has a lock already, and keeps its old options (--timeout)",
+		"@daily a\n# lockrun: skip":                                       "2: no job follows",
+		"@reboot a # lockrun: --key a":                                    "1: @reboot gets no lock",
+		"#Ansible: a\n# lockrun: skip\n@daily a":                          "3: Ansible takes the line below",
+		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible takes the line below",
+		"# lockrun: ok --ttl 5m\n" + wrapped:                              "2: the job has a lock already",
+		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'":    "1: the mark is inside the quotes",
+		"# lockrun: skip\n" + wrapped:                                     "2: the job is marked skip, but has a lock",
+		"# lockrun: --key b\n" + wrapped:                                  "2: the job has a lock already, and keeps its old options (--key)",
+		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job has a lock already, and keeps its old options (--timeout)",
 	} {
 		_, findings := Wrap(text, options)
 		if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], want) {

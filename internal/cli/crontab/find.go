@@ -52,8 +52,13 @@ func (l Line) Literal(option string) bool {
 var inFolder = pattern(`^cd\s+[^;&|]+&&\s*`)
 
 // CallsDirectly reports whether lockrun gets cron's variables unchanged, and not from a profile, env or sudo.
-func (l Line) CallsDirectly() bool {
-	file := parseInPlace(inFolder().ReplaceAllString(l.job.forShell(l.filter.Host.Cron), ""))
+func (l Line) CallsDirectly() bool { return l.filter.callsDirectly(l.job) }
+
+// Calls reports whether the line starts the lockrun at this path.
+func (l Line) Calls(program string) bool { return strings.Contains(l.job.command, escape(program)+" ") }
+
+func (f *filter) callsDirectly(j *job) bool {
+	file := parseInPlace(inFolder().ReplaceAllString(j.forShell(f.Host.Cron), ""))
 	if file == nil || len(file.Stmts) == 0 {
 		return false
 	}
@@ -67,8 +72,8 @@ func (l Line) CallsDirectly() bool {
 	if !ok || len(call.Assigns) > 0 {
 		return false
 	}
-	words := wordsOf(call.Args, l.job.vars)
-	return len(words) > 0 && l.filter.isLockrun(words[0])
+	words := wordsOf(call.Args, j.vars)
+	return len(words) > 0 && f.isLockrun(words[0])
 }
 
 // Schedule returns the line's --schedule, or "" if it has none that can be read without running it.

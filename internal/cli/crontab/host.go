@@ -100,7 +100,7 @@ func cronIn(folders []string) Cron {
 			return Vixie
 		case isProgram(filepath.Join(folder, "supercronic")):
 			return Supercronic
-		case filepath.Base(target) == "busybox", sameFile(crond, filepath.Join(folder, "busybox")):
+		case filepath.Base(target) == "busybox", SameFile(crond, filepath.Join(folder, "busybox")):
 			return BusyBox
 		case isProgram(crond):
 			return Cronie
@@ -120,7 +120,8 @@ func isProgram(path string) bool {
 	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
 }
 
-func sameFile(a, b string) bool {
+// SameFile reports whether two paths lead to one file or folder.
+func SameFile(a, b string) bool {
 	first, errA := os.Stat(a)
 	second, errB := os.Stat(b)
 	return errA == nil && errB == nil && os.SameFile(first, second)

@@ -21,6 +21,7 @@ type plan struct {
 
 	locked *job // the line as it stands, if it has a lock
 	byHand bool // and it is not as lockrun writes them
+	gaps   gaps // of that line
 
 	flags    config.Flags  // of its line, but for those that a new line gets unasked
 	settings *config.Input // with its variables and the config files; nil for a skipped job, or one wrapped by hand
@@ -51,6 +52,9 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 		}
 
 		p.script = readScript(p.forShell(f.Host.Cron), j.vars)
+		if p.locked != nil {
+			p.gaps = f.gapsOf(j)
+		}
 		if !p.byHand {
 			f.resolve(p)
 		}

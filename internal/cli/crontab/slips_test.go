@@ -108,6 +108,13 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"0~5 * * * * a # lockrun: skip": {doubters: "busybox"},
 		"5/10 0 L * * a":                {refusers: all},
 
+		// BusyBox goes around the end of the week.
+		"0 0 * * mon-sun a":   {"debian", "cronie"},
+		"0 0 * * 3,5-0/2 a":   {"debian", "cronie"},
+		"0 0 * * 7-2 a":       {"debian", "cronie busybox"},
+		"0 0 * * sun-tue a":   {},
+		"0 0 * * 0-0,1-6/2 a": {},
+
 		"A=": {doubters: "debian"},
 
 		"*/5 1-3,07 1-31/2 JAN-mar Mon a": {}, `A = "b 'c'"`: {}, `A=""`: {}, `A=b "c`: {}, "@reboot a": {},
@@ -116,7 +123,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 			out, findings := Wrap(line, on(Host{Cron: cron}))
 
 			doubts := strings.Join(doubtsIn(findings), " ")
-			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, "does not take")
+			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, " take")
 			if out == "" || refused != among(want.refusers, name) || doubted != among(want.doubters, name) {
 				t.Errorf("%.40s under %s: got %v", line, name, findings)
 			}

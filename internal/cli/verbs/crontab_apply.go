@@ -45,7 +45,10 @@ func placeOfCrontab(c *Call, o crontab.Options) (installed.Place, error) {
 	}
 
 	path, err := filepath.Abs(c.Cfg.To)
-	return installed.CronOf(o.Host).File(path, c.Env), err
+	file := installed.CronOf(o.Host).File(path, c.Env)
+	file.Source = sourceOf(c)
+
+	return file, err
 }
 
 func installCrontab(c *Call, place installed.Place, next string, o crontab.Options) error {
@@ -57,6 +60,12 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	case err != nil:
 		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
 		return No
+	}
+
+	if target, isFile := place.(installed.File); isFile {
+		if err := checkTarget(c, target, old, next, o); err != nil {
+			return err
+		}
 	}
 
 	changes, err := review(c, old.Text, next, o)
@@ -187,8 +196,12 @@ func listOf(changes []crontab.Change, sameText bool) string {
 
 	intro := "\nOnce no host has them, remove the jobs that are gone from the store, or check will call them late:\n"
 	for _, change := range changes {
-		if change.Retired {
-			list.WriteString(intro + "    " + ui.OneLine(show.AdviserOf(change.Backends).Forget(change.Key)) + "\n")
+		if !change.Retired {
+			continue
+		}
+
+		if line := show.AdviserOf(change.Backends).Forget(change.Key); line != "" { // not every key can be pasted
+			list.WriteString(intro + "    " + ui.OneLine(line) + "\n")
 			intro = ""
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -53,6 +54,31 @@ func (a Account) hasOwnGroup() bool {
 
 // Usable reports whether this user can start a process of the account.
 func (a Account) Usable() bool { return !a.isOther() || os.Getuid() == 0 }
+
+// Access is a use of a file.
+type Access string
+
+// The words are those of a message.
+const (
+	Read  Access = "read"
+	Start Access = "start"
+)
+
+// IsDenied reports whether the account is known to lack an access. A process of that account tries it, so that folders, groups
+// and ACLs count as they will for the job.
+func (a Account) IsDenied(access Access, path string) bool {
+	credential, err := a.credential(crontab.IDProgram)
+	if err != nil {
+		return false
+	}
+
+	flag := map[Access]string{Read: "-r", Start: "-x"}[access]
+	test := exec.Command("/bin/sh", "-c", `test "$1" "$2"`, "sh", flag, path)
+	test.Dir, test.Env, test.SysProcAttr = "/", []string{}, &syscall.SysProcAttr{Credential: credential}
+
+	_, denied := errors.AsType[*exec.ExitError](test.Run()) // only root can start it for another user
+	return denied
+}
 
 // credential returns the ids that cron gives to a process of the account, or nil if that is this user. id is the path of that program.
 func (a Account) credential(id string) (*syscall.Credential, error) {

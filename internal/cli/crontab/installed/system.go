@@ -40,12 +40,7 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 		paths = append(paths, c.path("etc/crontab"))
 	}
 
-	folders := []string{c.path("etc/cron.d")}
-	if c.OS == "freebsd" {
-		folders = append(folders, c.path("usr/local/etc/cron.d"))
-	}
-
-	for _, folder := range folders {
+	for _, folder := range c.folders() {
 		entries, err := os.ReadDir(folder)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			leftOut = append(leftOut, fmt.Errorf("%s: %w", folder, ui.Cause(err)))
@@ -97,6 +92,8 @@ func (c Cron) whyIgnored(path string) string {
 
 // File is the place of a crontab with a user column.
 type File struct {
+	Source os.FileInfo // of the file that the next crontab is made from; may be nil
+
 	cron Cron
 	path string
 	env  []string
@@ -152,7 +149,7 @@ func (f File) read() (Crontab, error) {
 
 // isForCron reports whether the file lies where this host's cron looks, and not in the tree of an image, for example.
 func (f File) isForCron() bool {
-	return strings.HasPrefix(f.path, f.cron.path("etc")+"/") || strings.HasPrefix(f.path, f.cron.path("usr/local/etc")+"/")
+	return f.IsRead() || strings.HasPrefix(f.path, f.cron.path("etc")+"/") || strings.HasPrefix(f.path, f.cron.path("usr/local/etc")+"/")
 }
 
 // trusts reports whether only the owner of /etc can change a file. link is the file itself, or a symbolic link to it.
@@ -185,15 +182,27 @@ func (f File) Replace(old Crontab, text string) (copied string, _ error) {
 	return copied, nil
 }
 
-// passOnMode lets those read the next file who can read the installed one, which may have passwords.
+// passOnMode lets those read the next file who can read the installed one, which may have passwords. The first file at a place
+// follows its source and the umask instead.
 func (f File) passOnMode(next string) error {
-	old, err := os.Stat(f.path)
-	if err != nil {
-		return os.Chmod(next, 0o644)
+	if old, err := os.Stat(f.path); err == nil {
+		return shareLike(next, old, 0o044)
 	}
 
-	if os.Chown(next, -1, int(old.Sys().(*syscall.Stat_t).Gid)) != nil { // only root can give it any group
-		return os.Chmod(next, 0o600|old.Mode()&0o004)
+	umask := syscall.Umask(0o077)
+	syscall.Umask(umask)
+	readers := 0o044 &^ os.FileMode(umask)
+
+	if f.Source == nil || f.Source.Mode()&0o044 == 0o044 { // so no group matters
+		return os.Chmod(next, 0o600|readers)
 	}
-	return os.Chmod(next, 0o600|old.Mode()&0o044)
+	return shareLike(next, f.Source, readers)
+}
+
+// shareLike gives a file the group of a model, and those of the readers' rights that the model has.
+func shareLike(path string, model os.FileInfo, readers os.FileMode) error {
+	if os.Chown(path, -1, int(model.Sys().(*syscall.Stat_t).Gid)) != nil { // only root can give it any group
+		readers &= 0o004
+	}
+	return os.Chmod(path, 0o600|model.Mode()&readers)
 }

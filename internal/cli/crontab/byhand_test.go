@@ -1,0 +1,99 @@
+package crontab
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const shortLine = "0 2 * * * lockrun --key order-reconcile --ttl 45m -- ./job.sh"
+
+// withoutFlags has no options for the jobs.
+func withoutFlags() Options {
+	return Options{Zone: options.Zone, Program: options.Program, Verbs: options.Verbs}
+}
+
+func TestCheckSaysWhatALineLacks(t *testing.T) {
+	const store, late = "names no store", "would run it again"
+
+	for text, want := range map[string][]string{
+		shortLine: {store, late + "; add --schedule '0 2 * * *'"},
+		"@daily cd /srv && lockrun -k k -c 'a | b'":                    {store, late},
+		"@daily lockrun -b prod -k k -- a":                             {late},
+		"LOCKRUN_BACKEND=prod\n@daily lockrun -k k -- a":               {late},
+		"@daily . ~/.profile; lockrun -k k -- a":                       {late},
+		"TZ=Asia/Tokyo\n@daily lockrun -b prod -k k -- a":              {late + "; add --schedule 'CRON_TZ=Europe/Berlin @daily'"},
+		"@daily lockrun -k k --schedule @daily -- a":                   {store},
+		"@daily lockrun -k k --schedule @daily -c a":                   {store},
+		"@daily lockrun -k k --ttl $T --run-id $(date +\\%F) -- a":     {store},
+		shortLine + " # lockrun: ok":                                   nil,
+		"@daily lockrun -b prod -k k --schedule @daily -- a":           nil,
+		"@daily lockrun -b prod -k k --wait 1h -- a":                   nil,
+		"@daily lockrun -b prod -k k --slots 3 -- a":                   nil,
+		"@daily lockrun -b prod -k k --hold-at-least 5m -- a":          nil,
+		"@daily lockrun -k tidy-$(hostname) -- a":                      nil,
+		"@daily lockrun -k k $OPTIONS -- a":                            nil,
+		"@daily lockrun --config /srv/lockrun.toml -k k -- a":          nil,
+		"@daily LOCKRUN_RUN_ID=$(date +\\%F) lockrun -b p -k k -- a":   nil,
+		"LOCKRUN_HOLD_AT_LEAST=5m\n@daily lockrun -b prod -k k -- a":   nil,
+		"@daily token=$(lockrun acquire -k k --while-pid $$) && b; c ": nil,
+	} {
+		findings := Check(text, withoutFlags())
+		said := strings.Join(doubtsIn(findings), "\n")
+
+		count := strings.Count(said, store) + strings.Count(said, late)
+		if count != len(want) || len(withoutDoubts(findings)) > 0 {
+			t.Errorf("%s\nsays %q, want %q", text, said, want)
+		}
+		for _, part := range want {
+			if !strings.Contains(said, part) {
+				t.Errorf("%s\nsays %q, want %q", text, said, part)
+			}
+		}
+	}
+}
+
+func TestAdoptNamesEachLineThatTheDefaultsDoNotReach(t *testing.T) {
+	recipe := given(t, "-b", "prod", "--timeout", "1h")
+	recipe.Prefix = "shop/"
+
+	for line, want := range map[string]string{
+		shortLine: `no store and no --schedule, so every host would run the job; ` +
+			`take lockrun and its options out of the line, and write "# lockrun: --key order-reconcile --prefix '' --ttl 45m" above it`,
+		"@daily lockrun -b redis://:hunter2@h -k shop/a -c 'a hunter2'": `no --schedule, so a late host would run the job again; ` +
+			`take lockrun and its options out of the line, and write "# lockrun: --key a -b ..." above it`,
+		"@daily lockrun -k a -- a; lockrun -k b -- b":        "; add -b prod --schedule '@daily'",
+		"@daily lockrun -k a --run-id $(date +\\%F) -- a":    "; add -b prod",
+		"@daily lockrun -b prod -k a --schedule @daily -- a": "",
+		shortLine + " # lockrun: ok":                         "",
+	} {
+		source, adopted := Adopt(line, recipe)
+		_, applied := Wrap(source, withoutFlags())
+
+		for _, findings := range [][]Finding{adopted, applied} {
+			said := strings.Join(doubtsIn(findings), "\n")
+			if !strings.HasSuffix(said, want) || (said == "") != (want == "") || strings.Contains(said, "hunter2") {
+				t.Errorf("%s\nsays %q\nwant %q", line, said, want)
+			}
+		}
+	}
+}
+
+func TestTheAdviceForAShortLineKeepsItsKey(t *testing.T) {
+	recipe := given(t, "-b", "prod")
+	recipe.Prefix = "shop/"
+
+	source, findings := Adopt(shortLine, recipe)
+	mark := regexp.MustCompile(`"(# lockrun: .*)" above it`).FindStringSubmatch(strings.Join(doubtsIn(findings), ""))
+	if mark == nil {
+		t.Fatalf("there is no advice in %v", findings)
+	}
+
+	next, findings := Wrap(strings.Replace(source, shortLine, mark[1]+"\n0 2 * * * ./job.sh", 1), withoutFlags())
+	changes, risks := Compare(shortLine+"\n", next, withoutFlags())
+
+	isWhole := strings.Contains(next, "--key order-reconcile -b prod --ttl 45m") && strings.Contains(next, "--schedule")
+	if !isWhole || len(findings)+len(risks) > 0 || len(changes) != 1 || changes[0].Verb != Changes {
+		t.Errorf("got %v, %v and %+v for\n%s", findings, risks, changes, next)
+	}
+}

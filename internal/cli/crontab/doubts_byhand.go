@@ -1,0 +1,128 @@
+package crontab
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// A line with only a key runs, and looks right on each host. But without a store each host locks only itself, and without a
+// schedule the lock is free again for a host that comes a second late.
+
+// repeatsOnPurpose are the options with which a line runs only once anyway, or is meant to run again.
+var repeatsOnPurpose = []string{"schedule", "run-id", "wait", "slots", "hold-at-least", "rerun"}
+
+// gaps is what a line with a lock lacks to run its job once.
+type gaps struct{ store, schedule bool }
+
+// gapsOf leaves out what the line may get only as it runs, as from a profile.
+func (f *filter) gapsOf(j *job) (g gaps) {
+	if j.shell.err != nil {
+		return g
+	}
+
+	for _, call := range j.shell.calls {
+		key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY"))
+		mayBePerHost := key == "" || strings.Contains(key, unknown)
+		hasOtherSettings := call.Flags["config"] != nil || j.vars.get("LOCKRUN_CONFIG") != "" || strings.Contains(j.command, "LOCKRUN_")
+		hasUnknownOptions := len(call.Command) > 0 && call.Command[0] == unknown
+		if call.Verb != "run" || mayBePerHost || hasOtherSettings || hasUnknownOptions {
+			continue
+		}
+
+		settings, _ := f.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // a wrong value still counts as given
+		g.store = g.store || (!settings.Given("backend") && f.callsDirectly(j))
+		g.schedule = g.schedule || !slices.ContainsFunc(repeatsOnPurpose, settings.Given)
+	}
+	return g
+}
+
+// missesDefaults reports whether somebody has given options for all jobs, which this line needs and does not get.
+func (p *plan) missesDefaults() bool {
+	return p.byHand && len(p.common) > 0 && p.gaps != gaps{}
+}
+
+func noSharedStore(p *plan, _ *others) string {
+	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil { // keepsOptions speaks of the last
+		return ""
+	}
+	return "the line names no store, and no config file here chooses one, so every host would run the job; add -b NAME"
+}
+
+func lateHost(p *plan, _ *others) string {
+	if !p.gaps.schedule || p.missesDefaults() {
+		return ""
+	}
+	return fmt.Sprintf("a host that starts after the job has ended would run it again; add --schedule '%s'", p.ownSchedule())
+}
+
+func (p *plan) ownSchedule() string {
+	if p.vars.get("TZ") == "" && p.vars.get("CRON_TZ") == "" {
+		return p.times
+	}
+	return "CRON_TZ=" + p.cronZone() + " " + p.times
+}
+
+func beyondDefaults(p *plan, _ *others) string {
+	if !p.missesDefaults() {
+		return ""
+	}
+
+	var lacks, options []string
+	harm := "a late host would run the job again"
+	if p.gaps.store {
+		lacks, harm = append(lacks, "store"), "every host would run the job"
+		options = append(options, "-b "+ui.ShellWord(withoutURL(cmp.Or(p.common.Last("backend"), "NAME"))))
+	}
+	if p.gaps.schedule {
+		lacks = append(lacks, "--schedule")
+		options = append(options, "--schedule '"+p.ownSchedule()+"'")
+	}
+
+	remedy := "add " + strings.Join(options, " ")
+	if mark := p.markInPlaceOfCall(); mark != "" {
+		remedy = fmt.Sprintf(`take lockrun and its options out of the line, and write "%s" above it`, mark)
+	}
+	return fmt.Sprintf("the defaults do not reach a line that calls lockrun itself, and it has no %s, so %s; %s",
+		strings.Join(lacks, " and no "), harm, remedy)
+}
+
+// markInPlaceOfCall returns the comment that gives the plain job the key and the options of the line's call, or "" if none can.
+func (p *plan) markInPlaceOfCall() string {
+	flags := maps.Clone(p.flags)
+	delete(flags, "command")
+	delete(flags, "schedule")
+
+	onlyForLines := flags["run-id"] != nil || flags["rerun"] != nil || strings.Contains(strings.Join(flags.Words(), " "), unknown)
+	if len(p.shell.calls) > 1 || flags["key"] == nil || onlyForLines {
+		return ""
+	}
+
+	mark := config.Flags{}
+	for name, values := range flags {
+		for _, value := range values {
+			mark[name] = append(mark[name], withoutURL(value))
+		}
+	}
+
+	key, hasPrefix := strings.CutPrefix(p.key(), p.prefix)
+	if !hasPrefix || key == "" {
+		key, mark["prefix"] = p.key(), []string{""}
+	}
+	mark["key"] = []string{key}
+
+	return comment("", mark)
+}
+
+// withoutURL keeps a value out of a message if it may have a secret.
+func withoutURL(value string) string {
+	if strings.Contains(value, "://") {
+		return "..."
+	}
+	return value
+}

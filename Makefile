@@ -61,7 +61,7 @@ TEST := $(if $(CANARY),scripts/canary) scripts/loopback-only \
 
 # make test and make check give go no flags, so that they reuse what go run . has compiled. These targets have the flags of a
 # release, and their tests start lockrun as make build makes it. So does make test AS_RELEASED=true.
-RELEASED := build static-pure ci ci-needs race releases examples seeds purego cross bench dist package-test platforms torture mutants
+RELEASED := build static-pure ci ci-needs race releases examples canary seeds purego cross bench dist package-test platforms torture mutants
 $(RELEASED) $(if $(AS_RELEASED),test): export GOFLAGS := $(RELEASE_FLAGS)
 $(RELEASED): export AS_RELEASED := true
 
@@ -95,10 +95,10 @@ WITH_RELEASES := internal/testkit/compat internal/testkit/torture
 
 # These need what only make ci installs: the tools of the examples, a browser, or musl. A test that calls released belongs here,
 # because that compiles all of lockrun a second time.
-WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestComponent
+WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestCancelledScripts|TestComponent
 WITH_TOOLS := $(WITH_TOOLS)|TestPrometheus|TestAlertsOnPrinted|TestDashboard|TestPushgatewayGets|TestCalendarsTickAsInSystemd
 WITH_TOOLS := $(WITH_TOOLS)|TestKubernetesExample|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
-WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
+WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|TestTheCanaryNotices|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
@@ -114,7 +114,7 @@ test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 ci: ci-needs ## all that make test leaves out: linters, races, earlier releases, examples, seeds, other builds
 	$(MAKE) lint
 	$(MAKE) -j2 -O -o ci-needs race seeds cross
-	$(MAKE) -j2 -O -o ci-needs releases examples purego
+	$(MAKE) -j2 -O -o ci-needs releases examples purego canary
 
 lint: fmt vet staticcheck tidy actionlint ## what needs no test run
 
@@ -161,8 +161,8 @@ actionlint:
 vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no part of make ci
 	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
-# These have nothing for the race detector to find. The first three run lockrun as a program, and the last starts no goroutine.
-WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup
+# These have nothing for the race detector to find. The first three run lockrun as a program, and the others start no goroutine.
+WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup internal/testkit/sandbox
 
 # The race detector needs its own build of SQLite, which takes a minute with optimizing and a fifth of that without.
 race: ci-needs ## the tests again, with the race detector; also those of the browser
@@ -178,6 +178,10 @@ releases: ci-needs ## today's lockrun against the earlier releases, and a short 
 examples: ci-needs ## the end-to-end tests that need cron, Ansible, Prometheus and the like
 	$(MAKE) -s static-pure OUT=/dev/null
 	$(TEST) -count=1 -timeout 20m -run '$(WITH_TOOLS)' $(TESTFLAGS) ./testscripts
+
+# It cannot run inside the canary. Linux stacks at most two overlays, and the root of a container is one already.
+canary: # the canary's own test
+	scripts/loopback-only $(GO) test -vet=off -count=1 $(TESTFLAGS) -run TestTheCanaryNotices ./internal/testkit/sandbox
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds

@@ -161,12 +161,15 @@ func TestReadmeListsExitCodes(t *testing.T) {
 	}
 }
 
-// TestReadmeStartsWithACommand keeps the first thing to try on the first screen.
+// TestReadmeStartsWithACommand keeps a whole crontab line and the first thing to try on the first screen.
 func TestReadmeStartsWithACommand(t *testing.T) {
 	text := readFile("README.md")
-	before, _, found := strings.Cut(text, "\ngo run . ")
-	if n := len(strings.Fields(before)); !found || n > 40 {
-		t.Errorf("the first command of README.md comes after %d words", n)
+
+	for start, most := range map[string]int{"\n```crontab\n": 40, "\ngo run . ": 100} {
+		before, _, found := strings.Cut(text, start)
+		if n := len(strings.Fields(before)); !found || n > most {
+			t.Errorf("README.md has %q after %d words", start, n)
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ func TestUnderCron(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})
 
 	readme := &document{t: t, name: "README.md"}
-	manual := &document{t: t, name: "docs/crontab.md"}
+	manual := &document{t: t, name: "docs/cron.md"}
 	line := strings.Replace(manual.block("crontab"), "./job", "/usr/local/bin/nightly", 1)
 	command := strings.SplitN(line, " ", 6)[5]
 
@@ -86,6 +86,7 @@ func TestUnderCron(t *testing.T) {
 	converted := add(3, "")
 	dying := add(3, "ttl = '10s'\n")
 	fromExample := add(2, "")
+	fromSource := add(2, "")
 	originalBusyBox := add(1, "").withBusyBox()
 	convertedBusyBox := add(2, "").withBusyBox()
 
@@ -107,9 +108,11 @@ func TestUnderCron(t *testing.T) {
 		healthy.install(cronAt(tick, line))
 		noConfig.install(cronAt(tick, line))
 		changedLine.install(cronAt(tick, "0 2 * * * ") + earlier)
-		fromExample.install(strings.NewReplacer("* * * * *", tick.Format("4 * * * *"), "0 2 * * *", "0 2 30 2 *", "30 3 * * *", "30 3 30 2 *").
-			Replace(readRepo(t, "examples/crontab")))
-		fromExample.byHand("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
+
+		onlyFirstJob := strings.NewReplacer("* * * * *", tick.Format("4 * * * *"), "0 2 * * *", "0 2 30 2 *", "30 3 * * *", "30 3 30 2 *")
+		fromExample.install(onlyFirstJob.Replace(readRepo(t, "examples/crontab")))
+		fromSource.install(onlyFirstJob.Replace(readRepo(t, "examples/jobs.cron")))
+		fromSource.byHand("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
 
 		// The line's time comes in Tokyo. The hosts in UTC had it fifteen hours ago.
 		inTokyo := tick.Add(9 * time.Hour)
@@ -190,5 +193,6 @@ func TestUnderCron(t *testing.T) {
 
 	t.Run("the example runs once", func(t *testing.T) {
 		fromExample.wants(t, 1, "")
+		fromSource.wants(t, 1, "")
 	})
 }

@@ -3,6 +3,7 @@ package testscripts
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,16 +33,21 @@ func (d *document) cron() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
 	}}
 
-	d.on("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"))
+	// The test's file stands in for one in /etc/cron.d.
+	d.asShown = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
+		"; to have it run the jobs, write --to /etc/cron.d/NAME\n", "")
+
+	d.on("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin/lockrun", "* lockrun")
 }
 
 func (d *document) crontabCommand() {
 	d.withProd()
-	d.install(d.block("text jobs.cron"))
+	d.install(recipeDefaults + "\nMAILTO=ops@example.org\n# lockrun: --key send_digest\n0 7 * * * ./manage.py send_digest\n")
 
-	d.on("* /usr/local/bin/lockrun", "* lockrun")
+	d.run()
 
-	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + d.block("text mended") + "END"); said != "" {
+	const mended = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // as the page's warning advises
+	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + mended + "END"); said != "" {
 		d.t.Errorf("the mended line gets %s", said)
 	}
 }
@@ -86,12 +92,33 @@ func (d *document) edit(diff string) {
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(edited), 0o644)
 }
 
+// The crontabs of examples/ get no warning, neither as they are nor from the README's recipe.
+func TestExampleCrontabsAreQuiet(t *testing.T) {
+	t.Parallel()
+	h := example(t).at("")
+	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
+	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n"), 0o600)
+
+	keys := map[string][]string{}
+	for _, name := range []string{"crontab", "jobs.cron", "catch-up/crontab", "primary/primary.cron", "primary/secondary.cron"} {
+		file := filepath.Join(repo, "examples", name)
+		h.lockrun(0, "crontab", "--check", file).silent()
+		h.bash(`lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB "$1" >/dev/null`, file).wants(0).silent()
+
+		keys[name] = regexp.MustCompile(`--key shop/\S+`).FindAllString(h.lockrun(0, "crontab", file).stdout(), -1)
+	}
+
+	if len(keys["crontab"]) == 0 || !slices.Equal(keys["crontab"], keys["jobs.cron"]) {
+		t.Errorf("examples/crontab has %q, and its source file gives %q", keys["crontab"], keys["jobs.cron"])
+	}
+}
+
 // TestOneRecipe wants the README's way to adopt a crontab wherever one is shown.
 func TestOneRecipe(t *testing.T) {
 	t.Parallel()
 
 	recipe := regexp.MustCompile(`lockrun crontab --adopt [^>]*[^ >]`).FindString(readRepo(t, "README.md"))
-	for _, name := range []string{"docs/cron.md", "examples/crontab", "examples/ansible/playbook.yml", "testdata/help.golden"} {
+	for _, name := range []string{"docs/cron.md", "examples/jobs.cron", "examples/ansible/playbook.yml", "testdata/help.golden"} {
 		joined := regexp.MustCompile(`\\\n *`).ReplaceAllString(readRepo(t, name), "")
 		if recipe == "" || !strings.Contains(joined, recipe) {
 			t.Errorf("%s lacks %q", name, recipe)
@@ -104,7 +131,7 @@ func TestOneRecipe(t *testing.T) {
 	}
 
 	const payment = " --attempts 1 --ttl 10m\n"
-	for _, name := range []string{"docs/cron.md", "docs/choosing.md", "examples/crontab", "examples/ansible/jobs.cron"} {
+	for _, name := range []string{"docs/cron.md", "docs/choosing.md", "examples/jobs.cron", "examples/ansible/jobs.cron"} {
 		for _, line := range []string{recipeDefaults, payment} {
 			if !strings.Contains(readRepo(t, name), line) {
 				t.Errorf("%s lacks %q", name, line)

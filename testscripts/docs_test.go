@@ -41,6 +41,7 @@ var documents = map[string]func(*document){
 	"docs/troubleshooting.md":     (*document).troubleshooting,
 	"docs/time-zones.md":          (*document).timeZones,
 	"docs/scripts.md":             (*document).scripts,
+	"docs/ci.md":                  (*document).ci,
 	"docs/cron.md":                (*document).cron,
 	"docs/crontab.md":             (*document).crontabCommand,
 	"docs/large-fleets.md":        (*document).largeFleets,
@@ -212,8 +213,12 @@ func (d *document) console(block string) {
 	}
 }
 
-// crontab runs each line at once.
+// crontab runs each line at once. --check must find nothing in them.
 func (d *document) crontab(block string) {
+	if said := d.shell("lockrun crontab --check <<'END'\n" + block + "END"); said != "" {
+		d.t.Errorf("%s: %s gets %s", d.name, block, said)
+	}
+
 	for line := range strings.Lines(block) {
 		if out := d.shell(strings.SplitN(line, " ", 6)[5]); out != "the job ran\n" {
 			d.t.Errorf("%s: cron would mail %q", d.name, out)
@@ -272,7 +277,8 @@ func (d *document) readme() {
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
 	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
 
-	d.on("redis://redis.example:6379", redis)
+	d.config(strings.Replace(d.block("toml"), "redis://redis.example:6379", redis+"?prefix=line:", 1))
+	d.on("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
 
 	if said := d.shell("crontab -l | lockrun crontab --check"); said != "" {
 		d.t.Errorf("the recipe's crontab gets %s", said)

@@ -33,7 +33,7 @@ func supercronic(h *host, printCrontab string) {
 
 func cronCases(start cron) []testCase {
 	return []testCase{
-		{"examples/crontab runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
+		{"examples/jobs.cron runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
 		{"a converted crontab runs each tick once on two hosts", func(t *trial) { convertedCrontab(t, start) }},
 		{"after kill -9 of a line's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
 	}
@@ -43,7 +43,7 @@ func exampleCrontab(t *trial, start cron) {
 	var hosts []*host
 	for _, name := range []string{"a", "b"} {
 		h := t.newHost(name)
-		h.put("/root/source", example("crontab"))
+		h.put("/root/source", example("jobs.cron"))
 		start(h, "lockrun crontab /root/source")
 		hosts = append(hosts, h)
 	}

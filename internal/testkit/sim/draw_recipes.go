@@ -22,7 +22,7 @@ type recipe struct {
 }
 
 var recipes = []recipe{
-	{source: "docs/crontab.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
+	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
 		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
 	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
@@ -31,7 +31,7 @@ var recipes = []recipe{
 	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour, Attempts: 1}},
 
-	{source: "examples/crontab", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true, sturdy: true,
+	{source: "examples/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
 	{source: "examples/primary/secondary.cron", marks: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
 		line: Run{Schedule: nightlyAtOne, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},

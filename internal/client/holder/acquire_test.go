@@ -243,12 +243,10 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		why      error
 		signalAt time.Duration // until a signal ends it
-		other    bool          // --on-unavailable says what else to do
 		within   time.Duration
 	}{
-		"permanent":      {why: permanent, signalAt: time.Hour, within: 2 * time.Second},
-		"signal":         {why: errSilence, signalAt: 20 * time.Second, within: 20 * time.Second},
-		"something else": {why: errSilence, signalAt: time.Hour, other: true, within: 8 * time.Second},
+		"permanent": {why: permanent, signalAt: time.Hour, within: 2 * time.Second},
+		"signal":    {why: errSilence, signalAt: 20 * time.Second, within: 20 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newStore()
@@ -262,9 +260,6 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer time.AfterFunc(c.signalAt, cancel).Stop()
 			a := askFor(b, time.Minute, Forever)
-			if !c.other {
-				a.OnOutage = func(error) {}
-			}
 			_, err := a.Acquire(ctx)
 			if !errors.Is(err, c.why) || a.Now() > c.within || b.abandoned != 1 {
 				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.Now(), b.abandoned)

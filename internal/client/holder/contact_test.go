@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/client/waiting"
 )
 
 func TestOnlyARunThatHasJustArrivedWaitsForALateReport(t *testing.T) {
@@ -12,7 +14,7 @@ func TestOnlyARunThatHasJustArrivedWaitsForALateReport(t *testing.T) {
 		guarded         bool
 	}{
 		"a standby that saw the lease run out": {arrives: time.Second, starts: time.Minute},
-		"a run that finds it run out":          {arrives: time.Hour, starts: time.Hour + reportTime},
+		"a run that finds it run out":          {arrives: time.Hour, starts: time.Hour + waiting.ReportTime},
 		"one that finds it ended by its guard": {arrives: time.Second, starts: time.Second, guarded: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {

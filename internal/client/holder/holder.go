@@ -13,12 +13,13 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
 // Forever is a wait without a limit.
-const Forever = time.Duration(1<<63 - 1)
+const Forever = waiting.Forever
 
 // Options say how to get and keep a lease. The zero value does not wait, and derives the rest from the TTL.
 type Options struct {
@@ -40,8 +41,7 @@ type Options struct {
 	// OnWait is called when a wait begins, and then every minute. It may be nil.
 	OnWait func(*backends.HeldError)
 
-	// OnOutage is called once if the store goes down during a wait. If it is nil, an outage ends the wait.
-	// A standby waits on even then, because it knows that another host is doing its work.
+	// OnOutage is called once if the store goes down during a wait. It may be nil.
 	OnOutage func(error)
 
 	// See full.Request. They may be nil.
@@ -49,7 +49,7 @@ type Options struct {
 	OnCrash         func(backends.Record)
 
 	// GoesOn says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
-	// or pause that was in the way must be over. If the wait is over first, the answer is ErrLastSeen.
+	// or pause that was in the way must be over. If the wait is over first, the answer is waiting.ErrLastSeen.
 	GoesOn bool
 
 	// Others are the job's stores besides the first. Each has a [Veto] before every request for the lease.
@@ -59,10 +59,9 @@ type Options struct {
 	Clock func() time.Duration
 
 	// AwaitingStore sets these.
-	reachBy time.Duration // on the boot clock; the run waits for its store until then
-	loginBy time.Duration // it tries a refused login until then at the latest
-	onDown  func(error)
-	contact *contact // shared by all requests of the run, from the first
+	started, nextTick time.Duration // see waiting.Run
+	onDown            func(error)
+	contact           *contact // shared by all requests of the run, from the first
 }
 
 func (o Options) timeout() time.Duration {

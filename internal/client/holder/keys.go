@@ -2,6 +2,7 @@ package holder
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -99,15 +101,15 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 
 	// Only the run's own key knows whether the tick is done or running, so its refusal comes first. But a replacer must not
 	// stop the holder if it could not run afterwards.
-	own, _ := kindOf(answers[0])
+	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
-	if own != granted && own != unanswered && !mayStopHolder {
+	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
 		return 0, answers[0]
 	}
 
-	for _, wanted := range []answerKind{final, unanswered, taken} {
+	for _, wanted := range []waiting.Kind{waiting.Final, waiting.Unanswered, waiting.Taken} {
 		for i, err := range answers {
-			if kind, _ := kindOf(err); kind == wanted && (i > 0 || kind == unanswered) {
+			if kind := waiting.KindOf(err); kind == wanted && (i > 0 || kind == waiting.Unanswered) {
 				return i, err
 			}
 		}
@@ -126,7 +128,8 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 
 	for _, err := range answers[1:] {
-		if kind, refusal := kindOf(err); kind == taken && cause.Of(refusal).For == r.Key {
+		refusal, _ := errors.AsType[*backends.HeldError](err)
+		if waiting.KindOf(err) == waiting.Taken && cause.Of(refusal).For == r.Key {
 			refusal.Transient = true
 		}
 	}

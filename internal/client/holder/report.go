@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
 // A job with a tick or run id must not run again just because the store was down when it ended. Without its record, a waiter
 // or a later catch-up would take it for crashed. So the holder goes on reporting for as long as those may come, also after the
-// lease has run out. They in turn give it a few seconds once the store is back; see doubt.go.
+// lease has run out. They in turn give it a few seconds once the store is back; see package waiting.
 //
 // The same goes for a job with --pause-after, whose key would otherwise be paused for a crash that never was.
 
@@ -78,16 +79,16 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 		}
 	}()
 
-	for logins := 0; r.worthRepeating(ctx, result.err) && logins < maxLogins; {
+	for logins := 0; r.worthRepeating(ctx, result.err) && logins < waiting.MaxLogins; {
 		if r.OnLateReport != nil {
 			r.OnLateReport(result.err, r.expired())
 		}
 		if errors.Is(result.err, backends.ErrLogin) { // it was refused at once
 			logins++
-			backends.Sleep(ctx, min(loginPause, r.timeLeft()))
+			backends.Sleep(ctx, min(waiting.LoginPause, r.timeLeft()))
 		}
 
-		result = r.try(ctx, min(r.options.timeout(), max(r.timeLeft(), lastRequest)))
+		result = r.try(ctx, min(r.options.timeout(), max(r.timeLeft(), waiting.LastRequest)))
 	}
 
 	cancel()
@@ -106,7 +107,8 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 	for {
 		result := r.try(ctx, quickTry)
-		if !mayPass(result.err) || ctx.Err() != nil {
+		mayPass := isUnanswered(result.err) && !backends.IsPermanent(result.err) && !errors.Is(result.err, backends.ErrLocal) && !panics.Is(result.err)
+		if !mayPass || ctx.Err() != nil {
 			return result, !isUnanswered(result.err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -130,7 +131,7 @@ func TestAReserveTakesOverWithoutHurryIfBothReadyStandbysAreGone(t *testing.T) {
 		if err := <-all.answers; err != nil || time.Since(expires) > 30*time.Second {
 			t.Errorf("%s after the lease has run out, the reserve has got %v", time.Since(expires), err)
 		}
-		if awake := time.Since(all.links[2].woke); awake < reportTime {
+		if awake := time.Since(all.links[2].woke); awake < waiting.ReportTime {
 			t.Errorf("the reserve has repeated the attempt after the store had answered it for only %s", awake)
 		}
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -122,8 +123,8 @@ func (s *several) refused(ctx context.Context, r backends.Request, i int, refusa
 
 // endsRun reports whether a refusal is the run's last answer: waiting cannot change it, or the run waits no longer.
 func endsRun(r backends.Request, refusal error) bool {
-	kind, _ := kindOf(refusal)
-	return kind == final || (kind == taken && r.Last)
+	kind := waiting.KindOf(refusal)
+	return kind == waiting.Final || (kind == waiting.Taken && r.Last)
 }
 
 // waitingAt returns the part that has refused last.

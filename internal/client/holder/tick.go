@@ -48,7 +48,7 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		sent := o.Now()
 		answer, err := ask(ctx)
 		if o.contact != nil {
-			o.contact.note(err, o.Now())
+			o.contact.tried(err, o.Now())
 		}
 		if err != nil {
 			return reading{}, err

@@ -63,10 +63,9 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 
 // consult returns the veto of the other stores. If the run's own store refuses too, that counts instead: it may know that the
 // run id is done, and it has the queue.
-func (a *asker) consult(ctx context.Context) error {
-	a.vetoed = false
+func (a *asker) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
-		return nil
+		return false, nil
 	}
 
 	half, cancelHalf := share(ctx, 2) // a last request has less than the timeout
@@ -74,7 +73,7 @@ func (a *asker) consult(ctx context.Context) error {
 
 	veto := Veto(half, a.Others, a.req, a.Options)
 	if !errors.As(veto, new(*backends.HeldError)) || backends.IsDrained(veto) {
-		return veto
+		return false, veto
 	}
 
 	ctx, cancel := share(ctx, 2)
@@ -86,9 +85,7 @@ func (a *asker) consult(ctx context.Context) error {
 	neverLifts := errors.As(own, new(*backends.DoneError)) || backends.IsDrained(own)
 	pausedHereToo := held && refusal.Paused && !a.req.Replace // a replacer stays out of the queue while it cannot run
 	if neverLifts || pausedHereToo {
-		return own
+		return false, own
 	}
-
-	a.vetoed = true
-	return veto
+	return true, veto
 }

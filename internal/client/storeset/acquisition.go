@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -52,7 +53,7 @@ type Acquisition struct {
 // past a lease or pause that may still last, or past a mistake on this host.
 func IsOutage(err error) bool {
 	unanswered := err != nil && !backends.Positive(err) && !panics.Is(err)
-	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, holder.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
+	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, waiting.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
 
 	return unanswered && !jobMayRunElsewhere
 }

@@ -46,6 +46,7 @@ var areas = []area{
 	{"state", "lease/internal/state/*.go", leaseTests},
 	{"cleanup", "lease/internal/cleanup/*.go", leaseTests},
 	{"storage", "lease/internal/storage/*.go", slices.Concat(leaseTests, simulator)},
+	{"waiting", "internal/client/waiting/*.go", slices.Concat(clientTests, simulator)},
 	{"holder", "internal/client/holder/*.go", slices.Concat(clientTests, simulator)},
 
 	{"storeset", "internal/client/storeset/*.go", slices.Concat(clientTests, simulator,

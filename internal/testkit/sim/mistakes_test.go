@@ -6,6 +6,7 @@ const (
 	inHolder   = "internal/client/holder"
 	inRun      = "internal/client/run"
 	inStoreset = "internal/client/storeset"
+	inWaiting  = "internal/client/waiting"
 	inLease    = "lease"
 	inCleanup  = "lease/internal/cleanup"
 	inState    = "lease/internal/state"
@@ -32,22 +33,22 @@ var mistakes = []mistake{
 	{"a run without a lock asks no other store", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
 	{"a success is reported only once", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
-	{"a standby hurries to repeat", StaysFinished, inHolder, `«answeredFor < reportTime» {`, `false`},
+	{"a standby hurries to repeat", StaysFinished, inWaiting, `«answeredFor < ReportTime» {`, `false`},
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
-	{"waiters for the store lose their order", InOrder, inHolder, `answeredFor < regroup`, `false`},
+	{"waiters for the store lose their order", InOrder, inWaiting, `answeredFor < regroup`, `false`},
 	{"a success after data loss sets no done-mark", DoneOnce, inState, `if «isLastAttempt || rec.Outcome == backends.Succeeded» {`,
 		`live || r.Known != nil || d.running(l.RunID)`},
 	{"a report after data loss does not restore the attempt", FewAttempts, inState, `«forgotten > 0» {`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
-	{"a doubt ends as a skip", TrueRefusals, inHolder, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
-	{"a new password has to come within seconds", LosesNoRun, inHolder, `c.logins <= maxLogins`, `c.logins <= 2`},
-	{"a standby gives up a refused login at once", AwaitsStore, inHolder, `o.loginBy = «o.Now() + longest»`, `0`},
+	{"a doubt ends as a skip", TrueRefusals, inWaiting, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
+	{"a new password has to come within seconds", LosesNoRun, inWaiting, `m.Store.logins <= MaxLogins`, `m.Store.logins <= 2`},
+	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `return «m.NextTick»`, `0`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
 	{"a wait for the store changes the tick", TrueTick, inHolder, `s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},
-	{"a waiter runs past the lease that it saw", Remembers, inStoreset, `errors.Is(err, holder.ErrLastSeen)`, `false`},
+	{"a waiter runs past the lease that it saw", Remembers, inStoreset, `errors.Is(err, waiting.ErrLastSeen)`, `false`},
 	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, m.born)`, `false`},
 
 	{"a further key is not locked", NoOverlap, inHolder, `Key: «f.key.Name», Slots`, `f.key.Name + r.Owner`},
@@ -82,7 +83,7 @@ var mistakes = []mistake{
 	{"each run is recorded as a success", TrueHistory, inState, `= «end.Outcome», end.Reason`, `backends.Succeeded`},
 	{"a lease in only one store hides a missed tick", EachTick, inState, `i]; «!l.Provisional»`, `true`},
 	{"a late report hides a missed tick", EachTick, inState, `«s.entry != skipped» || from`, `true`},
-	{"a run waits for the store past its next tick", NoPileUp, inHolder, `«untilNextTick(expr, ago)»)`, `Forever`},
+	{"a run waits for the store past its next tick", NoPileUp, inHolder, `o.Now(), «nextTick(expr, ago, o.Now())»`, `Forever`},
 	{"ticks without a start are not entered", OneFate, inState, `cron, «past.entryAt(to)», from+1`, `absent`},
 	{"the oldest owed tick is passed", CatchesUp, inCatchup, `!s.Last.After(after)`, `true`},
 	{"the window counts from the start", CatchesUp, inCatchup, `windowStart(«s.current.At», s.window)`, `s.current.Started`},

@@ -1,4 +1,4 @@
-package holder
+package waiting
 
 import (
 	"time"
@@ -21,9 +21,6 @@ type replacer struct {
 	doubted      int64         // the token of a holder that may or may not obey
 	doubtedAfter time.Duration // how long the replacer had waited when it first saw that holder so
 }
-
-// waitsOnlyForStop reports whether the run is a replacer without --wait. It waits for a holder that obeys, and for nothing else.
-func (a *asker) waitsOnlyForStop() bool { return a.req.Replace && a.Wait == 0 }
 
 // limitFor returns how long the replacer waits for this holder in all. One that obeys stops, or its lease expires.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {

@@ -1,0 +1,183 @@
+package holder
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/waiting"
+)
+
+// waiter is the one loop in which a run waits. Package waiting chooses each step, and the waiter carries it out.
+type waiter struct {
+	Options
+	run  waiting.Run
+	seen waiting.Seen
+
+	delays     backends.Backoff
+	toldOutage bool
+}
+
+// errand is what a waiter is sent for: a tick or a lease. It has the steps that reach a store.
+type errand interface {
+	ask(ctx context.Context, step waiting.Step) waiting.Answer
+	queue(ctx context.Context, step waiting.Step) waiting.Answer
+
+	// keyBusy hears of each refusal after which the run waits.
+	keyBusy(context.Context, *backends.HeldError)
+
+	// lastSeen is waiting.Answer.LastSeen.
+	lastSeen() *backends.HeldError
+
+	// leave frees whatever the requests have taken. giveUp does that for good, and withdraw because ctx has ended.
+	leave()
+	giveUp(why error)
+	withdraw() error
+}
+
+// newWaiter returns a waiter for a request that has waited so long already.
+func newWaiter(req backends.Request, o Options) *waiter {
+	if o.contact == nil {
+		o.contact = new(contact)
+	}
+
+	run := waiting.Run{
+		Key: req.Key, HasRunID: req.RunID != "", Replace: req.Replace, StandsBy: req.Standby,
+		Wait: o.Wait, Standby: o.Standby, CatchUp: o.CatchUp, Timeout: o.timeout(),
+		IfDown: o.policy(), SeveralKeys: len(o.With) > 0, SeveralStores: len(o.Others) > 0,
+		Began: o.Now() - req.Waited, Started: o.started, NextTick: o.nextTick,
+	}
+
+	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
+}
+
+// loop returns nil if the errand has succeeded. Otherwise it returns the latest answer.
+func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
+	var answer waiting.Answer
+
+	for {
+		step := w.next(answer, e)
+		w.tell(ctx, step, e)
+
+		switch step.Do {
+		case waiting.End:
+			return step.Err
+
+		case waiting.GiveUp:
+			e.giveUp(step.Err)
+			return step.Err
+
+		case waiting.Ask:
+			if latest != nil && ctx.Err() != nil {
+				return withdrawn(e, latest)
+			}
+
+			answer = w.within(ctx, step, e.ask)
+			latest = answer.Err
+
+			if mayHoldLease := latest == nil || isUnanswered(latest); mayHoldLease && ctx.Err() != nil {
+				return withdrawn(e, latest, ctx.Err())
+			}
+
+		case waiting.Queue:
+			answer = w.within(ctx, step, e.queue)
+
+		case waiting.Sleep:
+			if step.Leave {
+				e.leave()
+			}
+			w.sleep(ctx, step)
+			answer = waiting.Answer{}
+		}
+	}
+}
+
+// withdrawn ends an errand whose context has ended, and returns the first error that there is.
+func withdrawn(e errand, errs ...error) error {
+	return cmp.Or(e.withdraw(), cmp.Or(errs...))
+}
+
+func (w *waiter) next(answer waiting.Answer, e errand) (step waiting.Step) {
+	if w.GoesOn {
+		answer.LastSeen = e.lastSeen()
+	}
+
+	w.contact.update(func(store *waiting.Contact) {
+		w.seen.Store = *store
+		w.seen, step = waiting.Next(w.run, w.seen, answer, w.Now())
+		*store = w.seen.Store
+	})
+	return step
+}
+
+// caution returns what the run has to doubt in a request that it sends now.
+func (w *waiter) caution() backends.Caution {
+	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
+	return waiting.Caution(w.run, w.seen, w.Now())
+}
+
+// tell passes on the news of a step.
+func (w *waiter) tell(ctx context.Context, step waiting.Step, e errand) {
+	switch step.Tell {
+	case waiting.KeyBusy:
+		e.keyBusy(ctx, w.seen.Refusal)
+
+	case waiting.StoreDown:
+		w.onDown(step.Err)
+		w.toldOutage = true
+
+	case waiting.StoreLost:
+		if !w.toldOutage && w.OnOutage != nil {
+			w.OnOutage(step.Err)
+		}
+		w.toldOutage = true
+	}
+}
+
+// within carries out a step, and ends it in time.
+func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.Context, waiting.Step) waiting.Answer) waiting.Answer {
+	if step.Until == Forever {
+		return do(ctx, step)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, step.Until-w.Now())
+	defer cancel()
+
+	return do(ctx, step)
+}
+
+func (w *waiter) sleep(ctx context.Context, step waiting.Step) {
+	pause := step.Pause
+	if pause == 0 {
+		pause = w.delays.Next()
+	}
+	backends.Sleep(ctx, min(pause, step.Until-w.Now()))
+}
+
+// contact guards what a run knows about its store. A try that hangs may end after the next has begun.
+type contact struct {
+	mu    sync.Mutex
+	store waiting.Contact
+}
+
+func (c *contact) update(change func(*waiting.Contact)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	change(&c.store)
+}
+
+func (c *contact) tried(err error, now time.Duration) {
+	c.update(func(store *waiting.Contact) { store.Tried(err, now) })
+}
+
+// hasFailed reports whether any try has failed.
+func (c *contact) hasFailed() (failed bool) {
+	c.update(func(store *waiting.Contact) { failed = store.Failure() != nil })
+	return failed
+}
+
+// isUnanswered reports whether err leaves open what the store has done.
+func isUnanswered(err error) bool { return waiting.KindOf(err) == waiting.Unanswered }

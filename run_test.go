@@ -130,7 +130,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			codeUsage, backends.NotStarted, []string{"too short"}},
 		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.Lost,
 			[]string{"took token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lost lease either: .*denied"}},
-		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, denied)}, "-v --wait 1h --backend-timeout 5ms -- true",
+		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, backends.ErrVersion)}, "-v --wait 1h --backend-timeout 5ms -- true",
 			codeUnavailable, backends.Unavailable, []string{"waiting: ", "; still waiting", "; the command was not started"}},
 		"skip": {faults{"acquire": fails(denied)}, "--on-unavailable skip -- true", codeSkipped, backends.Unavailable,
 			[]string{`denied; skipped \(--on-unavailable skip\) \(key "k"\)`}},

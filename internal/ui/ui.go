@@ -92,6 +92,9 @@ func (u *Printer) Announce(format string, a ...any) {
 // Watched reports whether notices are printed.
 func (u *Printer) Watched() bool { return u.Verbose || u.tty && !u.Quiet }
 
+// OnTerminal reports whether the messages go to a terminal.
+func (u *Printer) OnTerminal() bool { return u.tty }
+
 // Info prints only with --verbose.
 func (u *Printer) Info(format string, a ...any) {
 	if u.Verbose {

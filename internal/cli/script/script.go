@@ -2,7 +2,6 @@
 package script
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,17 +107,9 @@ func printToken(c *call.Call, token int64) error {
 
 // Renew restarts the TTL of a lease.
 func Renew(c *call.Call) int {
-	return withLease(c, func(_ *run.Run, store full.Backend) error {
-		ctx, cancel := context.WithTimeout(context.Background(), c.Cfg.BackendTimeout)
-		defer cancel()
-
-		lease, err := holder.Attach(ctx, store, c.Cfg.Key, c.Cfg.Token)
+	return withLease(c, func(r *run.Run, store full.Backend) error {
+		ttl, err := r.RenewScript(store, c.Cfg.Token, c.Cfg.TTL)
 		if err != nil {
-			return err
-		}
-
-		ttl := cmp.Or(c.Cfg.TTL, lease.Grant().TTL)
-		if err := lease.Renew(ctx, ttl); err != nil {
 			return err
 		}
 

@@ -207,7 +207,7 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	case first:
 		s.current, key, err = holder.FindTickWith(ctx, reader(c), timeOf, c.Request.Schedule, ago, c.Options)
 	case c.Outage == nil:
-		key, err = holder.Retry(ctx, cmp.Or(c.Options.Timeout, backends.DefaultTimeout), reader(c))
+		key, err = holder.Read(ctx, c.Options, reader(c))
 		if c.Options.GoesOn { // then without the owed ticks, but with the name of the current one
 			err = nil
 		}

@@ -19,7 +19,7 @@ const (
 	AbandonTime = time.Second
 
 	// quickAbandon limits it after an unanswered request, so that the attempt ends within the timeout plus a second.
-	quickAbandon = 700 * time.Millisecond
+	quickAbandon = 600 * time.Millisecond
 )
 
 // Answer is the result of Acquire.
@@ -41,7 +41,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	req.With = strings.Join(Names(o.With), "\n")
 
 	a := &asker{waiter: newWaiter(req, o), store: withKeys(store, o.With), req: req}
-	a.seen = waiting.Begin(a.run, req.Waited)
+	a.seen = waiting.Arriving(a.run, req.Waited, o.Now()-o.Spent)
 
 	answer, err := detached(ctx, AbandonTime+200*time.Millisecond, a.acquire)
 	if ctx.Err() != nil && errors.Is(err, ErrNoAnswer) {

@@ -38,6 +38,12 @@ type Options struct {
 	// release that would be tried for longer.
 	Timeout time.Duration
 
+	// Spent is how much of that timeout the run has used just before, to read the store's clock or its history.
+	Spent time.Duration
+
+	// OnTerminal says that a person waits for the result, and is to hear of a mistake at once.
+	OnTerminal bool
+
 	// OnWait is called when a wait begins, and then every minute. It may be nil.
 	OnWait func(*backends.HeldError)
 
@@ -104,6 +110,26 @@ func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Conte
 			return err
 		})
 		return value, err
+	})
+}
+
+// persist is Retry for a request about a lease that the store has granted. Then no error is a typing mistake, and any may
+// be over in a moment. So it also repeats those that Retry takes for permanent, once a second.
+func persist[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
+	return Call(ctx, limit, func(ctx context.Context) (value T, why error) {
+		for {
+			err := backends.UntilAnswered(ctx, func() (err error) {
+				value, err = f(ctx)
+				return err
+			})
+			if why == nil || !errors.Is(err, context.DeadlineExceeded) { // the last try often just times out
+				why = err
+			}
+
+			if !isUnanswered(err) || !backends.Sleep(ctx, time.Second) {
+				return value, why
+			}
+		}
 	})
 }
 

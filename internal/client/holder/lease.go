@@ -124,7 +124,7 @@ func (l *Lease) AwaitOverdue(ctx context.Context) bool {
 	return true
 }
 
-// Cause returns why the lease is lost or in doubt.
+// Cause returns the latest reason why the lease is lost or in doubt.
 func (l *Lease) Cause() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,22 +138,23 @@ func (l *Lease) Cause() error {
 // Panicked reports whether a renewal hit a bug. Do not use the store after that: the panic may have left a mutex locked.
 func (l *Lease) Panicked() bool { return panics.Is(l.Cause()) }
 
-// enter changes the state, unless that is final.
+// enter changes the state and its cause, unless the state is final.
 func (l *Lease) enter(s State, cause error) {
 	l.mu.Lock()
-	if l.state == s || l.state >= Lost {
+	was := l.state
+	if was >= Lost {
 		l.mu.Unlock()
 		return
 	}
 
 	l.state = s
-	saysLess := cause == errExpired && l.cause != nil // than the last answer, which tells why the time ran out
-	if cause != nil && !saysLess {
+	saysLess := s == Done || (cause == errExpired && l.cause != nil) // than the last answer, which tells why the time ran out
+	if !saysLess {
 		l.cause = cause
 	}
 	l.mu.Unlock()
 
-	if l.listener.State != nil {
+	if s != was && l.listener.State != nil {
 		l.listener.State(s, cause)
 	}
 }

@@ -69,6 +69,17 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 	return waited, err
 }
 
+// Read is Retry for a request within Reach. The run remembers how the store has answered each try.
+func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, error)) (T, error) {
+	return Retry(ctx, o.timeout(), func(ctx context.Context) (T, error) {
+		value, err := f(ctx)
+		if o.contact != nil {
+			o.contact.tried(err, o.Now())
+		}
+		return value, err
+	})
+}
+
 // reading is an errand that takes nothing, and so has nothing to give back.
 type reading func(context.Context) error
 

@@ -1,18 +1,11 @@
 package holder
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/full"
-)
-
-const (
-	// longestAttach is how long a success looks for its detached lease. Only the store knows whether that has a run id, and how
-	// long it lasts. This is enough for a restart or an election.
-	longestAttach = 20 * time.Second
 )
 
 // Release records the end of the run, frees the lease, and returns the store's time. The end counts even if the lease is gone
@@ -48,29 +41,4 @@ func FindRecord(store full.Backend, key string, token int64, limit time.Duration
 	}
 
 	return backends.Record{}, false
-}
-
-// ReleaseDetached releases a lease that another process has taken for a script. It returns how long the lease was held.
-func ReleaseDetached(ctx context.Context, store full.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
-	limit := o.timeout()
-	if end.Outcome == backends.Succeeded {
-		limit = cmp.Or(o.Timeout, longestAttach)
-	}
-
-	granted, err := Retry(ctx, limit, func(ctx context.Context) (full.Lease, error) {
-		return Attach(ctx, store, key, token)
-	})
-	if err != nil {
-		return 0, err
-	}
-
-	now, err := Retry(ctx, limit, store.Now)
-	if err != nil {
-		return 0, err
-	}
-
-	end.Duration = max(now.Sub(granted.Grant().AcquiredAt), 0)
-	_, err = Retry(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
-
-	return end.Duration, err
 }

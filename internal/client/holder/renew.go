@@ -105,7 +105,8 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 // renew sends one renewal. The new deadlines count from before the request, because the store may count from any later moment.
 func (l *Lease) renew(ctx context.Context) error {
 	sentAt := l.options.Now()
-	ctx, cancel := context.WithTimeout(backends.ForRenewal(ctx), l.renewalTimeout(sentAt))
+	limit := l.renewalTimeout(sentAt)
+	ctx, cancel := context.WithTimeout(backends.ForRenewal(ctx), limit)
 	defer cancel()
 
 	err := l.granted.Renew(ctx, l.Timing.TTL)
@@ -113,9 +114,13 @@ func (l *Lease) renew(ctx context.Context) error {
 		l.failures.Add(1)
 	}
 
+	// The last tries before the deadline are too short to show what is wrong.
+	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
+
 	switch {
 	case errors.Is(err, backends.ErrLost):
 		l.enter(Lost, err)
+	case cutShort && l.State() == Doubtful:
 	case err != nil:
 		l.enter(Doubtful, err)
 	case l.extend(sentAt):

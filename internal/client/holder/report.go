@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -79,16 +78,11 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 		}
 	}()
 
-	for logins := 0; r.worthRepeating(ctx, result.err) && logins < waiting.MaxLogins; {
+	for r.worthRepeating(ctx, result.err) {
 		if r.OnLateReport != nil {
 			r.OnLateReport(result.err, r.expired())
 		}
-		if errors.Is(result.err, backends.ErrLogin) { // it was refused at once
-			logins++
-			backends.Sleep(ctx, min(waiting.LoginPause, r.timeLeft()))
-		}
-
-		result = r.try(ctx, min(r.options.timeout(), max(r.timeLeft(), waiting.LastRequest)))
+		result = r.try(ctx, min(r.options.timeout(), max(r.timeLeft(), time.Second)))
 	}
 
 	cancel()
@@ -98,8 +92,7 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly sends short requests from the moment at which a standby could take the lease. It leaves all trouble but
-// silence to the patient tries.
+// tryQuickly sends short requests from the moment at which a standby could take the lease.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -107,8 +100,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 	for {
 		result := r.try(ctx, quickTry)
-		mayPass := isUnanswered(result.err) && !backends.IsPermanent(result.err) && !errors.Is(result.err, backends.ErrLocal) && !panics.Is(result.err)
-		if !mayPass || ctx.Err() != nil {
+		if !isUnanswered(result.err) || panics.Is(result.err) || ctx.Err() != nil {
 			return result, !isUnanswered(result.err)
 		}
 	}
@@ -116,7 +108,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 // try repeats the request until it is answered, within the limit.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
-	result, err := Retry(ctx, limit, func(ctx context.Context) (result delivery, err error) {
+	result, err := persist(ctx, limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
 		end.At = new(time.Time)
 
@@ -138,8 +130,7 @@ func (r *report) expired() bool { return r.options.Now() >= r.Deadlines().Expiry
 
 // worthRepeating reports whether to go on after a try that has ended with err.
 func (r *report) worthRepeating(ctx context.Context, err error) bool {
-	hopeless := backends.IsPermanent(err) && !errors.Is(err, backends.ErrLogin) // a password may be in rotation
-	if !isUnanswered(err) || hopeless || panics.Is(err) || ctx.Err() != nil {
+	if !isUnanswered(err) || panics.Is(err) || ctx.Err() != nil {
 		return false
 	}
 

@@ -47,19 +47,19 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 	read := func(ctx context.Context) (reading, error) {
 		sent := o.Now()
 		answer, err := ask(ctx)
-		if o.contact != nil {
-			o.contact.tried(err, o.Now())
-		}
 		if err != nil {
 			return reading{}, err
 		}
 		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.Now() - sent}, nil
 	}
 
+	ctx, cancel := context.WithTimeout(ctx, o.timeout())
+	defer cancel()
+
 	// A slow answer may show the clock at any moment of the wait, and so lead to the next tick.
-	r, err := Retry(ctx, o.timeout(), read)
+	r, err := Read(ctx, o, read)
 	if err == nil && r.took > time.Second {
-		r, err = Retry(ctx, o.timeout(), read)
+		r, err = Read(ctx, o, read)
 	}
 	if err != nil {
 		return Tick{}, answer, err

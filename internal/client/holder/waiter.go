@@ -46,7 +46,7 @@ func newWaiter(req backends.Request, o Options) *waiter {
 	run := waiting.Run{
 		Key: req.Key, HasRunID: req.RunID != "", Replace: req.Replace, StandsBy: req.Standby,
 		Wait: o.Wait, Standby: o.Standby, CatchUp: o.CatchUp, Timeout: o.timeout(),
-		IfDown: o.policy(), SeveralKeys: len(o.With) > 0, SeveralStores: len(o.Others) > 0,
+		IfDown: o.policy(), OnTerminal: o.OnTerminal, SeveralKeys: len(o.With) > 0, SeveralStores: len(o.Others) > 0,
 		Began: o.Now() - req.Waited, Started: o.started, NextTick: o.nextTick,
 	}
 
@@ -88,7 +88,7 @@ func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
 			if step.Leave {
 				e.leave()
 			}
-			w.sleep(ctx, step)
+			backends.Sleep(ctx, min(w.delays.Next(), step.Until-w.Now()))
 			answer = waiting.Answer{}
 		}
 	}
@@ -148,14 +148,6 @@ func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.
 	return do(ctx, step)
 }
 
-func (w *waiter) sleep(ctx context.Context, step waiting.Step) {
-	pause := step.Pause
-	if pause == 0 {
-		pause = w.delays.Next()
-	}
-	backends.Sleep(ctx, min(pause, step.Until-w.Now()))
-}
-
 // contact guards what a run knows about its store. A try that hangs may end after the next has begun.
 type contact struct {
 	mu    sync.Mutex
@@ -175,7 +167,7 @@ func (c *contact) tried(err error, now time.Duration) {
 
 // hasFailed reports whether any try has failed.
 func (c *contact) hasFailed() (failed bool) {
-	c.update(func(store *waiting.Contact) { failed = store.Failure() != nil })
+	c.update(func(store *waiting.Contact) { failed = store.HasFailed() })
 	return failed
 }
 

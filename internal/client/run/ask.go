@@ -83,6 +83,7 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 	r.Asked = r.clock() - began
 
 	r.Request, r.Tick, r.Store, r.Lease, r.Outage = asking.Request, asking.Tick, asking.Store, asking.Lease, asking.Outage
+	r.unanswered = err != nil && !backends.Positive(err) && !backends.IsPermanent(err)
 
 	switch {
 	case panics.Is(err):

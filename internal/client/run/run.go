@@ -44,6 +44,7 @@ type Run struct {
 	shutdown Shutdown
 
 	panicked    bool    // a store has a bug, and must not be used again
+	unanswered  bool    // the run has given up on a store
 	told        []Event // of the outcome, so far
 	foundCrash  atomic.Bool
 	stopRequest atomic.Pointer[string] // who has asked the job to stop
@@ -93,7 +94,11 @@ func (r *Run) Overdue() bool { return r.Lease != nil && r.Lease.Overdue() }
 
 // Close closes the stores, unless one has panicked: that may have left a mutex locked. It releases nothing.
 func (r *Run) Close() {
-	if !r.panicked && (r.Lease == nil || !r.Lease.Panicked()) {
+	switch {
+	case r.panicked, r.Lease != nil && r.Lease.Panicked():
+	case r.unanswered: // a goodbye may hang as well, and the run has used up its time
+		go r.Stores.Close()
+	default:
 		_ = r.Stores.Close() // all that matters has been answered
 	}
 }

@@ -12,7 +12,12 @@ import (
 )
 
 // A script's run is spread over several processes. The first calls Ask. A later one knows only the key and the token, and
-// ends the run with this file.
+// renews or ends the run with this file.
+
+// RenewScript restarts the script's lease with this token, and returns the TTL. If ttl is 0, that stays as it was.
+func (r *Run) RenewScript(store full.Backend, token int64, ttl time.Duration) (time.Duration, error) {
+	return holder.RenewDetached(context.Background(), store, r.Spec.Key, token, ttl, r.Spec.options())
+}
 
 // ReleaseScript ends the script's lease with this token, and returns how long it was held. store is all of the backends.
 func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (time.Duration, error) {

@@ -41,6 +41,9 @@ type Spec struct {
 	// this process renews it too.
 	Script, AutoRenewed bool
 
+	// OnTerminal says that a person waits for the run, and is to hear of a mistake at once.
+	OnTerminal bool
+
 	// Noun is what messages call the job, like "the command".
 	Noun string
 
@@ -100,6 +103,6 @@ func (s Spec) request() backends.Request {
 func (s Spec) options() holder.Options {
 	return holder.Options{
 		With: s.With, Wait: s.Wait, Standby: s.Standby, CatchUp: s.CatchUp,
-		Heartbeat: s.Heartbeat, Grace: s.Grace, Timeout: s.BackendTimeout,
+		Heartbeat: s.Heartbeat, Grace: s.Grace, Timeout: s.BackendTimeout, OnTerminal: s.OnTerminal,
 	}
 }

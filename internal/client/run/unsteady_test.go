@@ -90,7 +90,7 @@ func comingAndGoing(seed uint64) func(time.Duration) error {
 func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 	const (
 		timeout = 3 * time.Second
-		wayOut  = 1800 * time.Millisecond // a request that has just begun gets a second, and then has to be abandoned
+		wayOut  = time.Second
 	)
 
 	holder := &backends.Request{TTL: time.Hour}

@@ -107,6 +107,8 @@ func (c *Acquisition) check(ctx context.Context) error {
 // ask names the run, and asks for the lease. With an error it returns the store that is to blame.
 func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	unnamed := c.Request
+	c.Options.Spent = 0
+
 	waited, err := holder.Reach(ctx, c.Options, func(ctx context.Context) (err error) {
 		c.Request = unnamed // Name may have failed half-way
 		down, err = c.reach(ctx)
@@ -118,7 +120,7 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	}
 
 	if c.Prepare != nil {
-		c.Prepare(ctx)
+		c.prepare(ctx)
 	}
 
 	options := c.Options
@@ -128,6 +130,22 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	c.Lease, c.Request.Waited = answer.Lease, answer.Waited
 
 	return c.blame(err), err
+}
+
+// prepare calls Prepare. A run that does not wait for its store has one timeout for everything, and keeps half of what is left
+// for the lease.
+func (c *Acquisition) prepare(ctx context.Context) {
+	if c.Options.AwaitsStore() {
+		c.Prepare(ctx)
+		return
+	}
+
+	began := c.Options.Now()
+	ctx, cancel := context.WithTimeout(ctx, (cmp.Or(c.Options.Timeout, backends.DefaultTimeout)-c.Options.Spent)/2)
+	defer cancel()
+
+	c.Prepare(ctx)
+	c.Options.Spent += c.Options.Now() - began
 }
 
 // reach opens the stores, and names the run. With an error it returns the store that is to blame.
@@ -141,7 +159,7 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 	// Prepare does not wait for a store that is down. So ask the store here, unless naming the run has just done that.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
-		_, err = holder.Retry(ctx, cmp.Or(c.Options.Timeout, backends.DefaultTimeout), c.Store.Now)
+		_, err = holder.Read(ctx, c.Options, c.Store.Now)
 	}
 
 	// To read the store's clock is only the first step of taking the lease, and would sound like a fault of the clock.
@@ -226,11 +244,13 @@ func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 		return c.Name(ctx, c, c.Options.Now()-c.began)
 	}
 
-	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, c.Options.Now()-c.began, c.Options)
+	asked := c.Options.Now()
+	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, asked-c.began, c.Options)
 	if err != nil {
 		return err
 	}
 
+	c.Options.Spent = c.Options.Now() - asked
 	c.Request.RunID, c.Request.Zone = c.Tick.RunID(), c.Tick.Zone
 	c.Request.LatestTick = true
 	return nil

@@ -14,58 +14,79 @@ import (
 type Contact struct {
 	answering         bool          // the latest try was answered
 	firstUp, latestUp time.Duration // the answers since the latest failure
-	downSince         time.Duration // the first of the latest requests that have failed in a row
 
 	failure  error // of the latest try that has failed
 	failures int
-	logins   int // that were refused since the last answer
 	worst    trouble
+
+	downSince  time.Duration // the first of the latest requests that have failed in a row
+	erring     bool          // the latest of them had an error that is no outage, and the store has refused nothing since
+	errorSince time.Duration // when that began
 }
 
-// trouble says how sure it is that the store has been away, and not only slow or busy for a moment.
+// trouble says how sure it is that the store has been away.
 type trouble int
 
 const (
-	none     trouble = iota
-	timedOut         // a request has failed with all its tries
-	refused          // a connection was refused, so no request hangs
+	none        trouble = iota
+	stumbled            // a try has met an outage, but the store may only be slow or busy
+	failed              // a request has failed with all its tries
+	unreachable         // a connection was refused, so no request hangs
 )
 
 // Tried notes the result of one try.
 func (c *Contact) Tried(err error, now time.Duration) {
-	if KindOf(err) == Unanswered {
-		c.answering, c.failure = false, err
-		c.failures++
-		if errors.Is(err, syscall.ECONNREFUSED) {
-			c.worst = refused
-		}
+	if KindOf(err) != Unanswered {
+		c.answered(now)
 		return
 	}
 
+	c.answering, c.failure = false, err
+	c.failures++
+
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		c.worst = unreachable
+	case isOutage(err):
+		c.worst = max(c.worst, stumbled)
+	}
+}
+
+func (c *Contact) answered(now time.Duration) {
 	if !c.answering {
 		c.answering, c.firstUp = true, now
 	}
-	c.latestUp, c.logins = now, 0
+	c.latestUp = now
 }
 
 // LookedAway notes that the run stops asking for a while, and so cannot tell whether the store would answer.
 func (c *Contact) LookedAway() { c.answering = false }
 
-// Failure returns the error of the latest try that has failed, or nil if none has.
-func (c Contact) Failure() error { return c.failure }
+// HasFailed reports whether any try has failed.
+func (c *Contact) HasFailed() bool { return c.failures > 0 }
 
-// requestFailed notes that a request has failed with all its tries.
-func (c *Contact) requestFailed(err error) {
-	if !errors.Is(err, backends.ErrThrottled) {
-		c.worst = max(c.worst, timedOut)
+// requestFailed notes that a request has failed with all its tries. again says that the one before it has failed too.
+func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
+	if !again {
+		c.downSince = now
 	}
-	if errors.Is(err, backends.ErrLogin) {
-		c.logins++
+
+	if !c.erring {
+		c.errorSince = now
+	}
+	c.erring = !isOutage(err)
+
+	if !errors.Is(err, backends.ErrThrottled) {
+		c.worst = max(c.worst, failed)
 	}
 }
 
+// refused notes that the store has said what is in the way, so an error is over. A doubt does not show that: it comes from a
+// read, and the error may be a missing right to write.
+func (c *Contact) refused() { c.erring = false }
+
 // answeredFor returns for how long the store has answered without a failure.
-func (c Contact) answeredFor() time.Duration {
+func (c *Contact) answeredFor() time.Duration {
 	if !c.answering {
 		return 0
 	}

@@ -13,6 +13,9 @@ import (
 // Forever is a wait without a limit, and a point in time that never comes.
 const Forever = time.Duration(1<<63 - 1)
 
+// never is the limit of a run that does not wait. It has always passed.
+const never = -Forever
+
 // Run is what a run was started with. It does not change during a wait.
 type Run struct {
 	Key      string
@@ -24,6 +27,7 @@ type Run struct {
 	Timeout                time.Duration // of one request, with its retries
 
 	IfDown        Policy
+	OnTerminal    bool // a person waits for the result
 	SeveralKeys   bool
 	SeveralStores bool
 
@@ -36,12 +40,12 @@ type Run struct {
 type Policy int
 
 const (
-	GivesUp Policy = iota // with skip, and if the run may not wait at all
-	Awaits                // with fail, which is the default
+	Awaits  Policy = iota // with fail, which is the default
+	GivesUp               // with skip, and if the run may not wait at all
 	GoesOn                // with run or fallback: the caller starts the job all the same
 )
 
-// Seen is what a run remembers from one step to the next. [Begin] makes the first.
+// Seen is what a run remembers from one step to the next. [Naming] or [Arriving] makes the first.
 type Seen struct {
 	Store   Contact
 	Refusal *backends.HeldError // the latest that was no doubt; nil before the first
@@ -50,14 +54,13 @@ type Seen struct {
 	step     Step          // whose answer is next
 	latest   Kind          // of the latest request
 	limit    time.Duration // how long to wait for the key in all; it depends on what is in the way
+	wokeAt   time.Duration // the end of the latest pause; the requests since then share one timeout
 	replacer replacer
 
-	waits           bool  // it has begun to wait, for the key or for the store
-	queued          bool  // it has waited in the queue with the ticket of an ordinary arrival
-	met             bool  // the store has named something in its way that will last
-	failedSince     bool  // the store has failed since Refusal
-	failuresAtDoubt int   // those of Store, at the latest doubt
-	outage          error // the latest request that has failed with all its retries
+	waits           bool // it has begun to wait, for the key or for the store
+	queued          bool // it has waited in the queue with the ticket of an ordinary arrival
+	failedSince     bool // the store has failed since Refusal
+	failuresAtDoubt int  // those of Store, at the latest doubt
 }
 
 // Answer is what has come of a step.
@@ -114,8 +117,7 @@ type Step struct {
 	Caution    backends.Caution // Queue
 	MayReserve bool             // Queue: the run can do without watching the key
 	Leave      bool             // Sleep: first give up the place in the queue, and any provisional lease
-	Pause      time.Duration    // Sleep: instead of the usual moment
-	Err        error            // GiveUp, End: the result
+	Err        error            // GiveUp, End: the result; Sleep: the failure to tell of
 }
 
 // Action is the kind of a step.

@@ -43,8 +43,8 @@ var mistakes = []mistake{
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
 	{"a doubt ends as a skip", TrueRefusals, inWaiting, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
-	{"a new password has to come within seconds", LosesNoRun, inWaiting, `m.Store.logins <= MaxLogins`, `m.Store.logins <= 2`},
-	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `return «m.NextTick»`, `0`},
+	{"a new password has to come within seconds", LosesNoRun, inWaiting, `errorSince+«errorTime»`, `10 * time.Second`},
+	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `max(m.outageBy(), «m.NextTick»)`, `never`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
 	{"a wait for the store changes the tick", TrueTick, inHolder, `s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},

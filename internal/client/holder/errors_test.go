@@ -1,0 +1,131 @@
+package holder
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
+)
+
+// These tests are about errors that look permanent, and may be over in a moment.
+
+var errDenied = backends.Permanent("permission denied", "grant the right")
+
+func TestAWaiterStartsSoonAfterAnErrorIsOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, began := newStore(), time.Now()
+		hold(t, store.Open(), 10*time.Second)
+
+		b := &noisy{Backend: store.Open(), before: func(_ context.Context, n int) error {
+			if n > 1 && time.Since(began) < time.Minute {
+				return errDenied
+			}
+			return nil
+		}}
+		a := askFor(b, time.Minute, Forever)
+
+		if _, err := a.Acquire(t.Context()); err != nil || a.Now() > 61*time.Second || b.n > 125 {
+			t.Errorf("%v after %v and %d requests", err, a.Now(), b.n)
+		}
+	})
+}
+
+// A password that is simply wrong must reach a person soon, and not when the standby's hours are over.
+func TestAnErrorGetsTwoMinutesForTheTickAndTheLeaseTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := askFor(&noisy{Backend: newStore().Open(), before: func(context.Context, int) error { return errDenied }}, time.Minute, 0)
+		a.Standby = 2 * time.Hour
+		a.Options = a.AwaitingStore("", 0, func(error) {})
+
+		waited, err := Reach(t.Context(), a.Options, func(context.Context) error {
+			if a.Now() < time.Minute {
+				return errDenied
+			}
+			return nil
+		})
+		if err != nil || waited.Truncate(time.Second) != time.Minute {
+			t.Fatalf("%v after %v", err, waited)
+		}
+
+		a.Request.Waited = waited
+		if _, err := a.Acquire(t.Context()); err != errDenied || a.Now() != 2*time.Minute {
+			t.Errorf("%v after %v", err, a.Now())
+		}
+	})
+}
+
+func TestNoKindOfErrorEndsAReport(t *testing.T) {
+	for _, c := range []struct {
+		runID string
+		lasts time.Duration
+	}{{"tonight", 20 * time.Second}, {"tonight", 100 * time.Second}, {"", 2 * time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			lease := mustAcquire(t, newStore().Open(), time.Minute, c.runID)
+			back := time.Now().Add(c.lasts)
+			lease.granted = downUntil{Lease: lease.granted, back: back, err: errDenied}
+
+			// Other hosts give it only a few seconds.
+			if _, err := lease.Release(t.Context(), success); err != nil || time.Since(back) > time.Second {
+				t.Errorf("%+v: %v, %s after the error was over", c, err, time.Since(back))
+			}
+		})
+	}
+}
+
+// deniesAttach is a store that denies a script's lease until a time.
+type deniesAttach struct {
+	full.Backend
+	until time.Time
+}
+
+func (d deniesAttach) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
+	if time.Now().Before(d.until) {
+		return nil, errDenied
+	}
+	return d.Backend.Attach(ctx, key, token)
+}
+
+func TestOnlyOnATerminalAnErrorEndsAScriptsRequestAtOnce(t *testing.T) {
+	for onTerminal, want := range map[bool]error{false: nil, true: errDenied} {
+		synctest.Test(t, func(t *testing.T) {
+			store, o := newStore().Open(), Options{OnTerminal: onTerminal}
+			a := askFor(store, time.Minute, 0)
+			a.Request.Loose = true
+			answer, err := a.Acquire(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			denying := func() full.Backend { return deniesAttach{store, time.Now().Add(3 * time.Second)} }
+			if _, err := RenewDetached(t.Context(), denying(), "k", answer.Lease.Token, 0, o); err != want {
+				t.Errorf("on a terminal: %t; the renewal ends with %v", onTerminal, err)
+			}
+			if _, err := ReleaseDetached(t.Context(), denying(), "k", answer.Lease.Token, success, o); err != want {
+				t.Errorf("on a terminal: %t; the release ends with %v", onTerminal, err)
+			}
+		})
+	}
+}
+
+func TestALostLeaseHasTheLatestCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := keep(t, settings{TTL: time.Minute}, func(ctx context.Context, n int) error {
+			switch {
+			case n == 1:
+				return errors.New("connection refused")
+			case !backends.Sleep(ctx, 3*time.Second): // the last tries are too short for the answer
+				return ctx.Err()
+			}
+			return errDenied
+		})
+
+		pass(2 * time.Minute)
+		if b.State() != Lost || b.Cause() != errDenied {
+			t.Errorf("state %d, because of: %v", b.State(), b.Cause())
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package run
+
+import (
+	"context"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/full"
+)
+
+// slowToClose is a store whose client library hangs in Close.
+type slowToClose struct{ backends.Store }
+
+func (slowToClose) Close() error {
+	time.Sleep(10 * time.Second)
+	return nil
+}
+
+func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
+	const timeout = 3 * time.Second
+
+	readHistory := func(ctx context.Context, store full.Backend) time.Duration {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+
+		_, _ = store.History(ctx, backends.Query{Key: "k"})
+		return time.Minute
+	}
+
+	// The store tells the time at the last moment, and then hangs.
+	answered := false
+	oneLateAnswer := func(age time.Duration) error {
+		switch {
+		case answered:
+			return errHang
+		case age < 2*time.Second:
+			return syscall.ECONNRESET
+		}
+		answered = true
+		return nil
+	}
+
+	for name, c := range map[string]struct {
+		spec  Spec
+		fault func(time.Duration) error
+	}{
+		"a plain run": {Spec{}, func(time.Duration) error { return errHang }},
+		"--ttl auto":  {Spec{AutoTTL: readHistory}, func(time.Duration) error { return errHang }},
+		"--schedule":  {Spec{Schedule: "@daily"}, oneLateAnswer},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			store := newUnsteady(slowToClose{memory.New(nil)}, c.fault)
+			c.spec.BackendTimeout = timeout
+
+			r := newRun(t, store, c.spec)
+			e := r.Do(ending(Result{}))
+			r.Close()
+
+			if took := time.Since(store.born); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
+				t.Errorf("it ends after %s with %+v", took, e)
+			}
+			time.Sleep(time.Minute) // the store closes
+		})
+	}
+}

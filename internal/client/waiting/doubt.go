@@ -1,0 +1,92 @@
+package waiting
+
+import (
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// A run doubts a store that has answered it only for a few seconds; backends.Caution names the two doubts. The store then holds
+// the run back although the key is free.
+//
+// Such a refusal is no answer yet. Nobody is in the run's way, so it must never end as a skip. It also comes from a read
+// alone, and a store with a full disk would give it for ever. So the run waits until the store has answered for long
+// enough. If a request fails meanwhile, the doubt begins anew, and that is a failure like any other, with the same limits.
+
+const (
+	// ReportTime is how long a store must have answered a run before that repeats an attempt without a known end. In that
+	// time, the host of a job that has ended during an outage can report it.
+	ReportTime = 4 * time.Second
+
+	// regroupTime is how long runs that have waited for the store give each other to take their places in the queue. The
+	// last request of each may have to time out first. If connections were refused, none hangs, and ReportTime is enough.
+	regroupTime = settling + time.Second
+)
+
+// Caution returns what a run has to doubt in a request that it sends now.
+func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
+	caution, _ := (&moment{Run: run, Seen: seen, now: now}).caution()
+	return caution
+}
+
+// caution also returns when the first of these doubts ends.
+func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
+	answeredFor := m.Store.answeredFor()
+	settledAt = Forever
+
+	if m.HasRunID && answeredFor < ReportTime {
+		c.Unreported, settledAt = true, m.now+ReportTime-answeredFor
+	}
+
+	regroup := regroupTime
+	if m.Store.worst == unreachable {
+		regroup = ReportTime
+	}
+
+	// To keep its order is not worth the run. So this doubt ends with the time to wait.
+	waitedForStore := m.Store.worst >= failed && max(m.Wait, m.Standby) > 0
+	if waitedForStore && !m.queued && !m.Replace && answeredFor < regroup && m.now < m.waitBy() {
+		c.Unordered, settledAt = true, min(settledAt, m.now+regroup-answeredFor, m.waitBy())
+	}
+
+	return c, settledAt
+}
+
+// waitBy returns until when the run may wait for anything: for what is in its way, or for its store.
+func (m *moment) waitBy() time.Duration {
+	if m.phase == arriving && m.IfDown == Awaits {
+		return m.storeBy()
+	}
+	return max(m.keyBy(), m.storeBy())
+}
+
+// cautionForQueue returns the doubts with which the run waits, and when it has to ask again without them. Doubts that are not
+// in its way now stay out of the wait, which may last much longer.
+func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
+	c, settledAt := m.caution()
+
+	switch {
+	case m.latest != Doubt && !c.Unordered:
+		return backends.Caution{}, Forever
+	case c != m.answer.Caution: // a doubt has ended since the request was sent
+		return c, m.now
+	}
+	return c, settledAt
+}
+
+// afterDoubt follows a refusal for a doubt.
+func (m *moment) afterDoubt() Step {
+	failedMeanwhile := m.latest == Doubt && m.Store.failures > m.failuresAtDoubt
+	m.failuresAtDoubt = m.Store.failures
+	if failedMeanwhile {
+		return m.afterFailure(m.Store.failure)
+	}
+
+	m.latest = Doubt
+	if m.now < m.waitBy() {
+		return m.queue(m.waitBy())
+	}
+
+	_, settledAt := m.cautionForQueue()
+	return Step{Do: Sleep, Until: settledAt}
+}

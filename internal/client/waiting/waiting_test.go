@@ -1,0 +1,163 @@
+package waiting
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+const (
+	s = time.Second
+	m = time.Minute
+	h = time.Hour
+)
+
+// What a store can answer.
+var (
+	free      error
+	otherRun  = &backends.HeldError{Key: "k", Token: 1, Until: time.Unix(1, 0), Left: 10 * m}
+	ownTick   = &backends.HeldError{Key: "k", Token: 1, SameRun: true}
+	oldHolder = &backends.HeldError{Key: "k", Token: 1, Unstoppable: true}
+	deadPlace = &backends.HeldError{Key: "k", Transient: true}
+
+	errDown     = errors.New("no answer")
+	errThrottle = fmt.Errorf("slow down: %w", backends.ErrThrottled)
+	errDenied   = backends.Permanent("no such role", "")
+	errLocal    = fmt.Errorf("no kubeconfig: %w", backends.ErrLocal)
+	errVersion  = &backends.Error{Err: backends.ErrVersion, Permanent: true}
+)
+
+// from says what the store answers from a time on.
+type from struct {
+	at     time.Duration
+	answer error
+}
+
+// timeline is a store. Its entries are in the order of their times.
+type timeline []from
+
+func (t timeline) at(now time.Duration) (answer error, until time.Duration) {
+	for _, next := range t {
+		if next.at > now {
+			return answer, next.at
+		}
+		answer = next.answer
+	}
+	return answer, Forever
+}
+
+// play carries out the steps of a run, for at most a day. An outage takes all the time that a request has. Other answers come
+// at once.
+func play(run Run, store timeline) (now time.Duration, result error) {
+	seen, answer := Arriving(run, 0, 0), Answer{}
+
+	for now < 24*h {
+		var step Step
+		if seen, step = Next(run, seen, answer, now); step.Do == End || step.Do == GiveUp {
+			return now, step.Err
+		}
+
+		state, changes := store.at(now)
+		answer = Answer{LastSeen: seen.Refusal}
+
+		switch step.Do {
+		case Ask:
+			for KindOf(state) == Unanswered && isOutage(state) && now < step.Until {
+				seen.Store.Tried(state, now)
+				now = min(changes, step.Until)
+				state, changes = store.at(now)
+			}
+			seen.Store.Tried(state, now)
+			answer.Err, answer.Caution = state, Caution(run, seen, now)
+		case Queue:
+			now = min(changes, step.Until, 24*h)
+		case Sleep:
+			now = min(now+s, step.Until)
+		}
+	}
+	return now, nil
+}
+
+// Each row states one limit of the package comment. A run ends at that time, or up to a second later.
+func TestLimits(t *testing.T) {
+	const timeout = 5 * s
+
+	for _, c := range []struct {
+		limit string
+		run   Run
+		store timeline
+		ends  time.Duration
+		with  error
+	}{
+		{"a plain run is skipped at once", Run{}, timeline{{0, otherRun}}, 0, otherRun},
+		{"--wait for another run", Run{Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
+		{"--wait forever", Run{Wait: Forever}, timeline{{0, otherRun}, {20 * h, free}}, 20 * h, free},
+		{"--standby for its own tick", Run{Standby: 2 * h}, timeline{{0, ownTick}}, 2 * h, ownTick},
+		{"--standby not for another tick", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
+		{"--wait anew after an outage", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, errDown}, {h, otherRun}}, h + 30*s, otherRun},
+		{"--replace until the holder has stopped", Run{Replace: true}, timeline{{0, otherRun}, {h, free}}, h, free},
+		{"--replace not for a holder that cannot obey", Run{Replace: true}, timeline{{0, oldHolder}}, 0, oldHolder},
+		{"--replace with --wait", Run{Replace: true, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
+		{"a minute more for a dead waiter", Run{Wait: 30 * s}, timeline{{0, deadPlace}}, 90 * s, deadPlace},
+
+		{"a plain run has one timeout", Run{}, timeline{{0, errDown}}, timeout, errDown},
+		{"--wait for the store", Run{Wait: 30 * s}, timeline{{0, errDown}}, 30 * s, errDown},
+		{"--standby for the store", Run{Standby: 2 * h}, timeline{{0, errDown}}, 2 * h, errDown},
+		{"throttling is an outage", Run{Standby: 2 * h}, timeline{{0, errThrottle}}, 2 * h, errThrottle},
+		{"--catch-up not for an outage", Run{CatchUp: h}, timeline{{0, errDown}}, timeout, errDown},
+		{"for the store only until the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, errDown}}, h, errDown},
+		{"in line also past the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+		{"in line as long as for the store", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}, {s, errDown}}, 2 * h, errDown},
+		{"--replace alone not for the store", Run{Replace: true}, timeline{{0, otherRun}, {m, errDown}}, m + timeout, errDown},
+		{"skip not at the start", Run{Wait: h, IfDown: GivesUp}, timeline{{0, errDown}}, timeout, errDown},
+		{"skip in line", Run{Wait: h, IfDown: GivesUp}, timeline{{0, otherRun}, {m, errDown}}, h, errDown},
+		{"run not at the start", Run{Wait: h, IfDown: GoesOn}, timeline{{0, errDown}}, timeout, errDown},
+		{"run once the seen lease is over", Run{Wait: h, IfDown: GoesOn}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
+		{"run not beside the seen lease", Run{Wait: 5 * m, IfDown: GoesOn}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
+		{"run not beside its own tick", Run{Standby: 2 * h, IfDown: GoesOn}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+
+		{"an error ends a plain run at once", Run{}, timeline{{0, errDenied}}, 0, errDenied},
+		{"and one that has yet to wait", Run{Wait: h}, timeline{{0, errDenied}}, 0, errDenied},
+		{"two minutes with --standby", Run{Standby: 2 * h}, timeline{{0, errDenied}}, 2 * m, errDenied},
+		{"two minutes with a short --standby", Run{Standby: s}, timeline{{0, errDenied}}, 2 * m, errDenied},
+		{"two minutes with --catch-up", Run{CatchUp: h}, timeline{{0, errDenied}}, 2 * m, errDenied},
+		{"two minutes for a mistake on this host", Run{Standby: 2 * h}, timeline{{0, errLocal}}, 2 * m, errLocal},
+		{"only until the next tick", Run{Standby: 2 * h, NextTick: m}, timeline{{0, errDenied}}, m, errDenied},
+		{"at once on a terminal", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, errDenied}}, 0, errDenied},
+		{"there only at the first request", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, ownTick}, {h, errDenied}}, h + 2*m, errDenied},
+		{"two minutes in line", Run{Wait: h}, timeline{{0, otherRun}, {m, errDenied}}, 3 * m, errDenied},
+		{"two minutes after an outage", Run{Wait: h}, timeline{{0, errDown}, {10 * m, errDenied}}, 12 * m, errDenied},
+		{"also after one within the first request", Run{Wait: h}, timeline{{0, errDown}, {s, errDenied}}, s + 2*m, errDenied},
+		{"no longer than --wait", Run{Wait: 30 * s}, timeline{{0, otherRun}, {s, errDenied}}, 30 * s, errDenied},
+		{"each error has its own time", Run{Wait: h}, timeline{{0, otherRun}, {s, errDenied}, {m, otherRun}, {5 * m, errDenied}}, 7 * m, errDenied},
+		{"the run starts when the error is over", Run{CatchUp: h}, timeline{{0, errDenied}, {100 * s, free}}, 100 * s, free},
+		{"another version at once", Run{Standby: 2 * h}, timeline{{0, ownTick}, {m, errVersion}}, m, errVersion},
+	} {
+		run := c.run
+		run.Key, run.Timeout, run.StandsBy = "k", timeout, run.Standby > 0
+		if run.NextTick == 0 {
+			run.NextTick = Forever
+		}
+		if run.IfDown == Awaits && max(run.Wait, run.Standby, run.CatchUp) == 0 {
+			run.IfDown = GivesUp
+		}
+
+		ended, result := play(run, c.store)
+		if !errors.Is(result, c.with) || ended < c.ends || ended > c.ends+s {
+			t.Errorf("%s: it ends after %s with %v, want %s and %v", c.limit, ended, result, c.ends, c.with)
+		}
+	}
+}
+
+func TestTheFirstRequestGetsWhatNamingHasLeftOfTheTimeout(t *testing.T) {
+	run := Run{Timeout: 3 * s, IfDown: GivesUp}
+
+	for namedAt, ends := range map[time.Duration]time.Duration{0: 3 * s, 2 * s: 3 * s, 3 * s: 3*s + shortestRequest} {
+		if _, step := Next(run, Arriving(run, 0, 0), Answer{}, namedAt); step.Until != ends {
+			t.Errorf("named after %s, its request ends after %s, want %s", namedAt, step.Until, ends)
+		}
+	}
+}

@@ -27,8 +27,7 @@ var ErrNotHeld = errors.New("not held")
 // it must not be treated as an outage.
 var ErrVersion = errors.New("it was written by another version of lockrun")
 
-// ErrLogin means that the server refused user or password. That is permanent, unless a login has worked before: in a rotation,
-// the password file may change a little later than the server.
+// ErrLogin means that the server refused user or password.
 var ErrLogin = errors.New("the login was refused")
 
 // ErrLocal means a mistake on this host, like a missing credentials file. The store may be up, and other hosts may hold the
@@ -115,7 +114,7 @@ type Error struct {
 	Backend   string // Backend.Name
 	Err       error  // why it failed
 	Remedy    string // what to do about it; "" if unknown
-	Permanent bool   // asking again would give the same answer
+	Permanent bool   // it is no outage, but something to correct: a login, a right, a table, a certificate
 }
 
 // Error gives operation, backend, cause and remedy. An address that the backend's name has is not repeated.
@@ -145,12 +144,13 @@ func withoutStop(s string) string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Permanent returns an *Error that lasts until somebody applies the remedy.
+// Permanent returns an *Error that is no outage, but something that somebody has to correct.
 func Permanent(cause, remedy string) error {
 	return &Error{Err: errors.New(cause), Remedy: remedy, Permanent: true}
 }
 
-// IsPermanent reports whether asking again is useless.
+// IsPermanent reports whether err is something to correct, and no outage. No answer, throttling, and a store that takes no write
+// are outages. It does not say how long the error will last: a server that is starting may deny its own users and tables.
 func IsPermanent(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Permanent
@@ -203,7 +203,10 @@ func IsHangUp(err error) bool {
 // Errors that have been explained already stay as they are.
 func Unreachable(ctx context.Context, addr string, err error) error {
 	var known *Error
-	if err == nil || errors.As(err, &known) || Positive(err) {
+	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // a library may have wrapped it
+		return known
+	}
+	if err == nil || known != nil || Positive(err) {
 		return err
 	}
 	if end := Ended(ctx); end != nil && !errors.Is(err, end) {
@@ -238,7 +241,7 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 			"use a host name that is in the certificate, or check only its authority with tls=verify-ca&ca=FILE", true
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "it does not speak TLS", "leave TLS out, or correct the port", true
-	case strings.Contains(err.Error(), "remote error: tls:"):
+	case refusesTLS(err):
 		return "it refuses the TLS connection: " + withoutOperation(err), "check cert and key in the URL", true
 	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
 		return "it does not speak HTTP", "check host and port, and whether that port needs TLS", false
@@ -249,6 +252,9 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	}
 	return withoutOperation(err), "check the address, and this host's network", false
 }
+
+// refusesTLS reports whether the server has ended the handshake, most likely because of the client's certificate.
+func refusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
 
 // withoutOperation strips the prefix that net and net/http put before the cause.
 func withoutOperation(err error) string {

@@ -3,17 +3,53 @@ package backends
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
-// connect creates the clients. They use HTTP/1.1, which drops a connection when a request on it times out. They take nothing
-// from http.DefaultTransport, which belongs to the program.
+// clients trust one set of authorities, since net/http cannot change those of a transport.
+type clients struct {
+	requests http.Client
+	streams  http.Client // apart, so that a stream takes no connection away from requests
+}
+
+// errNewRoots ends a connection before it is made, because the clients have been replaced.
+var errNewRoots = errors.New("the authorities have changed")
+
 func (c *HTTP) connect() {
+	c.clients.Store(c.newClients(c.TLS))
+
+	c.turns.Limit = c.Connections
+	c.turns.Unconnected = func(err error) bool { return errors.As(err, new(unconnected)) }
+}
+
+// newClients use HTTP/1.1, which drops a connection when a request on it times out. They take nothing from
+// http.DefaultTransport, which belongs to the program.
+func (c *HTTP) newClients(config *tls.Config) *clients {
+	all := &clients{}
+
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		current, err := secret.Current(c.TLS)
+		if err != nil {
+			return nil, err
+		}
+
+		if config != nil && current.RootCAs != config.RootCAs {
+			c.clients.CompareAndSwap(all, c.newClients(current))
+			all.requests.CloseIdleConnections()
+			return nil, errNewRoots
+		}
+
+		return (&net.Dialer{Timeout: 30 * time.Second}).DialContext(ctx, network, addr)
+	}
+
 	proxy := http.ProxyFromEnvironment
 	if c.Direct {
 		proxy = nil
@@ -24,8 +60,8 @@ func (c *HTTP) connect() {
 	transport := func() *http.Transport {
 		t := &http.Transport{
 			Proxy:               proxy,
-			DialContext:         (&net.Dialer{Timeout: 30 * time.Second}).DialContext,
-			TLSClientConfig:     c.TLS,
+			DialContext:         dial,
+			TLSClientConfig:     config,
 			TLSHandshakeTimeout: 10 * time.Second,
 			IdleConnTimeout:     90 * time.Second,
 			MaxIdleConnsPerHost: 32,
@@ -41,11 +77,20 @@ func (c *HTTP) connect() {
 	streams.DisableKeepAlives = true
 
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	c.client = http.Client{Transport: requests, CheckRedirect: stay}
-	c.streams = http.Client{Transport: streams, CheckRedirect: stay}
+	all.requests = http.Client{Transport: requests, CheckRedirect: stay}
+	all.streams = http.Client{Transport: streams, CheckRedirect: stay}
 
-	c.turns.Limit = c.Connections
-	c.turns.Unconnected = func(err error) bool { return errors.As(err, new(unconnected)) }
+	return all
+}
+
+// send sends a request with one of the current clients.
+func (c *HTTP) send(r *http.Request, choose func(*clients) *http.Client) (*http.Response, error) {
+	for {
+		answer, err := send(choose(c.clients.Load()), r)
+		if !errors.Is(err, errNewRoots) {
+			return answer, err
+		}
+	}
 }
 
 // exchange sends one request. It is signed before its turn, since a login may send requests too.
@@ -56,7 +101,7 @@ func (c *HTTP) exchange(ctx context.Context, method, url string, header map[stri
 	}
 
 	err = c.turns.Do(ctx, func() error {
-		r, err := send(&c.client, request)
+		r, err := c.send(request, func(all *clients) *http.Client { return &all.requests })
 		if err == nil {
 			a, err = readAnswer(r)
 		}

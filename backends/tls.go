@@ -1,35 +1,47 @@
 package backends
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
+
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's
-// roots, including SSL_CERT_FILE. A file that cannot be used gives a *UsageError.
+// roots, including SSL_CERT_FILE. A file that cannot be read gives a *UsageError. One that holds no certificate may just be
+// being replaced, so it only fails the connections until it does.
 //
 // The server's certificate is checked in full, unless the parameter tls asks for less: verify-ca leaves out the name, and
 // skip-verify only encrypts. An authority that is given with ca is always checked.
 func (u *URL) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Param("server_name")}
-	err := cmp.Or(u.setRoots(c), u.setCertificate(c))
+	roots, err := u.setRoots(c)
+	err = cmp.Or(err, u.setCertificate(c))
 
 	mode := u.Param("tls")
 	c.InsecureSkipVerify = mode == "verify-ca" || mode == "skip-verify"
 	if mode == "verify-ca" || mode == "skip-verify" && c.RootCAs != nil {
-		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyAuthority(s.PeerCertificates, c.RootCAs) }
+		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyAuthority(s.PeerCertificates, roots) }
 	}
 
 	return c, err
 }
 
 // verifyAuthority checks a server's certificates as crypto/tls does, except for the name.
-func verifyAuthority(chain []*x509.Certificate, roots *x509.CertPool) error {
-	options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+func verifyAuthority(chain []*x509.Certificate, roots authorities) error {
+	pool, err := roots()
+	if err != nil {
+		return err
+	}
+
+	options := x509.VerifyOptions{Roots: pool, Intermediates: x509.NewCertPool()}
 	for _, certificate := range chain[1:] {
 		options.Intermediates.AddCert(certificate)
 	}
@@ -63,66 +75,111 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 	return nil, nil
 }
 
-func (u *URL) setRoots(c *tls.Config) error {
+// authorities returns those to trust now; nil stands for the system's.
+type authorities func() (*x509.CertPool, error)
+
+// setRoots has the authorities read again for each connection, since a job may outlast them.
+func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 	file := u.Param("ca")
 	if file == "" {
-		return nil
+		roots := systemRoots()
+		secret.Trust(c, roots)
+
+		return roots, nil
 	}
+
+	roots := &secret.Roots{
+		Read:     func() []byte { return secret.Reread(file) },
+		Unusable: unusableFile("ca "+file+" holds no certificate", "it has to be PEM"),
+	}
+	secret.Trust(c, roots.Current)
+
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return u.wrong("ca cannot be read: "+fileCause(err), "check the path and its permissions")
+		return roots.Current, u.wrong("ca cannot be read: "+fileCause(err), "check the path and its permissions")
 	}
-	c.RootCAs = x509.NewCertPool()
-	if !c.RootCAs.AppendCertsFromPEM(text) {
-		return u.wrong("ca "+file+" holds no certificate", "it has to be PEM")
-	}
-	return nil
+	c.RootCAs, _ = roots.Take(text) // a connection reports the error
+
+	return roots.Current, nil
 }
 
+// systemRoots adds what SSL_CERT_FILE has gained since the start. Go reads that file only once in a process.
+func systemRoots() authorities {
+	file := os.Getenv("SSL_CERT_FILE")
+	known := secret.Reread(file)
+
+	var mu sync.Mutex
+	var pool *x509.CertPool
+
+	return func() (*x509.CertPool, error) {
+		text := secret.Reread(file)
+
+		mu.Lock()
+		defer mu.Unlock()
+
+		if !bytes.Equal(text, known) {
+			more, err := x509.SystemCertPool()
+			if err == nil && more.AppendCertsFromPEM(text) {
+				known, pool = text, more
+			}
+		}
+
+		return pool, nil
+	}
+}
+
+// setCertificate has the client's certificate read again at each login. While its two files are being replaced, the last pair
+// that matched is used.
 func (u *URL) setCertificate(c *tls.Config) error {
-	cert, key := u.Param("cert"), u.Param("key")
+	cert, key := u.Param("cert"), cmp.Or(u.Param("key"), u.Param("cert"))
 	switch {
-	case cert == "" && key == "":
+	case key == "":
 		return nil
 	case cert == "":
 		return u.wrong("key is given without cert", "give both")
-	case key == "":
-		key = cert
 	}
-	pair, err := tls.LoadX509KeyPair(cert, key)
-	if err != nil {
-		return u.wrong("cert and key cannot be used: "+fileCause(err), "both have to be readable PEM files that belong together")
+
+	const remedy = "both have to be readable PEM files that belong together"
+
+	var last atomic.Pointer[tls.Certificate]
+	first, unusable := tls.LoadX509KeyPair(cert, key)
+	switch {
+	case unusable == nil:
+		c.Certificates = []tls.Certificate{first}
+		last.Store(&first)
+	case errors.As(unusable, new(*os.PathError)):
+		return u.wrong("cert and key cannot be used: "+fileCause(unusable), remedy)
 	}
-	c.Certificates = []tls.Certificate{pair}
-	if isRegular(cert) && isRegular(key) {
-		c.GetClientCertificate = rereading(cert, key, pair)
+
+	current := func() (*tls.Certificate, error) {
+		if pair, err := tls.X509KeyPair(secret.Reread(cert), secret.Reread(key)); err == nil {
+			last.Store(&pair)
+		}
+		if last.Load() == nil {
+			return nil, unusableFile("cert "+cert+" and its key cannot be used: "+fileCause(unusable), remedy)
+		}
+
+		return last.Load(), nil
 	}
+
+	if unusable != nil { // that is this host's mistake, even while the server is down
+		secret.BeforeConnect(c, func(*tls.Config) error { _, err := current(); return err })
+	}
+
+	c.GetClientCertificate = func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		pair, err := current()
+		if err == nil && server.SupportsCertificate(pair) != nil {
+			return new(tls.Certificate), nil // send none, as crypto/tls would
+		}
+
+		return pair, err
+	}
+
 	return nil
 }
 
-// rereading reads a client's certificate at each login, since a job may outlast it. While the two files are being replaced,
-// the last pair that matched is used.
-func rereading(cert, key string, first tls.Certificate) func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	var last atomic.Pointer[tls.Certificate]
-	last.Store(&first)
-
-	return func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if pair, err := tls.LoadX509KeyPair(cert, key); err == nil {
-			last.Store(&pair)
-		}
-
-		pair := last.Load()
-		if server.SupportsCertificate(pair) != nil {
-			return new(tls.Certificate), nil // send none, as crypto/tls would
-		}
-		return pair, nil
-	}
-}
-
-// isRegular is false for a pipe, which may deliver only once.
-func isRegular(file string) bool {
-	info, err := os.Stat(file)
-	return err == nil && info.Mode().IsRegular()
+func unusableFile(cause, remedy string) error {
+	return &Error{Err: InWords(cause, ErrLocal), Remedy: remedy, Permanent: true}
 }
 
 // fileCause returns a file error on one line.

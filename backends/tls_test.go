@@ -15,11 +15,10 @@ func TestTLSParameters(t *testing.T) {
 	}
 	for _, c := range []struct{ query, why string }{
 		{"?ca=/nowhere.pem", "ca cannot be read: open /nowhere.pem: no such file"},
-		{"?ca=" + noPEM, "holds no certificate"},
 		{"?tls=true&key=" + noPEM, "key is given without cert"},
 		{"?tls=yes", "neither true nor false"},
 		{"?server_name=x", "server_name is given, but TLS is off"},
-		{"?tls=true&cert=" + noPEM, "cert and key cannot be used"},
+		{"?tls=true&cert=/nowhere.pem", "cert and key cannot be used"},
 	} {
 		u, err := ParseURL("kafka://h/t" + c.query)
 		if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // URL is a parsed backend URL. net/url cannot parse lists of hosts, and silently misreads some passwords; see ParseURL.
@@ -25,7 +27,13 @@ type URL struct {
 
 	// PasswordFile is where Password was read from, if not from the URL. See CurrentPassword.
 	PasswordFile string
+
+	//lint:ignore U1000 package secret reaches it through a promoted method
+	hiddenOrigin
 }
+
+// hiddenOrigin lets the command read a password in its config file again. It adds no exported name.
+type hiddenOrigin = secret.Hidden
 
 // ParseURL takes scheme://[user[:password]@]host[,host...][/path][?name=value&...] apart. It returns a *UsageError that never shows
 // what might be a secret.

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 func TestCurrentPasswordFollowsTheFile(t *testing.T) {
@@ -35,7 +37,7 @@ func TestCurrentPasswordLeavesAPipeAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := rereadPassword(path); got != "" { // opening it would block
+	if got := secret.Reread(path); got != nil { // opening it would block
 		t.Errorf("read %q", got)
 	}
 }

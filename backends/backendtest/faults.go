@@ -14,7 +14,7 @@ import (
 
 // Helpers for the faults that each store has to provoke in its own way.
 
-// Whether an error lasts until somebody acts.
+// Whether an error is something to correct, or an outage.
 const (
 	Permanent = true
 	Temporary = false

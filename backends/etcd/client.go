@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 const loginPath = "/v3/auth/authenticate"
@@ -149,7 +150,10 @@ func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 	token, _ := s.token.Load().(string)
 	if token == "" {
 		var got struct{ Token string }
-		_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+loginPath, nil, object{"name": s.user, "password": s.password()}, &got)
+		err := s.gate.Do(r.Context(), r.URL.Host, func(as secret.Login) error {
+			_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+loginPath, nil, object{"name": as.User, "password": as.Password}, &got)
+			return s.explain(err)
+		})
 		if err != nil {
 			return err
 		}

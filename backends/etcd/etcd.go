@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
@@ -23,7 +24,7 @@ type Store struct {
 	backends.HTTP
 	name, prefix string
 	user         string
-	password     func() string
+	gate         *logins.Gate
 	timeout      time.Duration
 	urls         []string
 	at           atomic.Int32 // index of the URL in use
@@ -50,7 +51,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 	named := *u
 	named.Path = cmp.Or(strings.TrimRight(u.Path, "/"), "/lockrun")
-	s := &Store{name: named.String(), prefix: named.Path + "/", user: u.User, password: u.CurrentPassword, timeout: o.WithDefaults().Timeout}
+	s := &Store{name: named.String(), prefix: named.Path + "/", user: u.User, gate: logins.New(u), timeout: o.WithDefaults().Timeout}
 	s.TLS, s.Sign, s.Help = config, s.sign, s.help
 	s.Connections = poll.ForRequests(o.Connections)
 	s.Direct = config == nil // a proxy would see the password; etcdctl ignores HTTP_PROXY too

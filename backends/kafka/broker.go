@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"slices"
 	"time"
@@ -52,6 +51,7 @@ func (l *link) hangUp() {
 func (l *link) ask(ctx context.Context, all ...request) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // an election takes seconds
 	defer cancel()
+	defer context.AfterFunc(l.life, cancel)() // Close waits for its turn
 
 	var why error // the last try often just times out, so an earlier error explains more
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 300*time.Millisecond) {
@@ -60,7 +60,8 @@ func (l *link) ask(ctx context.Context, all ...request) error {
 		if err == nil {
 			l.answer = answer{}
 			err = l.send(ctx, all...)
-			final = errors.Is(err, outOfRange) || backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know it yet
+			wrong := backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know it yet
+			final = wrong || errors.Is(err, outOfRange) || refusesRecord(err)
 		}
 
 		if err == nil {
@@ -152,7 +153,8 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 	defer cancel()
 	c, err := l.dialer.DialContext(one, "tcp", broker)
 	if backends.IsHangUp(err) {
-		err = tls.RecordHeaderError{} // brokers without TLS hang up
+		return &backends.Error{Err: backends.InWords(broker+": it closed the connection", err), // as a proxy does during a restart
+			Remedy: "if it does not speak TLS, leave TLS out, or correct the port"}
 	}
 	if err != nil {
 		return l.explain(one, err)

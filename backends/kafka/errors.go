@@ -16,10 +16,12 @@ const (
 	outOfRange  code = 1
 	noTopic     code = 3
 	noLeader    code = 5
+	tooLarge    code = 10
 	noRight     code = 29
 	noMechanism code = 33
 	topicExists code = 36
 	badLogin    code = 58
+	badCodec    code = 76
 	badRecord   code = 87
 	errNotKafka code = -100
 	errOwnTimes code = -101
@@ -30,7 +32,7 @@ const (
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
 
-// advice has the cause of an error, what to do, and whether it lasts until somebody does.
+// advice has the cause of an error, what to do, and whether it is something to correct, rather than an outage.
 var advice = map[code]struct {
 	cause, remedy string
 	permanent     bool
@@ -40,7 +42,7 @@ var advice = map[code]struct {
 	noLeader:    {"the partition has no leader", "start the brokers that are down", false},
 	6:           {"another broker leads the partition now", "", false},
 	7:           {"the replicas do not answer in time", "", false},
-	10:          {"the record is larger than the topic allows", "raise max.message.bytes of the topic", true},
+	tooLarge:    {"the record is larger than the topic allows", "raise max.message.bytes of the topic", false},
 	17:          {"Kafka does not allow this name for a topic", "use letters, digits, '.', '_' and '-'", true},
 	19:          {"fewer replicas are in sync than min.insync.replicas of the topic", "start the brokers that are down", false},
 	noRight:     {"the user may not use this topic", "allow the user to Read, Write and Describe it", true},
@@ -53,8 +55,8 @@ var advice = map[code]struct {
 	44:          {"a policy of the cluster refuses the request", createByHand, true},
 	56:          {"the broker cannot use its disk", "", false},
 	badLogin:    {"the login was refused", "check user, password and sasl=", true},
-	76:          {"the broker refuses the compression", "set compression.type=producer on the topic", true},
-	badRecord:   {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", true},
+	badCodec:    {"the broker refuses the compression", "set compression.type=producer on the topic", false},
+	badRecord:   {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", false},
 	errNotKafka: {"it does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the answer is incomplete", "", false},
 	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on it", true},
@@ -68,6 +70,11 @@ func (c code) Error() string {
 
 // Is makes a wrong user or password a backends.ErrLogin.
 func (c code) Is(target error) bool { return c == badLogin && target == backends.ErrLogin }
+
+// refusesRecord reports whether each broker would refuse the same record.
+func refusesRecord(err error) bool {
+	return errors.Is(err, tooLarge) || errors.Is(err, badCodec) || errors.Is(err, badRecord)
+}
 
 // explain adds which broker it was, and what to do.
 func (l *link) explain(ctx context.Context, err error) error {

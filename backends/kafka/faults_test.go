@@ -46,8 +46,8 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	refuses(t, k.URL("a/b"), backendtest.Permanent, "does not allow this name")
 	refuses(t, k.URL("times"), backendtest.Permanent, "message.timestamp.type=CreateTime.*kafka-configs.sh.*LogAppendTime")
 	refuses(t, k.URL("compact"), backendtest.Permanent, "cleanup.policy=compact")
-	refuses(t, k.URL("small"), backendtest.Permanent, "max.message.bytes")
-	refuses(t, k.URL("good")+"?tls=true", backendtest.Permanent, "does not speak TLS")
+	refuses(t, k.URL("small"), backendtest.Temporary, "max.message.bytes")
+	refuses(t, k.URL("good")+"?tls=true", backendtest.Temporary, "does not speak TLS")
 	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "takes no logins on this port; leave")
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, "kafka://"+addr+"/good") })
 }
@@ -71,7 +71,7 @@ func testLateCompaction(t *testing.T, k *testserver.Kafka) {
 		_, _, err := s.Load(t.Context(), "c/k/1")
 		return err != nil
 	})
-	backendtest.Refuses(t, s, backendtest.Permanent, "cleanup.policy=delete")
+	backendtest.Refuses(t, s, backendtest.Temporary, "cleanup.policy=delete")
 	refuses(t, k.URL("late"), backendtest.Permanent, "cleanup.policy=compact")
 
 	for range 2 {

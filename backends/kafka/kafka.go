@@ -28,7 +28,6 @@ type Store struct {
 	log      log
 	readOnly bool
 	guess    backends.Guess
-	life     context.Context // ends with Close
 	end      context.CancelFunc
 	watches  poll.Watches
 	busy     backends.Turns // taken by whoever uses the fields below

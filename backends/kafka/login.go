@@ -9,14 +9,15 @@ import (
 	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // account is the user of the URL.
 type account struct {
-	user     string
-	password func() string
-	named    string       // the mechanism of the URL; "": the strongest that works
-	worked   atomic.Value // the mechanism of the last login
+	gate   *logins.Gate // one for all brokers, since they share their users
+	named  string       // the mechanism of the URL; "": the strongest that works
+	worked atomic.Value // the mechanism of the last login
 }
 
 func accountOf(u *backends.URL) (*account, error) {
@@ -32,7 +33,7 @@ func accountOf(u *backends.URL) (*account, error) {
 		return nil, u.Wrong("sasl is given without a user", usage)
 	}
 
-	return &account{user: u.User, password: u.CurrentPassword, named: named}, nil
+	return &account{gate: logins.New(u), named: named}, nil
 }
 
 // usable returns which of a broker's mechanisms to try, the strongest first. A user may have a password for only one kind of
@@ -57,22 +58,32 @@ func (l *link) connect(ctx context.Context, broker string) error {
 		return l.openSocket(ctx, broker)
 	}
 
+	l.broker = broker
+	err := l.account.gate.Do(ctx, broker, func(as secret.Login) error {
+		l.hangUp() // after another password
+		return l.connectAs(ctx, broker, as)
+	})
+
+	return l.explain(ctx, err)
+}
+
+func (l *link) connectAs(ctx context.Context, broker string, as secret.Login) error {
 	worked, _ := l.account.worked.Load().(string)
 	first := cmp.Or(l.account.named, worked, "SCRAM-SHA-512")
-	err := l.connectWith(ctx, broker, first)
+	err := l.connectWith(ctx, broker, first, as)
 
 	for _, other := range usable(l.mechanisms) {
 		refused := errors.Is(err, noMechanism) || errors.Is(err, badLogin)
 		if refused && other != first && l.account.named == "" {
 			l.hangUp()
-			err = l.connectWith(ctx, broker, other)
+			err = l.connectWith(ctx, broker, other, as)
 		}
 	}
 
 	return err
 }
 
-func (l *link) connectWith(ctx context.Context, broker, mechanism string) error {
+func (l *link) connectWith(ctx context.Context, broker, mechanism string, as secret.Login) error {
 	if err := l.openSocket(ctx, broker); err != nil {
 		return err
 	}
@@ -81,7 +92,7 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string) error 
 		return err
 	}
 
-	attempt := login{mechanism: mechanism, user: l.account.user, password: l.account.password()}
+	attempt := login{mechanism: mechanism, user: as.User, password: as.Password}
 	err := attempt.prove(ctx, func(text []byte) ([]byte, error) {
 		err := l.send(ctx, loginRequest{Auth: text})
 		return l.challenge, err

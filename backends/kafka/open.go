@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"net"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // target is what the URL and the options say. All links of a store share what its pointers point to.
@@ -27,6 +27,7 @@ type target struct {
 	timeout time.Duration
 	doneAge time.Duration
 
+	life      context.Context            // ends with Close
 	several   *atomic.Bool               // other brokers may come to lead the partition
 	inUse     *atomic.Bool               // the store has changed a document
 	retention *atomic.Pointer[retention] // nil: not known
@@ -69,11 +70,11 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		retention: new(atomic.Pointer[retention]),
 	}}
 	if config != nil {
-		l.dialer = &tls.Dialer{Config: config}
+		l.dialer = &secret.Dialer{Config: config}
 	}
 
 	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: backends.Turns{Limit: 1}}
-	s.life, s.end = context.WithCancel(context.Background())
+	l.life, s.end = context.WithCancel(context.Background())
 	s.forget()
 
 	return s, nil

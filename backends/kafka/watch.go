@@ -47,10 +47,6 @@ type sighting struct {
 // peek reads without writing. What the store has read within maxAge will do.
 func (s *Store) peek(ctx context.Context, name string, maxAge time.Duration) (sighting, error) {
 	return poll.Look(ctx, s.timeout, func(ctx context.Context) (seen sighting, err error) {
-		ctx, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(s.life, cancel)() // Close waits for its turn
-
 		err = s.exclusive(ctx, func() error {
 			if time.Since(s.looked) >= maxAge {
 				if _, err := s.sync(ctx, nil); err != nil {

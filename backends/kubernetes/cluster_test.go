@@ -69,7 +69,7 @@ func testQuota(t *testing.T, server *testserver.Kubernetes) {
 	}
 
 	use("1000", "exceeded quota")
-	backendtest.Refuses(t, s, backendtest.Permanent, "exceeded quota.*lockrun prune")
+	backendtest.Refuses(t, s, backendtest.Temporary, "exceeded quota.*lockrun prune")
 	backendtest.Renew(t, held)
 
 	use("900", "can be taken")

@@ -20,6 +20,10 @@ const (
 
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
+	if err := s.findCluster(); err != nil {
+		return []backends.Check{backends.Checked(s, "write", "", err)}
+	}
+
 	// Only a creation meets the namespace, the quota and the admission rules.
 	trial := object{"metadata": pack("k/~", "", nil).Metadata}
 	_, err := s.ask(ctx, "POST", "?dryRun=All", trial, new(any))

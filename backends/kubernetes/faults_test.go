@@ -130,6 +130,5 @@ func TestWrongURLs(t *testing.T) {
 	outside(t, "/none")
 	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a?context=": "is empty"})
 
-	_, err := Open(&backends.URL{Scheme: "kubernetes", Hosts: []string{"a"}}, backends.Options{})
-	backendtest.Fails(t, err, backendtest.Permanent, "cannot open the store on kubernetes://a: .*/none.*set KUBECONFIG")
+	backendtest.Refuses(t, driver.Open(t, "kubernetes://a"), backendtest.Permanent, "kubernetes://a: .*/none.*set KUBECONFIG")
 }

@@ -32,10 +32,13 @@ import (
 type Store struct {
 	backends.HTTP
 	name, namespace string
-	cluster         kubeauth.Cluster
-	url             string // of the namespace's leases
+	address         *backends.URL
 	timeout         time.Duration
 	watches         poll.Watches
+
+	finding sync.Mutex // guards the next two, and the fields of HTTP that come from them, until findCluster has succeeded
+	cluster kubeauth.Cluster
+	url     string // of the namespace's leases
 
 	unsure atomic.Bool // whether the namespace exists; a writer learns that from its first write
 }
@@ -56,27 +59,60 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("context is empty", "context=NAME, as kubectl config get-contexts shows it")
 	}
 
-	c, err := kubeauth.Kubernetes(u)
-	if err != nil {
-		return nil, err
-	}
-
-	s := &Store{name: u.String(), namespace: u.Hosts[0], cluster: c, timeout: o.WithDefaults().Timeout}
-	s.url = c.Server + "/apis/coordination.k8s.io/v1/namespaces/" + s.namespace + "/leases"
-	s.TLS, s.Proxy, s.Login, s.Help = c.TLS, c.Proxy, c.Login, s.help
+	s := &Store{name: u.String(), namespace: u.Hosts[0], address: u, timeout: o.WithDefaults().Timeout}
+	s.Help = s.help
 	s.Connections = poll.ForRequests(o.Connections)
 	s.unsure.Store(o.ReadOnly)
 
+	_ = s.findCluster() // a request tries again, and reports the error
+
 	return s, nil
+}
+
+// findCluster reads the kubeconfig until that has worked once. A tool may be writing it just now.
+func (s *Store) findCluster() error {
+	s.finding.Lock()
+	defer s.finding.Unlock()
+
+	if s.url != "" {
+		return nil
+	}
+
+	c, err := kubeauth.Kubernetes(s.address)
+	if err != nil {
+		return err
+	}
+
+	s.cluster, s.TLS, s.Proxy, s.Login = c, c.TLS, c.Proxy, c.Login
+	s.url = c.Server + "/apis/coordination.k8s.io/v1/namespaces/" + s.namespace + "/leases"
+
+	return nil
+}
+
+// Close closes idle connections, and ends a login that is under way.
+func (s *Store) Close() error {
+	s.finding.Lock()
+	defer s.finding.Unlock()
+
+	return s.HTTP.Close()
 }
 
 func (s *Store) Name() string { return s.name }
 
 // Warning returns one line with a remedy if another cluster may have been meant, and else "".
-func (s *Store) Warning() string { return s.cluster.Warning }
+func (s *Store) Warning() string {
+	s.finding.Lock()
+	defer s.finding.Unlock()
+
+	return s.cluster.Warning
+}
 
 // Scope implements backends.Scoped.
 func (s *Store) Scope(context.Context) (string, error) {
+	if err := s.findCluster(); err != nil {
+		return "", err
+	}
+
 	scope := "namespace " + s.namespace + " of the cluster at " + backends.Redact(s.cluster.Server)
 	if s.cluster.Authority != "" {
 		scope += " with the CA " + s.cluster.Authority
@@ -206,6 +242,10 @@ func (l *resource) item(name string) backends.Item {
 }
 
 func (s *Store) ask(ctx context.Context, method, path string, body, into any, expected ...int) (*backends.Answer, error) {
+	if err := s.findCluster(); err != nil {
+		return nil, err
+	}
+
 	a, err := s.Ask(ctx, method, s.url+path, nil, body, into, expected...)
 
 	known, ok := errors.AsType[*backends.Error](err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -16,24 +17,31 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
+	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // client has the connection to one of the servers.
 type client struct {
 	url     *backends.URL // for the login
 	servers []string
+	gates   map[string]*logins.Gate // by server, since each has its own list of users
+	tls     *tls.Config             // nil unless the URL asks for it
 	options []nats.Option
 	conn    atomic.Pointer[nats.Conn]
 }
 
 func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
-	c := &client{url: u, servers: u.Addrs("4222")}
-	if _, err := c.login(); err != nil {
+	c := &client{url: u, servers: u.Addrs("4222"), gates: map[string]*logins.Gate{}}
+	for _, server := range c.servers {
+		c.gates[server] = logins.New(u)
+	}
+
+	if _, err := c.keys(); errors.As(err, new(*os.PathError)) { // a file with other content may just be being replaced
 		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user's credentials or the seed of an nkey")
 	}
 
-	secure, err := tlsOptions(u)
-	if err != nil {
+	if err := c.readTLS(u); err != nil {
 		return nil, err
 	}
 
@@ -41,57 +49,58 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 		timeout /= 2 // leave time for a second round
 	}
 
-	c.options = append(secure, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
+	c.options = append(c.options, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
 		// A forbidden request is never answered, so hang up instead of waiting.
 		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
 
 	return c, nil
 }
 
-func tlsOptions(u *backends.URL) (options []nats.Option, err error) {
-	switch u.Param("handshake_first") {
+func (c *client) readTLS(u *backends.URL) (err error) {
+	first := u.Param("handshake_first")
+	switch first {
 	case "true":
-		options = append(options, nats.TLSHandshakeFirst())
+		c.options = append(c.options, nats.TLSHandshakeFirst())
 	case "", "false":
 	default:
-		return nil, u.Wrong("handshake_first is neither true nor false", "handshake_first=true")
+		return u.Wrong("handshake_first is neither true nor false", "handshake_first=true")
 	}
 
 	configure := u.OptionalTLS
-	if u.Scheme == "tls" || options != nil {
+	if u.Scheme == "tls" || first == "true" {
 		configure = u.TLS
 	}
 
-	config, err := configure()
-	if config != nil {
-		options = append(options, nats.Secure(config))
-	}
-
-	return options, err
+	c.tls, err = configure()
+	return err
 }
 
-// login reads the credentials as they are now. A user or a password alone is a token.
-func (c *client) login() (options []nats.Option, err error) {
-	if file := c.url.Param("credentials"); file != "" {
-		text, err := os.ReadFile(file)
-		key := nats.UserCredentials(file)
-		if err == nil && !strings.Contains(string(text), "JWT") {
-			key, err = nats.NkeyOptionFromSeed(file)
-		}
-
-		if err != nil {
-			return nil, fmt.Errorf("credentials cannot be used: %w", err)
-		}
-
-		options = append(options, key)
+// keys reads the file of the parameter credentials, if there is one.
+func (c *client) keys() ([]nats.Option, error) {
+	file := c.url.Param("credentials")
+	if file == "" {
+		return nil, nil
 	}
 
-	user, password := c.url.User, c.url.CurrentPassword()
-	if user != "" && password != "" {
-		return append(options, nats.UserInfo(user, password)), nil
+	text, err := os.ReadFile(file)
+	key := nats.UserCredentials(file)
+	if err == nil && !strings.Contains(string(text), "JWT") {
+		key, err = nats.NkeyOptionFromSeed(file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("credentials cannot be used: %w", err)
 	}
 
-	return append(options, nats.Token(user+password)), nil
+	return []nats.Option{key}, nil
+}
+
+// loginOption takes a user or a password alone for a token.
+func loginOption(as secret.Login) nats.Option {
+	if as.User != "" && as.Password != "" {
+		return nats.UserInfo(as.User, as.Password)
+	}
+
+	return nats.Token(as.User + as.Password)
 }
 
 // connection returns the current connection, or a new one to the server that answers first.
@@ -116,18 +125,37 @@ func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 	return c.conn.Load(), nil
 }
 
-// dial connects to one server. The library knows no context, so its try may go on in the background.
-func (c *client) dial(ctx context.Context, server string) (*nats.Conn, error) {
-	login, err := c.login()
+// dial connects to one server, with the credentials and the authorities as they are now.
+func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err error) {
+	options, err := c.keys()
 	if err != nil {
-		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Remedy: "put the file back"}
+		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Permanent: true,
+			Remedy: "put a user's credentials or the seed of an nkey into " + c.url.Param("credentials")}
 	}
 
+	config, err := secret.Current(c.tls)
+	if err != nil {
+		return nil, err
+	}
+	if config != nil {
+		options = append(options, nats.Secure(config))
+	}
+
+	err = c.gates[server].Do(ctx, server, func(as secret.Login) (err error) {
+		conn, err = connect(ctx, server, slices.Concat(options, c.options, []nats.Option{loginOption(as)}))
+		return err
+	})
+
+	return conn, backends.Unreachable(ctx, server, err)
+}
+
+// connect makes one connection. The library knows no context, so its try may go on in the background.
+func connect(ctx context.Context, server string, options []nats.Option) (_ *nats.Conn, err error) {
 	var conn *nats.Conn
 	done := make(chan error)
 	go func() {
 		var err error
-		conn, err = nats.Connect(server, append(login, c.options...)...)
+		conn, err = nats.Connect(server, options...)
 
 		select {
 		case done <- err:

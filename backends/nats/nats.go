@@ -66,7 +66,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	named := *u
-	if u.Password == "" { // the user is a token
+	if u.CurrentPassword() == "" { // the user is a token
 		named.User = ""
 	}
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/internal/secret"
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
@@ -19,25 +20,22 @@ import (
 // a failover late, so master.go finds the master.
 type client struct {
 	goredis.Options
-	mu  sync.Mutex
-	all map[string]*server // by address
+	login login
+	mu    sync.Mutex
+	all   map[string]*server // by address
 
 	idle sync.Map // by address: a *goredis.PubSub without channels, which is closed with its client
 }
 
 // newClient allows each connection and each answer the timeout of o.
 func newClient(l login, secure *tls.Config, o backends.Options) *client {
-	onConnect := func(ctx context.Context, conn *goredis.Conn) error {
-		err := l.send(ctx, conn)
-		if refused(err, "") {
-			return &rejection{cause: err}
-		}
-
-		return err
+	var dial func(context.Context, string, string) (net.Conn, error) // nil for the library's
+	if secure != nil {
+		dial = (&secret.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: secure}).DialContext
 	}
 
-	return &client{all: map[string]*server{}, Options: goredis.Options{
-		OnConnect: onConnect, TLSConfig: secure,
+	return &client{login: l, all: map[string]*server{}, Options: goredis.Options{
+		Dialer: dial, TLSConfig: secure,
 		Protocol: 2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
 		PoolSize:    poll.ForRequests(o.Connections),
 		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // the library would cut longer deadlines than these
@@ -50,6 +48,7 @@ func (c *client) at(addr string) *server {
 	defer c.mu.Unlock()
 	if c.all[addr] == nil {
 		o := c.Options
+		o.OnConnect = c.login.onConnect(addr)
 		if o.Addr = addr; addr[0] == '/' {
 			o.Network = "unix"
 		}

@@ -62,7 +62,7 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		}
 		return err
 	}
-	text, _, _ := strings.Cut(no.Error(), " script: ")      // and where in the script
+	text, _, _ := strings.Cut(err.Error(), " script: ")     // and where in the script
 	text, _, _ = strings.Cut(text, ", with args beginning") // which may be a password
 	text, _, _ = strings.Cut(text, " Are you sure")
 
@@ -70,10 +70,6 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	if denied(err) {
 		e.Remedy, e.Permanent = s.rightsRemedy(ctx, addr, no), true
 		return e
-	}
-
-	if refused(err, "WRONGPASS") {
-		e.Err = backends.InWords(addr+": "+text, errors.Join(err, backends.ErrLogin))
 	}
 
 	for _, a := range advice {

@@ -2,10 +2,13 @@ package redis
 
 import (
 	"context"
+	"errors"
 
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // login is what a new connection says first.
@@ -19,12 +22,33 @@ type login struct {
 // noPasswordNeeded is in the answer to AUTH of a server that lets everybody in.
 const noPasswordNeeded = "without any password configured"
 
+// onConnect returns the login to one server. Each has a gate of its own, since each has its own list of users.
+func (l login) onConnect(addr string) func(context.Context, *goredis.Conn) error {
+	gate := logins.New(l.url)
+
+	return func(ctx context.Context, conn *goredis.Conn) error {
+		err := gate.Do(ctx, addr, func(as secret.Login) error {
+			err := l.send(ctx, conn, as)
+			if refused(err, "WRONGPASS") {
+				return backends.InWords(err.Error(), errors.Join(err, backends.ErrLogin))
+			}
+
+			return err
+		})
+		if refused(err, "") {
+			return &rejection{cause: err}
+		}
+
+		return err
+	}
+}
+
 // send logs in with one exchange, or with none if there is nothing to say.
 //
 // A server without a password accepts any in HELLO, and in AUTH with the user "default". Only the short AUTH reveals that
 // the URL leads to the wrong server, where this host would have a lock of its own.
-func (l login) send(ctx context.Context, conn *goredis.Conn) error {
-	user, password := l.url.User, l.url.CurrentPassword()
+func (l login) send(ctx context.Context, conn *goredis.Conn, as secret.Login) error {
+	user, password := as.User, as.Password
 	if user == "default" {
 		user = ""
 	}

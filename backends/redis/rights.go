@@ -85,7 +85,7 @@ func (s *Store) grant(rules []string) string {
 	switch {
 	case user == "":
 		user = "default"
-	case s.login.url.Password == "": // then it may be a password itself
+	case s.login.url.CurrentPassword() == "": // then it may be a password itself
 		user = "USER"
 	}
 

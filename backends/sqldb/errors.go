@@ -43,7 +43,11 @@ func (r *refusal) Error() string { return r.text }
 
 // Is makes a wrong user or password a backends.ErrLogin.
 func (r *refusal) Is(target error) bool {
-	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies)
+	// PostgreSQL has no number of its own for a password that a directory has refused.
+	method, _, _ := strings.Cut(r.text, " ")
+	byDirectory := r.code == "28000" && slices.Contains([]string{"LDAP", "PAM", "RADIUS"}, method)
+
+	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies || byDirectory)
 }
 
 func refused(number, text string) error {
@@ -76,7 +80,7 @@ func (c code) interrupted() bool { return c.in("1317 1969 3024 55P03 57014") }
 // cut reports whether the connection was closed. Some servers say so before they do it.
 func (c code) cut() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
 
-// remedies says what to do about an error, and whether it lasts until somebody does.
+// remedies says what to do about an error, and whether it is something to correct, rather than an outage.
 var remedies = []struct {
 	codes, remedy string
 	permanent     bool
@@ -92,7 +96,7 @@ var remedies = []struct {
 	{string(poolerRefuses), "check the log and the limits of the connection pooler", false},
 	{"3F000", "create the schema, or correct its name in the URL", true},
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
-	{"1820 1862 3118 4151", "unlock the account, or change its password", true},
+	{"1820 1862 3118 3955 4150 4151", "unlock the account, or change its password", true},
 	{isReadOnly, "point the URL at the primary server, or end its read-only mode", false},
 	{"1047 08S01", "bring back the nodes of the cluster that are missing", false},
 	{"1040 1203 1226 53300", "allow more connections at the server", false},

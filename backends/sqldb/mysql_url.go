@@ -10,6 +10,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
@@ -82,11 +84,21 @@ func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
 		return nil, err
 	}
 
-	connect := func(ctx context.Context) (conn, error) {
-		login := c.Clone()
-		login.Passwd = u.CurrentPassword()
+	gate := logins.New(u)
+	connect := func(ctx context.Context) (made conn, err error) {
+		current := c.Clone()
+		current.TLS, err = secret.Current(c.TLS)
+		if err != nil {
+			return nil, err
+		}
 
-		return connectMySQL(ctx, login)
+		err = gate.Do(ctx, c.Addr, func(login secret.Login) (err error) {
+			current.Passwd = login.Password
+			made, err = connectMySQL(ctx, current)
+			return err
+		})
+
+		return made, err
 	}
 
 	return &server{addr: c.Addr, database: c.DBName, connect: connect}, nil

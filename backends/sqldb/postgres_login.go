@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,11 +17,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // postgresLogin makes connections.
 type postgresLogin struct {
 	url     *postgresURL
+	gate    *logins.Gate
 	timeout time.Duration
 
 	// If nobody says anything about TLS, it is used once the server has demanded it. Asking first would cost each run an
@@ -39,8 +43,8 @@ func postgresServer(u *backends.URL, timeout time.Duration) (*server, error) {
 		return nil, err
 	}
 
-	l := &postgresLogin{url: p, timeout: timeout, onDemand: p.silentOnTLS()}
-	c, err := l.config(false)
+	l := &postgresLogin{url: p, gate: logins.New(u), timeout: timeout, onDemand: p.silentOnTLS()}
+	c, err := l.configAtOpen()
 	if err != nil {
 		return nil, err
 	}
@@ -53,16 +57,50 @@ func postgresServer(u *backends.URL, timeout time.Duration) (*server, error) {
 	}, nil
 }
 
-// config reads the files again, since ~/.pgpass and certificates are rotated too.
-func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
-	switch {
-	case !l.onDemand:
-		return l.url.config("")
-	case demanded:
-		return l.url.config("require")
+// configAtOpen checks the URL and the variables. A certificate that is being replaced only fails the logins meanwhile.
+func (l *postgresLogin) configAtOpen() (*pgconn.Config, error) {
+	c, err := l.url.config(l.sslmode(false))
+	if err != nil && mentions(err.Error(), badCertificates...) {
+		return l.url.withoutTLS().config("")
 	}
 
-	return l.url.config("disable")
+	return c, err
+}
+
+// badCertificates are pgconn's words for files that can be read, but do not hold what they should.
+var badCertificates = []string{"unable to add ca", "unable to load cert", "failed to decode sslkey"}
+
+// config reads the files again, since ~/.pgpass and certificates are rotated too.
+func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
+	own, err := secret.Current(l.url.own)
+	if err != nil {
+		return nil, err
+	}
+
+	c, err := l.url.config(l.sslmode(demanded))
+	if wrong, failed := errors.AsType[*backends.UsageError](err); failed { // the URL was good, so it is one of the files
+		return nil, &backends.Error{Err: backends.InWords(wrong.Why, backends.ErrLocal), Remedy: wrong.Remedy, Permanent: true}
+	}
+
+	for _, host := range hostsOf(c) {
+		if own != nil && host.TLSConfig != nil && host.TLSConfig.RootCAs == nil { // SSL_CERT_FILE may have changed
+			host.TLSConfig.RootCAs = own.RootCAs
+		}
+	}
+
+	return c, nil
+}
+
+// sslmode returns the mode that overrules libpq's, or "".
+func (l *postgresLogin) sslmode(demanded bool) string {
+	switch {
+	case !l.onDemand:
+		return ""
+	case demanded:
+		return "require"
+	}
+
+	return "disable"
 }
 
 func (l *postgresLogin) connect(ctx context.Context) (conn, error) {
@@ -74,7 +112,7 @@ func (l *postgresLogin) connect(ctx context.Context) (conn, error) {
 	}
 
 	c, err := l.negotiate(ctx)
-	if codeOf(err) == poolerRefuses || codeOf(err) == poolerDenies {
+	if codeOf(err) == poolerRefuses {
 		l.mu.Lock()
 		l.lastRefusal, l.quietUntil = err, time.Now().Add(time.Second)
 		l.mu.Unlock()
@@ -104,11 +142,10 @@ func (l *postgresLogin) negotiate(ctx context.Context) (conn, error) {
 
 func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 	c, err := l.config(demanded)
-	if err != nil { // it could be read at the start, so a file may just be being replaced
-		return nil, &backends.Error{Err: errors.New(err.Error())}
+	if err != nil {
+		return nil, err
 	}
 
-	c.Password = cmp.Or(l.url.CurrentPassword(), c.Password)
 	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // the dialler does that
 	c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, l.url.address(addr))
@@ -128,16 +165,39 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 		heard[n.Channel] = cmp.Or(heard[n.Channel], n.Payload)
 	}
 
-	p, err := pgconn.ConnectConfig(ctx, c)
+	p, err := l.logIn(ctx, c)
 	if err != nil {
-		err = loginError(err)
-		if c.Password == "" && codeOf(err).in(wrongLogin) { // libpq passes over a password file that is missing
-			err = backends.InWords(err.Error(), errors.Join(err, backends.ErrLocal))
-		}
 		return nil, err
 	}
 
 	return &postgresConn{PgConn: p, heard: heard}, nil
+}
+
+// logIn takes the URL's password, or else the one that pgconn has found in a variable or in ~/.pgpass.
+func (l *postgresLogin) logIn(ctx context.Context, c *pgconn.Config) (p *pgconn.PgConn, err error) {
+	current := logins.Current(l.url.URL)
+	fromPassfile := current.Password == "" && c.Password != "" && os.Getenv("PGPASSWORD") == ""
+	current.Password = cmp.Or(current.Password, c.Password)
+
+	err = l.gate.DoWith(ctx, "", current, func(login secret.Login) (err error) {
+		c.Password = login.Password
+		p, err = pgconn.ConnectConfig(ctx, c)
+		if err == nil {
+			return nil
+		}
+
+		err = loginError(err)
+		switch refused := codeOf(err).in(wrongLogin); {
+		case refused && c.Password == "": // libpq passes over a password file that is missing
+			return backends.InWords(err.Error(), errors.Join(err, backends.ErrLocal))
+		case refused && fromPassfile:
+			return logins.From(l.url.passfile(), err)
+		}
+
+		return err
+	})
+
+	return p, err
 }
 
 func (l *postgresLogin) timeLeft(ctx context.Context) time.Duration {

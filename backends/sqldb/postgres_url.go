@@ -223,6 +223,26 @@ func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
 	return c, nil
 }
 
+// withoutTLS returns a copy for which pgconn reads no certificate.
+func (p *postgresURL) withoutTLS() *postgresURL {
+	plain := *p
+	plain.settings = maps.Clone(p.settings)
+	maps.Copy(plain.settings, map[string]string{"sslmode": "disable", "sslrootcert": "", "sslcert": "", "sslkey": ""})
+
+	return &plain
+}
+
+// passfile returns the file in which libpq looks for a password.
+func (p *postgresURL) passfile() string {
+	service := cmp.Or(p.settings["service"], os.Getenv("PGSERVICE"))
+	file := cmp.Or(p.settings["passfile"], os.Getenv("PGPASSFILE"), "~/.pgpass")
+	if service != "" {
+		return "the service " + service + " or " + file
+	}
+
+	return file
+}
+
 // unusable returns an error of pgconn without the settings that it quotes, which may have a secret.
 func (p *postgresURL) unusable(err error) error {
 	if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {

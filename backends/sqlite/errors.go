@@ -50,6 +50,9 @@ func (s *Store) explain(err error) error {
 		e.Remedy = listUsers + s.path + " lists the processes that have it open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if there is enough, see the kernel's log for the disk", false
+	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // as after an error of the disk
+		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
+		e.Remedy = "mount it for writing, or name another file"
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
 			if version, _ := oldVersion(s.c); version == unmigrated {

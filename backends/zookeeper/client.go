@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // underWay is how many batches are sent at once. The server answers in order, so a renewal waits for all before it.
@@ -43,7 +44,7 @@ func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeo
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
 	c.turns.Limit = underWay
 	if config != nil {
-		c.dialer, c.hint = &tls.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
+		c.dialer, c.hint = &secret.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
 	}
 	return c
 }

@@ -42,7 +42,7 @@ type batch struct {
 	done     chan struct{}
 }
 
-// dialer is a net.Dialer or a tls.Dialer.
+// dialer is a net.Dialer or one for TLS.
 type dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
 )
 
 // refused returns the error for a server's error code.
@@ -17,11 +18,13 @@ func (s *Store) refused(c code) error {
 		e.Remedy, e.Permanent = "check the server's load and log", false
 	case c == codeOverQuota:
 		e.Err, e.Remedy = errors.New("its path has used up its quota"), "raise the quota with setquota, and run lockrun prune"
+		e.Permanent = false
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"
 	case c == codeNoAuth && s.login:
 		e.Err = backends.InWords("access is denied to this user", backends.ErrLogin)
 		e.Remedy = "check user and password: the nodes belong to whoever ran lockrun init"
+		return logins.NameFile(s.url, e)
 	case c == codeNoAuth:
 		e.Err, e.Remedy = errors.New("access is denied without a login"), "write zookeeper://user@... and name a password_file"
 	}

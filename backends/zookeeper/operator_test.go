@@ -72,3 +72,7 @@ func TestServerThatRequiresSASL(t *testing.T) {
 func TestBusyServerIsAskedAgain(t *testing.T) {
 	backendtest.Fails(t, new(Store).refused(codeThrottled), backendtest.Temporary, "error -127")
 }
+
+func TestAFullQuotaIsAnOutage(t *testing.T) {
+	backendtest.Fails(t, new(Store).refused(codeOverQuota), backendtest.Temporary, "quota")
+}

@@ -46,6 +46,7 @@ const (
 	codeNotEmpty       code = -111
 	codeSessionExpired code = -112
 	codeSessionMoved   code = -118
+	codeReadOnly       code = -119 // a server that has lost the others
 	codeNeedsSASL      code = -124
 	codeOverQuota      code = -125
 	codeThrottled      code = -127
@@ -58,7 +59,7 @@ func (c code) isConflict() bool {
 
 // isTemporary reports whether the same request may work later, or in another session.
 func (c code) isTemporary() bool {
-	return slices.Contains([]code{codeConnectionLoss, codeTimeout, codeSessionExpired, codeSessionMoved, codeThrottled}, c)
+	return slices.Contains([]code{codeConnectionLoss, codeTimeout, codeSessionExpired, codeSessionMoved, codeReadOnly, codeThrottled}, c)
 }
 
 func number(b []byte, n int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(n)) }

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
@@ -26,6 +27,7 @@ import (
 type Store struct {
 	*client
 	name, root string // the root is the path of the URL
+	url        *backends.URL
 	login      bool
 	readOnly   bool
 	guess      backends.Guess
@@ -52,14 +54,15 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("it names no host", example)
 	case path.Clean(root) != root:
 		return nil, u.Wrong("its path has an empty, . or .. element", example)
-	case (u.User == "") != (u.Password == ""), strings.Contains(u.User, ":"):
+	case (u.User == "") != (u.CurrentPassword() == ""), strings.Contains(u.User, ":"):
 		return nil, u.Wrong("a login needs a password, and a user name without ':'", "zookeeper://user@zk1:2181/lockrun and name a password_file")
 	}
 	named := *u
 	named.Path = root
-	hello := func() []byte { return greeting(u.User, u.CurrentPassword()) }
+	// A server takes any password, and only refuses the requests. The session stays, so a wrong one is not sent again.
+	hello := func() []byte { return greeting(u.User, logins.Current(u).Password) }
 	c := newClient(u.Addrs("2181"), tls, hello, o.WithDefaults().Timeout)
-	return &Store{client: c, name: named.String(), root: root, login: u.User != "", readOnly: o.ReadOnly}, nil
+	return &Store{client: c, name: named.String(), root: root, url: u, login: u.User != "", readOnly: o.ReadOnly}, nil
 }
 
 func (s *Store) Name() string { return s.name }

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -86,6 +87,8 @@ func Open(cfg *config.Config) (_ full.Backend, err error) {
 		u.Password = st.Password
 		u.PasswordFile = st.PasswordFile
 	}
+	secret.SetOrigin(u, st.Origin())
+
 	o := backends.Options{Keep: cfg.Keep, ReadOnly: cfg.ReadOnly, Timeout: cfg.BackendTimeout}
 	store, err := open(u, o)
 	if err != nil {

@@ -34,6 +34,19 @@ type login struct {
 // NewLogin returns a login that gets its credentials from source. name is for messages: "the AWS login".
 func NewLogin(name string, source Source) backends.Login { return &login{name: name, source: source} }
 
+// WithFile lets the messages of a store name the file that a login comes from. file returns "" if there is none.
+func WithFile(l backends.Login, file func() string) backends.Login {
+	return fromFile{Login: l, file: file}
+}
+
+type fromFile struct {
+	backends.Login
+	file func() string
+}
+
+// File is what backends.HTTP looks for.
+func (f fromFile) File() string { return f.file() }
+
 // fetch is one call of a source. All requests that need it share it.
 type fetch struct {
 	afterRefusal bool

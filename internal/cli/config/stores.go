@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -18,6 +19,7 @@ type Store struct {
 	Name         string // of its [backends.NAME]; "" for a bare URL
 	PasswordFile string // "" for none
 	Password     string // from its password_file; never printed
+	File         string // the config file, if URL is written there with a password
 	From         string // where URL was written: "--backend", "LOCKRUN_RECORD", "/etc/lockrun/config.toml:3"; "" without
 }
 
@@ -44,6 +46,28 @@ func (st Store) place() string {
 		return st.URL
 	}
 	return fmt.Sprint(u.Scheme, u.Hosts, path.Clean("/"+strings.TrimSuffix(u.Path, "/0")), u.Query) // database 0 is the default of Redis
+}
+
+// Origin lets a store read a password again that is written in its URL in a config file.
+func (st Store) Origin() secret.Origin {
+	if st.File == "" {
+		return secret.Origin{}
+	}
+
+	return secret.Origin{File: st.File, Read: st.rereadLogin}
+}
+
+// rereadLogin returns the login that the config file has now. One for another server or user is never taken.
+func (st Store) rereadLogin() (now secret.Login, found bool) {
+	b := parseConfig(st.File, string(secret.Reread(st.File))).backends[st.Name]
+
+	u, err := backends.ParseURL(b.url)
+	if err != nil || backends.WithoutSecrets(b.url) != backends.WithoutSecrets(st.URL) {
+		return now, false
+	}
+
+	u.PasswordFile = b.passwordFile // the password may have moved there
+	return secret.Login{User: u.User, Password: u.CurrentPassword()}, true
 }
 
 // resolveStores turns URLs and names into stores.
@@ -112,7 +136,11 @@ func (s *resolver) store(option, raw string) Store {
 	for _, f := range s.files {
 		if b, ok := f.backends[raw]; ok {
 			s.rejectAddress(exitConfig, b.from, b.url)
-			return Store{URL: b.url, Name: raw, PasswordFile: b.passwordFile, Password: s.readPassword(b), From: b.from}
+			st := Store{URL: b.url, Name: raw, PasswordFile: b.passwordFile, Password: s.readPassword(b), From: b.from}
+			if backends.WithoutSecrets(b.url) != b.url {
+				st.File = f.path
+			}
+			return st
 		}
 		for name := range f.backends {
 			names[name] = true

@@ -4,7 +4,6 @@ package crashorders
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +18,7 @@ import (
 const expireTimeout = 5 * time.Second
 
 // orders are what the guard needs to end the lease of a killed lockrun. They have the stores as they were resolved at the
-// start, so the config files no longer matter.
+// start, so only a new password in the config files matters.
 type orders struct {
 	Key, Owner       string
 	With             []string
@@ -56,15 +55,6 @@ func Follow(encoded string, stores func(*config.Config) *storeset.Set) error {
 		return err
 	}
 
-	err := o.expire(stores)
-	if errors.Is(err, backends.ErrLogin) { // in a rotation, the password file may change before the server does
-		o.useFirstPasswords()
-		err = o.expire(stores)
-	}
-	return err
-}
-
-func (o orders) expire(stores func(*config.Config) *storeset.Set) error {
 	set := stores(&config.Config{
 		Backends: o.Backends, Record: o.Record, Fallback: o.Fallback,
 		Keep: o.Keep, KeepLayout: true, BackendTimeout: expireTimeout,
@@ -73,17 +63,4 @@ func (o orders) expire(stores func(*config.Config) *storeset.Set) error {
 
 	set.Members = slices.DeleteFunc(set.Members, func(m *storeset.Member) bool { return !o.needsExpire(m) })
 	return set.Expire(context.Background(), o.Key, o.Owner, expireTimeout, o.With...)
-}
-
-// useFirstPasswords goes back to the passwords that the run began with.
-func (o orders) useFirstPasswords() {
-	for i := range o.Backends {
-		o.Backends[i].PasswordFile = ""
-	}
-
-	for _, st := range []*config.Store{o.Record, o.Fallback} {
-		if st != nil {
-			st.PasswordFile = ""
-		}
-	}
 }

@@ -81,4 +81,6 @@ func (c *Certs) ReplaceWith(t TB, other *Certs) {
 			t.Fatalf("replacing a certificate: %v", err)
 		}
 	}
+
+	c.both() // for a server in Java
 }

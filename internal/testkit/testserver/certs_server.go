@@ -4,7 +4,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"os"
 )
+
+// Empty empties the files of c, as they are for a moment while they are being replaced.
+func (c *Certs) Empty(t TB) {
+	t.Helper()
+	c.ReplaceWith(t, &Certs{File: os.DevNull, KeyFile: os.DevNull})
+}
 
 // ServerOnly returns the file of a certificate that c has signed and that no client may use. It has the same key as c.
 func (c *Certs) ServerOnly(t TB) string {

@@ -37,7 +37,7 @@ func StartGalera(t TB, config MariaDBConfig) *Galera {
 	first.argv = append(first.argv, "--wsrep-new-cluster")
 	run(first.Process)
 	// Seeding the other nodes with the first one's data avoids a full state transfer, which takes 7 to 13 s.
-	first.quit()
+	first.Quit()
 	for _, m := range g.Nodes[1:] {
 		m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(first.data())) }
 	}

@@ -16,7 +16,7 @@ func jvm(args ...string) []string {
 func classArchive(t TB, name string, start func(option string) *Process) string {
 	t.Helper()
 	dir, err := cached(name+"/archive-"+runtime.GOARCH, func(dir string) error {
-		start("-XX:ArchiveClassesAtExit=" + filepath.Join(dir, "jsa")).quit()
+		start("-XX:ArchiveClassesAtExit=" + filepath.Join(dir, "jsa")).Quit()
 		_, err := os.Stat(filepath.Join(dir, "jsa")) // the JVM writes it on exit
 		return err
 	})

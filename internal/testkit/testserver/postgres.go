@@ -34,11 +34,7 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 	p.argv = append([]string{find("postgres"), "-D", p.data(), "-p", fmt.Sprint(p.port), "-k", p.dir, "-c", "listen_addresses=127.0.0.1", "-c", "fsync=off",
 		"-c", "full_page_writes=off", "-c", "max_connections=200", "-c", "shared_buffers=32MB"}, config.Args...)
 	if c := config.TLS; c != nil {
-		key := filepath.Join(p.dir, "server.key") // PostgreSQL rejects a key that others can read
-		if text, err := os.ReadFile(c.KeyFile); err != nil || os.WriteFile(key, text, 0o600) != nil {
-			t.Fatalf("no key for PostgreSQL: %v", err)
-		}
-		p.argv = append(p.argv, "-c", "ssl=on", "-c", "ssl_cert_file="+c.File, "-c", "ssl_key_file="+key)
+		p.argv = append(p.argv, "-c", "ssl=on", "-c", "ssl_cert_file="+c.File, "-c", "ssl_key_file="+p.CopyKey(c))
 	}
 	p.fill = func() error { return p.copy(config) }
 	p.ready = func() error { _, err := p.ask("postgres", "SELECT 1"); return err }
@@ -48,6 +44,19 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 		p.create()
 	}
 	return p
+}
+
+// CopyKey gives the server the key of a certificate for its next start, and returns the copy. PostgreSQL rejects a key that
+// others can read.
+func (p *Postgres) CopyKey(c *Certs) string {
+	p.t.Helper()
+
+	text, err := os.ReadFile(c.KeyFile)
+	if err != nil {
+		p.t.Fatalf("no key for PostgreSQL: %v", err)
+	}
+
+	return p.write("server.key", string(text))
 }
 
 // copy fills the data folder from an empty template, or from the primary.

@@ -219,8 +219,8 @@ func (p *Process) children() (pids []int) {
 	return pids
 }
 
-// quit shuts the server down cleanly, so that its files can be reused.
-func (p *Process) quit() {
+// Quit shuts the server down cleanly.
+func (p *Process) Quit() {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
 	await(p.t, p.name+" to exit", func() error {

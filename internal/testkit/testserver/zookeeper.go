@@ -81,7 +81,8 @@ func (z *ZooKeeper) java() []string {
 		jars = append(jars, netty...)
 	}
 	return jvm("-Xms32m", "-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.admin.enableServer=false", "-Dzookeeper.jmx.log4j.disable=true",
-		"-Dzookeeper.cnxTimeout=500", "-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg"))
+		"-Dzookeeper.cnxTimeout=500", "-Dzookeeper.enforceQuota=true",
+		"-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg"))
 }
 
 // configuration returns zoo.cfg. forceSync is off because no test cuts the power. syncLimit is four seconds, so that a busy

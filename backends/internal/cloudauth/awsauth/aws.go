@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // AWS finds the service "s3" or "dynamodb" from the URL, else the environment, else the profile. It does not use the
@@ -43,8 +44,9 @@ func AWS(u *backends.URL, service string) (s cloudauth.AWSService, err error) {
 	s.Login = awsLogin(service, s.Region)
 
 	s.TLS, err = u.TLS()
-	if err == nil && s.TLS.RootCAs == nil {
-		s.TLS.RootCAs = settings.roots
+	if err == nil && s.TLS.RootCAs == nil && settings.bundle != nil {
+		s.TLS.RootCAs, _ = settings.roots() // a request reports the error
+		secret.Trust(s.TLS, settings.roots)
 	}
 
 	return s, err
@@ -55,7 +57,7 @@ type awsSettings struct {
 	env                           config.EnvConfig
 	profile                       config.SharedConfig
 	configFiles, credentialsFiles []string
-	roots                         *x509.CertPool // nil for the system's
+	bundle                        *secret.Roots // nil for the system's
 }
 
 func readAWSSettings() (s awsSettings, err error) {
@@ -71,15 +73,22 @@ func readAWSSettings() (s awsSettings, err error) {
 	}
 
 	if file := cmp.Or(s.env.CustomCABundle, s.profile.CustomCABundle); file != "" {
-		text, _ := os.ReadFile(file)
-		s.roots = x509.NewCertPool()
-		found := s.roots.AppendCertsFromPEM(text)
-		if !found {
-			return s, cloudauth.Mistake("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle")
+		s.bundle = &secret.Roots{
+			Read:     func() []byte { return secret.Reread(file) },
+			Unusable: cloudauth.Mistake("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle"),
 		}
 	}
 
 	return s, nil
+}
+
+// roots returns the authorities to trust now, or nil for the system's.
+func (s *awsSettings) roots() (*x509.CertPool, error) {
+	if s.bundle == nil {
+		return nil, nil
+	}
+
+	return s.bundle.Current()
 }
 
 func (s *awsSettings) readProfile() (err error) {

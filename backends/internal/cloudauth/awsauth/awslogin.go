@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -32,6 +33,9 @@ import (
 
 // awsLogin reads the settings at each fetch, since tools replace the session keys in a profile.
 func awsLogin(service, region string) backends.Login {
+	var file atomic.Value
+	file.Store("")
+
 	fetch := func(ctx context.Context, _ time.Time) (backends.Sign, time.Time, error) {
 		settings, err := readAWSSettings()
 		if err != nil {
@@ -39,10 +43,24 @@ func awsLogin(service, region string) backends.Login {
 		}
 
 		keys, err := settings.credentials(ctx, region)
+		file.Store(settings.fileOf(keys))
+
 		return awsSigner(keys, service, region), keys.Expires, err
 	}
 
-	return cloudauth.NewLogin("the AWS login", fetch)
+	return cloudauth.WithFile(cloudauth.NewLogin("the AWS login", fetch), func() string { return file.Load().(string) })
+}
+
+// fileOf returns the file that keys came from, or "".
+func (s *awsSettings) fileOf(keys aws.Credentials) string {
+	if file, found := strings.CutPrefix(keys.Source, "SharedConfigCredentials: "); found {
+		return file
+	}
+	if keys.Source == stscreds.WebIdentityProviderName {
+		return s.env.WebIdentityTokenFilePath
+	}
+
+	return ""
 }
 
 // awsSigner expects paths that EscapeAWS has escaped.
@@ -67,9 +85,14 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 		return aws.Credentials{AccessKeyID: id, SecretAccessKey: secret, SessionToken: token}, nil
 	}
 
+	roots, err := s.roots()
+	if err != nil {
+		return aws.Credentials{}, err
+	}
+
 	client := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 		t.Proxy, t.DisableKeepAlives = cloudauth.Proxy, true
-		t.TLSClientConfig.RootCAs = s.roots
+		t.TLSClientConfig.RootCAs = roots
 	})
 	base := aws.Config{Region: region, HTTPClient: client, ConfigSources: []any{s.env, s.profile}}
 

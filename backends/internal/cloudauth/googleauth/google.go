@@ -43,7 +43,7 @@ func Google(file, scope, quotaProject string) backends.Login {
 		return sign, cloudauth.ByServerClock(token.Expiry, now), nil
 	}
 
-	return cloudauth.NewLogin("the Google login", fetch)
+	return cloudauth.WithFile(cloudauth.NewLogin("the Google login", fetch), func() string { return pathOf(file) })
 }
 
 // googleAccount is a credentials file. The zero value stands for the metadata server's account.
@@ -54,13 +54,25 @@ type googleAccount struct {
 	Quota string `json:"quota_project_id"`
 }
 
-func findGoogle(path string) (a googleAccount, err error) {
-	if path = cmp.Or(path, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")); path == "" {
-		home, _ := os.UserHomeDir()
-		path = filepath.Join(cmp.Or(os.Getenv("CLOUDSDK_CONFIG"), filepath.Join(home, ".config", "gcloud")), "application_default_credentials.json")
-		if _, err := os.Stat(path); err != nil {
-			return a, nil
-		}
+// pathOf returns the file with the credentials, or "" for the metadata server.
+func pathOf(named string) string {
+	if path := cmp.Or(named, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")); path != "" {
+		return path
+	}
+
+	home, _ := os.UserHomeDir()
+	path := filepath.Join(cmp.Or(os.Getenv("CLOUDSDK_CONFIG"), filepath.Join(home, ".config", "gcloud")), "application_default_credentials.json")
+	if _, err := os.Stat(path); err != nil {
+		return ""
+	}
+
+	return path
+}
+
+func findGoogle(named string) (a googleAccount, err error) {
+	path := pathOf(named)
+	if path == "" {
+		return a, nil
 	}
 	if a.text, err = os.ReadFile(path); err != nil {
 		return a, cloudauth.Mistake("the credentials cannot be read: "+err.Error(),

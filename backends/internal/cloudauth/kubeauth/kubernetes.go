@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // Cluster is a Kubernetes cluster, and the login to it.
@@ -60,24 +61,32 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		c.From = l.files + " (context " + l.entry.Name + ")"
 	}
 
+	var ca []byte
 	if err == nil {
-		err = c.configure(l.entry.Cluster)
+		ca, err = c.configure(l.entry.Cluster)
 	}
 	if err != nil {
-		return c, cloudauth.CannotOpen(u, cloudauth.Mistake(err.Error(), remedy))
+		return c, cloudauth.Mistake(err.Error(), remedy)
+	}
+
+	if c.TLS.RootCAs != nil {
+		roots := &secret.Roots{Read: l.authority}
+		c.TLS.RootCAs, _ = roots.Take(ca) // configure has checked it
+		secret.Trust(c.TLS, roots.Current)
 	}
 
 	c.TLS.GetClientCertificate = l.clientCertificate
 	c.Login = cloudauth.NewLogin("the login with "+cmp.Or(l.entry.User.Exec.Command, c.From), l.fetch)
+	c.Login = cloudauth.WithFile(c.Login, func() string { return new(l.current().User).file() })
 
 	return c, nil
 }
 
-// configure sets how the server is reached and verified.
-func (c *Cluster) configure(from kubeCluster) error {
+// configure sets how the server is reached and verified. It returns the authorities.
+func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 	ca, err := pemOf(from.CA, from.CAFile)
 	if err != nil {
-		return fmt.Errorf("certificate-authority: %w", err)
+		return nil, fmt.Errorf("certificate-authority: %w", err)
 	}
 
 	c.Server = strings.TrimSuffix(from.Server, "/")
@@ -90,7 +99,7 @@ func (c *Cluster) configure(from kubeCluster) error {
 		c.TLS.RootCAs = x509.NewCertPool()
 		found := c.TLS.RootCAs.AppendCertsFromPEM(ca)
 		if !found && strings.HasPrefix(c.Server, "https:") {
-			return errors.New("certificate-authority holds no certificate")
+			return nil, errors.New("certificate-authority holds no certificate")
 		}
 	}
 	if block, _ := pem.Decode(ca); block != nil {
@@ -100,11 +109,11 @@ func (c *Cluster) configure(from kubeCluster) error {
 	if from.Proxy != "" {
 		c.Proxy, err = url.Parse(from.Proxy)
 		if err != nil || c.Proxy.Host == "" {
-			return errors.New("proxy-url is not a URL") // err would show its password
+			return nil, errors.New("proxy-url is not a URL") // err would show its password
 		}
 	}
 
-	return nil
+	return ca, nil
 }
 
 // kubeLogin is the source of a context's credentials.
@@ -114,18 +123,38 @@ type kubeLogin struct {
 	certificate atomic.Pointer[tls.Certificate]
 }
 
-// user reads the kubeconfig again, since tools replace its tokens. Credentials for another server are never taken.
-func (l *kubeLogin) user() kubeUser {
+// current reads the kubeconfig again, since tools replace its tokens. What it says of another server is never taken.
+func (l *kubeLogin) current() kubeEntry {
 	now, err := readContext(l.files, l.entry.Name)
 	if err != nil || now.Cluster.Server != l.entry.Cluster.Server {
-		return l.entry.User
+		return l.entry
 	}
 
-	return now.User
+	return now
+}
+
+// authority returns the cluster's authorities as they are now, or nil.
+func (l *kubeLogin) authority() []byte {
+	cluster := l.current().Cluster
+	if cluster.CA == "" {
+		return secret.Reread(cluster.CAFile)
+	}
+
+	text, _ := pemOf(cluster.CA, "")
+	return text
+}
+
+// file returns the file that has the user's token or certificate, or "" if that is in the kubeconfig or from a plugin.
+func (u *kubeUser) file() string {
+	if u.Exec.Command != "" {
+		return ""
+	}
+
+	return cmp.Or(u.TokenFile, u.CertFile)
 }
 
 func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time.Time, error) {
-	user := l.user()
+	user := l.current().User
 	got, err := user.credentials(ctx, l.entry.Cluster)
 	if err != nil {
 		return nil, time.Time{}, err

@@ -177,7 +177,7 @@ func testImmutable(t *testing.T, with withQuirk) {
 			return 0, ""
 		}))
 
-		backendtest.Refuses(t, s, backendtest.Permanent, code)
+		backendtest.Refuses(t, s, backendtest.Temporary, code)
 		backendtest.Findings(t, s, "^failed conditional writes: .*"+code)
 	}
 }

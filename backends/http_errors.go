@@ -1,0 +1,130 @@
+package backends
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"html"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Parts of the error codes that the vendors' own clients retry, whatever the status.
+var (
+	throttleCodes = []string{"Throttl", "ThroughputExceeded", "LimitExceeded", "TooManyRequests", "SlowDown",
+		"ServerBusy", "PriorRequestNotComplete"}
+	transientCodes = []string{"ABORTED", "ConditionalRequestConflict", "OperationAborted", "RequestTimeout",
+		"TransactionInProgress", "ReplicatedWriteConflict"}
+)
+
+// loginCodes are how AWS and Azure refuse credentials that have expired or were revoked. The others answer 401.
+var loginCodes = []string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId",
+	"SignatureDoesNotMatch", "UnrecognizedClient", "InvalidSignature", "AccessDenied", "AuthenticationFailed"}
+
+// writeRefusals are how servers refuse a write that the user has the right to make. Most come with status 403, so only the code
+// or the message tells them from a missing right.
+var writeRefusals = []string{
+	"quotaexceeded", "quota exceeded", "exceeded quota", "status unknown for quota", "cap exceeded", // a full quota
+	"write operations are not allowed", "immutable", "retentionpolicynotmet", "underactivehold", "leaseidmissing", // a bucket that is locked
+	"admission webhook", "validatingadmissionpolicy", // a policy of Kubernetes
+}
+
+func (a *Answer) hasCode(parts []string) bool {
+	if a.Status < 300 {
+		return false
+	}
+
+	code, _ := a.Reason()
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(code, part) })
+}
+
+func (a *Answer) refusesLogin() bool {
+	return a.Status == http.StatusUnauthorized || a.hasCode(loginCodes)
+}
+
+func (a *Answer) refusesWrites() bool {
+	code, text := a.Reason()
+	said := strings.ToLower(code + " " + text)
+
+	return slices.ContainsFunc(writeRefusals, func(words string) bool { return strings.Contains(said, words) })
+}
+
+func (a *Answer) throttled() bool {
+	return a.Status == http.StatusTooManyRequests || a.hasCode(throttleCodes)
+}
+
+// busy reports whether the same request may succeed later.
+func (a *Answer) busy() bool {
+	if a.Status == http.StatusNotImplemented {
+		return false
+	}
+
+	return a.Status >= 500 || a.Status == http.StatusRequestTimeout || a.throttled() || a.hasCode(transientCodes)
+}
+
+func (a *Answer) retryDelay(try int) time.Duration {
+	seconds, _ := strconv.Atoi(a.Header.Get("Retry-After"))
+	return time.Duration(seconds)*time.Second + rand.N(min(50*time.Millisecond<<try, time.Second))
+}
+
+// Fail turns an unexpected answer into an error.
+func (c *HTTP) Fail(a *Answer) error {
+	var kind error
+	if a.throttled() {
+		kind = ErrThrottled
+	}
+
+	code, text := a.Reason()
+	said := fmt.Sprintf("it answered %d %s: %s", a.Status, cmp.Or(code, http.StatusText(a.Status)), text)
+	said = strings.TrimSuffix(said, ": ")
+	if file := c.loginFile(); file != "" && a.refusesLogin() {
+		said = withoutStop(said) + " (the login is from " + file + ")"
+	}
+
+	outage := a.busy() || a.refusesWrites()
+	e := &Error{Err: InWords(said, kind), Permanent: !outage}
+
+	if strings.Contains(text, "HTTP request to an HTTPS server") {
+		e.Remedy = "use TLS, or correct the port"
+	} else if c.Help != nil {
+		e.Remedy = c.Help(a.Status, code)
+	}
+	return e
+}
+
+// loginFile returns the file that the credentials came from, or "".
+func (c *HTTP) loginFile() string {
+	if login, knows := c.Login.(interface{ File() string }); knows {
+		return login.File()
+	}
+
+	return ""
+}
+
+// Reason is the code and the message of an error, or the beginning of the body if it has none.
+func (a *Answer) Reason() (code, text string) {
+	body := string(a.Body)
+	if text = field(body, "message", "Message"); text == "" {
+		text = fmt.Sprintf("%.200s", body)
+	}
+	return field(body, "reason", "__type", "status", "Code"), text
+}
+
+// field returns the first of these fields that the JSON or XML of an error has.
+func field(body string, names ...string) (value string) {
+	for _, name := range names {
+		if _, rest, found := strings.Cut(body, "<"+name+">"); found {
+			value, _, _ = strings.Cut(rest, "<")
+			return html.UnescapeString(value)
+		}
+		if _, rest, found := strings.Cut(body, `"`+name+`"`); found {
+			_ = json.NewDecoder(strings.NewReader(strings.TrimLeft(rest, ": \n"))).Decode(&value) // "" if it is not a string
+			return value
+		}
+	}
+	return ""
+}

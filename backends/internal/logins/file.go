@@ -1,0 +1,38 @@
+package logins
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/secret"
+)
+
+// NameFile adds to a refused login the file that the URL's secret came from, if there is one.
+func NameFile(u *backends.URL, refusal error) error {
+	file := cmp.Or(u.Param("credentials"), secret.OriginOf(u).File)
+	if !u.HasPassword {
+		file = cmp.Or(u.PasswordFile, file)
+	}
+
+	return From(file, refusal)
+}
+
+// From adds the name of a file to a refused login.
+func From(file string, refusal error) error {
+	if refusal == nil || file == "" {
+		return refusal
+	}
+
+	from := " (the login is from " + file + ")"
+
+	known, explained := errors.AsType[*backends.Error](refusal)
+	if !explained {
+		return backends.InWords(refusal.Error()+from, refusal)
+	}
+
+	named := *known
+	named.Err = backends.InWords(known.Err.Error()+from, known.Err)
+
+	return &named
+}

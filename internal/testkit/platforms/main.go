@@ -91,18 +91,37 @@ func (o options) carryOut() (passed bool, err error) {
 		return false, err
 	}
 
+	var ofStores string
+	if o.names(storesName) {
+		if ofStores, err = storeCases(o.run); err != nil {
+			return false, err
+		}
+	}
+
 	switch {
+	case len(chosen) == 0 && ofStores == "":
+		return false, errors.New("no case matches; see -list")
 	case o.list:
 		for _, p := range chosen {
 			for _, c := range p.cases {
 				fmt.Printf("%-12s %s\n", p.name, c.name)
 			}
 		}
+		fmt.Print(ofStores)
 		return true, nil
 	case o.inside != "":
 		return runCases(chosen[0])
 	}
-	return o.runAll(chosen)
+	return o.runAll(chosen, ofStores != "")
+}
+
+func (o options) named() []string {
+	return strings.FieldsFunc(cmp.Or(o.inside, o.on), func(r rune) bool { return r == ',' })
+}
+
+// names reports whether the flags ask for a platform.
+func (o options) names(platform string) bool {
+	return len(o.named()) == 0 || slices.Contains(o.named(), platform)
 }
 
 // choose returns the platforms that the flags ask for, each with only the cases that they ask for.
@@ -112,29 +131,25 @@ func (o options) choose() (chosen []platform, err error) {
 		return nil, fmt.Errorf("-run: %w", err)
 	}
 
-	names := strings.FieldsFunc(cmp.Or(o.inside, o.on), func(r rune) bool { return r == ',' })
-	for _, name := range names {
-		if !slices.ContainsFunc(platforms, func(p platform) bool { return p.name == name }) {
+	for _, name := range o.named() {
+		if name != storesName && !slices.ContainsFunc(platforms, func(p platform) bool { return p.name == name }) {
 			return nil, fmt.Errorf("there is no platform %q; see -list", name)
 		}
 	}
 
 	for _, p := range platforms {
 		p.cases = slices.DeleteFunc(slices.Clone(p.cases), func(c testCase) bool { return !wanted.MatchString(c.name) })
-		named := len(names) == 0 || slices.Contains(names, p.name)
-		if named && len(p.cases) > 0 {
+		if o.names(p.name) && len(p.cases) > 0 {
 			chosen = append(chosen, p)
 		}
 	}
 
-	if len(chosen) == 0 {
-		return nil, errors.New("no case matches; see -list")
-	}
 	return chosen, nil
 }
 
-// runAll runs the platforms side by side, because their cases mostly wait for a tick or for a lease to run out.
-func (o options) runAll(chosen []platform) (passed bool, err error) {
+// runAll runs the platforms side by side, because their cases mostly wait for a tick or for a lease to run out. The stores come
+// after them, since their servers need the cores.
+func (o options) runAll(chosen []platform, withStores bool) (passed bool, err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	began := time.Now()
@@ -151,6 +166,10 @@ func (o options) runAll(chosen []platform) (passed bool, err error) {
 		running.Go(func() { failures[i] = box.run(ctx, p.name, o.run) })
 	}
 	running.Wait()
+
+	if withStores {
+		failures = append(failures, runStores(ctx, o.run))
+	}
 
 	failure := errors.Join(failures...)
 	if failure != nil {

@@ -43,6 +43,10 @@ func prepareSandbox(ctx context.Context, cache string, chosen []platform) (box s
 		return box, errors.New("it needs root on linux/amd64, to make namespaces and cgroups")
 	}
 
+	if len(chosen) == 0 {
+		return box, nil
+	}
+
 	if box.repo, err = os.Getwd(); err != nil {
 		return box, err
 	}

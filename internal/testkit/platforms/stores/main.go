@@ -1,0 +1,219 @@
+// Command stores lets jobs meet the ordinary events of a store, on each of the fourteen, and prints the table of docs/tested.md.
+//
+//	make platforms PLATFORMSFLAGS='-on stores'
+//	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
+//
+// It uses the servers of make test, and one of its own for each cell. A store that is not installed is left out, and its cells
+// say so. The exit code is 0 if all other cells pass, 1 if one fails, and 2 if nothing could be tried.
+package main
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// kind is a column of the table.
+type kind string
+
+const (
+	restart     kind = "restart"
+	password    kind = "password or key"
+	certificate kind = "certificate"
+	writes      kind = "refused writes"
+)
+
+var kinds = []kind{restart, password, certificate, writes}
+
+// store is a row of the table.
+type store struct {
+	name string
+
+	// stage starts a server, sets the host up for it, and returns the event.
+	stage func(h *host, k kind) event
+
+	mocked bool            // the events come from a mock in front of an emulator
+	lacks  map[kind]string // why an event cannot happen
+}
+
+var stores = []store{
+	{name: "PostgreSQL", stage: stagePostgres},
+	{name: "MariaDB", stage: stageMariaDB},
+	{name: "Redis", stage: stageRedis},
+	{name: "etcd", stage: stageEtcd},
+	{name: "Kubernetes", stage: stageKubernetes},
+	{name: "NATS", stage: stageNATS},
+	{name: "ZooKeeper", stage: stageZooKeeper},
+	{name: "Kafka", stage: stageKafka},
+	{name: "S3", stage: stageS3, mocked: true},
+	{name: "Google Cloud Storage", stage: stageGCS, mocked: true},
+	{name: "Azure Blob", stage: stageAzure, mocked: true},
+	{name: "DynamoDB", stage: stageDynamoDB, mocked: true},
+	{name: "Firestore", stage: stageFirestore, mocked: true},
+	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no login", certificate: "no network"}},
+}
+
+// cell is one event on one store.
+type cell struct {
+	store
+	kind
+	result string
+}
+
+func (c *cell) String() string { return fmt.Sprintf("%s: %s", c.name, c.kind) }
+
+var (
+	pattern  = flag.String("run", "", "only the cells whose names match this regular expression")
+	list     = flag.Bool("list", false, "print the names of the cells")
+	atOnce   = flag.Int("parallel", 6, "how many cells are played side by side")
+	restarts = flag.Int("restarts", 3, "how often each server is restarted, since its wrong answers last only a moment")
+	program  = flag.String("lockrun", "", "the program to try, like an earlier release (default a build of this tree)")
+	verbose  = flag.Bool("v", false, "print what lockrun has said")
+)
+
+func main() {
+	flag.Parse()
+	os.Exit(sandbox.Run(func() int {
+		passed, err := playAll()
+		switch {
+		case err != nil:
+			fmt.Fprintln(os.Stderr, "stores:", err)
+			return 2
+		case !passed:
+			return 1
+		}
+
+		return 0
+	}))
+}
+
+func playAll() (passed bool, err error) {
+	all, chosen, err := choose()
+	if err != nil {
+		return false, err
+	}
+
+	if *list {
+		for _, c := range chosen {
+			fmt.Printf("%-12s %s\n", "stores", c)
+		}
+		return true, nil
+	}
+
+	if *program == "" && len(chosen) > 0 {
+		*program = filepath.Join(sandbox.Path(), "lockrun")
+		if err := sandbox.Build(".", *program, ""); err != nil {
+			return false, err
+		}
+	}
+
+	failures := make([]error, len(chosen))
+	turns := make(chan struct{}, max(*atOnce, 1))
+
+	var playing sync.WaitGroup
+	for i, c := range chosen {
+		turns <- struct{}{}
+		playing.Go(func() {
+			failures[i] = c.play()
+			<-turns
+		})
+	}
+	playing.Wait()
+
+	if len(chosen) > 0 {
+		fmt.Print(table(all))
+	}
+	return errors.Join(failures...) == nil, nil
+}
+
+// choose returns all cells, column by column, and those to play.
+func choose() (all, chosen []*cell, err error) {
+	wanted, err := regexp.Compile(*pattern)
+	if err != nil {
+		return nil, nil, fmt.Errorf("-run: %w", err)
+	}
+
+	for _, k := range kinds {
+		for _, s := range stores {
+			c := &cell{store: s, kind: k, result: "– not tried"}
+			all = append(all, c)
+
+			if why := s.lacks[k]; why != "" {
+				c.result = "– " + why
+			} else if wanted.MatchString(c.String()) {
+				chosen = append(chosen, c)
+			}
+		}
+	}
+
+	return all, chosen, nil
+}
+
+// play fills in the result, and prints a line.
+func (c *cell) play() error {
+	rounds := 1
+	if c.kind == restart {
+		rounds = *restarts
+	}
+
+	began := time.Now()
+	var h *host
+	err := testserver.Run(func(t testserver.TB) {
+		h = newHost(t)
+		e := c.stage(h, c.kind)
+		h.initStore()
+
+		for n := range rounds {
+			playRound(h, e, c.kind, n)
+		}
+	})
+
+	verdict, details := "ok", ""
+	switch {
+	case errors.Is(err, testserver.ErrSkipped):
+		verdict, details, c.result = "skip", err.Error()+"\n", "– not installed"
+		err = nil
+	case err != nil:
+		verdict, details, c.result = "FAIL", err.Error()+"\n", "FAILED"
+	case c.mocked:
+		c.result = "once (mock)"
+	default:
+		c.result = "once"
+	}
+
+	if h != nil && (err != nil || *verbose) {
+		details += h.transcript()
+	}
+	fmt.Printf("%-4s %-12s %s (%s)\n%s", verdict, "stores", c, time.Since(began).Round(time.Second), details)
+
+	return err
+}
+
+func table(all []*cell) string {
+	var text strings.Builder
+
+	text.WriteString("| store |")
+	for _, k := range kinds {
+		fmt.Fprintf(&text, " %s |", k)
+	}
+	text.WriteString("\n|---|" + strings.Repeat("---|", len(kinds)) + "\n")
+
+	for row, s := range stores {
+		fmt.Fprintf(&text, "| %s |", s.name)
+		for column := range kinds {
+			fmt.Fprintf(&text, " %s |", all[column*len(stores)+row].result)
+		}
+		text.WriteString("\n")
+	}
+
+	return text.String()
+}

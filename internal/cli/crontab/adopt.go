@@ -82,7 +82,12 @@ const adoptedTTL = 10 * time.Minute
 
 // safeguards returns a TTL and a standby for the defaults, unless somebody has chosen them for more than one job's mark.
 func safeguards(plans []*plan) config.Flags {
-	plans = slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return p.locked != nil })
+	plans = slices.Clone(plans)
+	for i, p := range plans {
+		plans[i] = p.asAdvised()
+	}
+	plans = slices.DeleteFunc(plans, func(p *plan) bool { return p.locked != nil })
+
 	isOpen := func(option string) bool {
 		chosen := func(p *plan) bool { return p.settings.Given(option) && p.mark.flags[option] == nil }
 		return len(plans) > 0 && !slices.ContainsFunc(plans, chosen)

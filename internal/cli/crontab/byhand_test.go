@@ -92,7 +92,7 @@ func TestTheAdviceForAShortLineKeepsItsKey(t *testing.T) {
 	next, findings := Wrap(strings.Replace(source, shortLine, mark[1]+"\n0 2 * * * ./job.sh", 1), withoutFlags())
 	changes, risks := Compare(shortLine+"\n", next, withoutFlags())
 
-	isWhole := strings.Contains(next, "--key order-reconcile -b prod --ttl 45m") && strings.Contains(next, "--schedule")
+	isWhole := strings.Contains(next, "--key order-reconcile -b prod --ttl 45m --standby 2h15m") && strings.Contains(next, "--schedule")
 	if !isWhole || len(findings)+len(risks) > 0 || len(changes) != 1 || changes[0].Verb != Changes {
 		t.Errorf("got %v, %v and %+v for\n%s", findings, risks, changes, next)
 	}

@@ -92,6 +92,19 @@ func beyondDefaults(p *plan, _ *others) string {
 		strings.Join(lacks, " and no "), harm, remedy)
 }
 
+// asAdvised returns the plain job that a line with gaps is told to become, with its options in a mark. Any other job stays.
+func (p *plan) asAdvised() *plan {
+	if !p.byHand || p.gaps == (gaps{}) || p.mark.ok {
+		return p
+	}
+
+	j := *p.job
+	j.mark.flags = p.flags
+	settings, _ := p.Jobs.Resolve(p.flags.Over(p.common), p.vars.forLockrun())
+
+	return &plan{job: &j, Options: p.Options, settings: settings}
+}
+
 // markInPlaceOfCall returns the comment that gives the plain job the key and the options of the line's call, or "" if none can.
 func (p *plan) markInPlaceOfCall() string {
 	flags := maps.Clone(p.flags)

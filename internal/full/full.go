@@ -63,6 +63,10 @@ type Abilities interface {
 
 	// FirstToWarn reports true to only one of the runs of a key that ask with the same subject.
 	FirstToWarn(ctx context.Context, key, subject, owner string) (bool, error)
+
+	// MarkDone records a success that an operator declares, and marks its run id as done. It refuses with *backends.DoneError,
+	// or with *backends.HeldError while that run has a slot. A request with the same Owner may be repeated.
+	MarkDone(ctx context.Context, mark backends.Record) error
 }
 
 // Lease is a backends.Lease with all abilities.

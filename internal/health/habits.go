@@ -28,7 +28,7 @@ func habitsOf(e *backends.Entry) (h habits) {
 	took := durations(runs)
 	h.usual, h.longest, h.successes = median(took), slices.Max(append(took, 0)), len(took)
 
-	onTime := slices.DeleteFunc(slices.Clone(runs), func(r backends.Record) bool { return IsBackfill(&r) })
+	onTime := slices.DeleteFunc(slices.Clone(runs), func(r backends.Record) bool { return IsBackfill(&r) || IsMark(&r) })
 	h.every = rhythm(onTime)
 	if h.every > 0 {
 		h.due = onTime[0].StartedAt.Add(h.every).Round(time.Minute)
@@ -137,7 +137,7 @@ func (h *habits) useSchedule(r *backends.Record, last time.Time) {
 
 	h.cron = cron
 	h.due = cron.After(last)
-	if r.StartedAt.Before(cron.After(tick)) { // otherwise it has made up for an old tick
+	if r.StartedAt.Before(cron.After(tick)) && !IsMark(r) { // otherwise it has made up for an old tick
 		h.delay = min(max(r.StartedAt.Sub(tick), 0), time.Hour)
 	}
 }
@@ -185,7 +185,7 @@ const tickSkew = 5 * time.Second
 // durations returns those of the runs that came to a good end by themselves.
 func durations(runs []backends.Record) (all []time.Duration) {
 	for _, r := range runs {
-		if r.Outcome == backends.Succeeded && r.Signal == "" {
+		if r.Outcome == backends.Succeeded && r.Signal == "" && !IsMark(&r) {
 			all = append(all, r.EndedAt.Sub(r.StartedAt))
 		}
 	}

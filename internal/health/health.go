@@ -160,8 +160,11 @@ func PauseOf(e *backends.Entry) *backends.State {
 func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed && r.Signal != "" }
 
 // FailedUntilNow reports whether the runs that have ended make a job failed. It leaves out a run that has begun since.
+// It also leaves out an operator's marks, since no hook has heard of those, and the alert is still open.
 func FailedUntilNow(e *backends.Entry) bool {
-	failure, _ := failureOf(&backends.Entry{At: e.At, Recent: e.Recent, States: []backends.State{{State: backends.Free}}})
+	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return IsMark(&r) })
+
+	failure, _ := failureOf(&backends.Entry{At: e.At, Recent: runs, States: []backends.State{{State: backends.Free}}})
 	return failure != nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -31,7 +32,7 @@ func asksIn(e *backends.Entry) (all []ask) {
 
 	for _, records := range [][]backends.Record{e.Recent, e.Records} {
 		for i := range records {
-			if r := &records[i]; !r.Outcome.Note() {
+			if r := &records[i]; !r.Outcome.Note() && !health.IsMark(r) {
 				add(r.RunID, ask{holder: r.Holder, at: r.StartedAt.Add(-r.Waited), schedule: r.Schedule, zone: r.Zone})
 			}
 		}

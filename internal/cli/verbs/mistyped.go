@@ -3,6 +3,7 @@ package verbs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -18,7 +20,7 @@ const hintTime = 2 * time.Second
 
 // mayBeMistyped reports whether a command's result is what a wrong key would give, and a person may be reading it.
 func mayBeMistyped(row *config.Verb, cfg *config.Config, result error) bool {
-	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0
+	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0 && row != doneRow // that has looked itself
 	forScript := cfg.JSON || cfg.Mine || cfg.Quiet
 	takesAnyKey := row == historyRow || row == pauseRow
 
@@ -27,36 +29,48 @@ func mayBeMistyped(row *config.Verb, cfg *config.Config, result error) bool {
 
 // hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.
 func hintAtKeys(c *Call) {
-	hints := within(hintTime, func(ctx context.Context) (hints [][2]string) {
+	for _, unused := range unusedKeys(c) {
+		if unused.near != "" {
+			c.UI.Warn("%s", unused)
+		}
+	}
+}
+
+// unusedKey is a key with which no job has run, and one that may have been meant, or "".
+type unusedKey struct{ key, near string }
+
+func (k unusedKey) String() string {
+	return fmt.Sprintf("no job has run with the key %q; did you mean %q?", k.key, k.near)
+}
+
+// unusedKeys returns those of the command's keys that no job has used, as far as the main store says so in time.
+func unusedKeys(c *Call) []unusedKey {
+	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
 		set := storeset.New(c.Stores().Main())
 		defer set.Close()
 
 		from := storeset.Report{Set: set}
 		for e, err := range from.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}) {
-			if err != nil || wasUsed(e) {
-				continue
-			}
-			if near := ui.Nearest(e.Key, keysLike(ctx, from, e.Key)); near != "" {
-				hints = append(hints, [2]string{e.Key, near})
+			if err == nil && !wasUsed(e) {
+				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
 			}
 		}
-		return hints
+		return all
 	})
-
-	for _, hint := range hints {
-		c.UI.Warn("no job has run with the key %q; did you mean %q?", hint[0], hint[1])
-	}
 }
 
-func wasUsed(e *backends.Entry) bool { return len(e.Recent) > 0 || len(e.Running()) > 0 }
+func wasUsed(e *backends.Entry) bool {
+	isRun := func(r backends.Record) bool { return !health.IsMark(&r) }
+	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0
+}
 
-// keysLike returns the keys of jobs with the same first letter. A script may ask for a new key again and again, so it
-// must not read the whole store.
+// keysLike returns the keys of jobs with the same first letter, and then others, which may have a prefix. A script may ask for a
+// new key again and again, so it must not read the whole store.
 func keysLike(ctx context.Context, from storeset.Report, key string) (keys []string) {
 	const most = 500
 
 	first := string([]rune(key)[0])
-	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first)}) {
+	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first), ""}) {
 		read := 0
 		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}) {
 			if read++; err != nil || read > most {
@@ -68,6 +82,31 @@ func keysLike(ctx context.Context, from storeset.Report, key string) (keys []str
 		}
 	}
 	return keys
+}
+
+// nearestKey returns the known key that may have been meant, or "". A source file shows its keys without their prefix, so the
+// same key with one comes first.
+func nearestKey(key string, known []string) string {
+	if i := slices.IndexFunc(known, func(other string) bool { return addsPrefix(other, key) }); i >= 0 {
+		return known[i]
+	}
+	if near := ui.Nearest(key, known); near != "" {
+		return near
+	}
+
+	for _, other := range known {
+		bare := other[strings.LastIndexByte(other, '/')+1:]
+		if addsPrefix(key, other) || (!strings.Contains(key, "/") && ui.Nearest(key, []string{bare}) != "") {
+			return other
+		}
+	}
+	return ""
+}
+
+// addsPrefix reports whether long is short with a prefix, like shop/ or shop:.
+func addsPrefix(long, short string) bool {
+	prefix, found := strings.CutSuffix(long, short)
+	return found && strings.TrimRight(prefix, "/:.-_") != prefix
 }
 
 // within returns the answer of ask, or nothing if that takes too long. It does not wait for a client library that ignores

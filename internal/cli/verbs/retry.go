@@ -143,11 +143,7 @@ func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
 	}
 
 	missing := fmt.Sprintf("no line of your crontab, /etc/crontab or /etc/cron.d has the key %q", key)
-	withPrefix := slices.IndexFunc(keys, func(other string) bool { return strings.HasSuffix(other, "/"+key) })
-	switch near := ui.Nearest(key, keys); {
-	case withPrefix >= 0:
-		return fmt.Errorf("%s; did you mean %q?", missing, keys[withPrefix])
-	case near != "":
+	if near := nearestKey(key, keys); near != "" {
 		return fmt.Errorf("%s; did you mean %q?", missing, near)
 	}
 	return fmt.Errorf("%s; try it as the job's user on one of its hosts, or run the job's own command with --standby 0%s",

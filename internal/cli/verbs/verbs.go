@@ -19,6 +19,7 @@ var commands = []struct {
 	{logsRow, doLogs},
 	{checkRow, doCheck},
 	{retryRow, doRetry},
+	{doneRow, doDone},
 	{hostsRow, doHosts},
 	{stopRow, doStop},
 	{unlockRow, doUnlock},

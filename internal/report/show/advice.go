@@ -15,7 +15,7 @@ import (
 // Adviser writes the shell lines that reports advise.
 //
 // Such a line may be pasted hours later, when another host or person has long done the work. So none has --rerun, and
-// --attempts allows just the next start.
+// --attempts allows just the next start. A method returns "" if its line could not be pasted safely.
 type Adviser struct {
 	stores []string // the options that choose them
 }
@@ -51,18 +51,14 @@ func (a Adviser) Retry(key, tick string, attempts int) string {
 
 // Run returns the line that runs a job without a schedule. The store does not know the command.
 func (a Adviser) Run(key, runID string, attempts int) string {
-	words := slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key}, runOptions(runID, attempts))
-	return shellLine(words) + " -- COMMAND"
+	return shellLine(slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key}, runOptions(runID, attempts), []string{"--", "COMMAND"}))
 }
 
-// MarkDone returns the line that records a success for the tick or run id of this run, without starting its job.
-func (a Adviser) MarkDone(r *backends.Record) string {
-	words := slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", r.Key})
-	if r.Schedule != "" {
-		words = append(words, "--schedule", r.Schedule)
-	}
-	return shellLine(append(words, "--run-id", r.RunID)) + " -- true"
-}
+// MarkDone returns the line that records a success for a tick or run id, without starting its job.
+func (a Adviser) MarkDone(key, runID string) string { return a.line("done", key, "--run-id", runID) }
+
+// ForgetRun returns the line that undoes that of [Adviser.MarkDone].
+func (a Adviser) ForgetRun(key, runID string) string { return a.line("forget", key, "--run-id", runID) }
 
 // OwnLine returns what to add to a job's own line, so that it runs this tick at once.
 func OwnLine(tick string, attempts int) string {
@@ -115,11 +111,23 @@ func (a Adviser) line(verb, key string, options ...string) string {
 	return shellLine(slices.Concat(words, []string{key}, options))
 }
 
+// shellLine returns "" if a word has a character that a report would have to escape. Such a line would name another key.
 func shellLine(words []string) string {
 	for i, word := range words {
+		if ui.OneLine(word) != word {
+			return ""
+		}
 		words[i] = ui.ShellWord(word)
 	}
 	return strings.Join(words, " ")
+}
+
+// Then ends a message with a line of an [Adviser], after its introduction. Without a line it returns "".
+func Then(intro, line string) string {
+	if line == "" {
+		return ""
+	}
+	return intro + ": " + line
 }
 
 // WhereOutputIs says where to look for the output of a run whose record has none.

@@ -88,7 +88,7 @@ func howToRepeat(e *backends.Entry, run *backends.Record, advise Adviser) (all [
 	all = append(all, howToRun(title, advise, e.Key, run.Schedule, run.RunID, repeat.Attempts())...)
 
 	if repeat.NoAttemptLeft {
-		all = append(all, "if all its work is done, mark it as succeeded:", indent+advise.MarkDone(run))
+		all = append(all, "if all its work is done, mark it as succeeded:", indent+advise.MarkDone(run.Key, run.RunID))
 	}
 	return all
 }

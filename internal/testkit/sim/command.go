@@ -24,6 +24,8 @@ type command struct {
 	broken   []string // the holders whose leases an unlock has ended
 	stopped  []storeset.Stopped
 	records  []backends.Record
+
+	foundDone bool // lockrun done had nothing to mark
 }
 
 func (spec Command) play(w *world) { w.startCommand(spec) }
@@ -43,7 +45,7 @@ func (w *world) startCommand(spec Command) *command {
 
 		c.sync(func() {
 			c.answered, c.err, c.keys, c.stopped, c.records = true, told.err, told.keys, told.stopped, told.records
-			c.resumed, c.broken = told.resumed, told.broken
+			c.resumed, c.broken, c.foundDone = told.resumed, told.broken, told.foundDone
 			w.log(c.name, "ends; done: %t, refused: %t", c.succeeded(), c.refused())
 		})
 	})
@@ -76,6 +78,10 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 		}
 	case Forget:
 		err = set.Forget(c.ctx, storeset.ForgetRequest{Key: c.Key, RunID: c.RunID})
+	case Done:
+		var marked storeset.Marked
+		marked, err = set.MarkDone(c.ctx, storeset.DoneRequest{Key: c.Key, RunID: c.RunID, By: c.name})
+		told.foundDone = marked.Already != nil
 	case Prune:
 		removed := func(key string) { told.keys = append(told.keys, key) }
 		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: backends.PruneOptions{Idle: c.For, OnIdle: removed}})

@@ -125,7 +125,7 @@ func (t *timetable) surelyInterrupted(tick time.Duration, r *run) bool {
 		killed := o.started() && !o.outage && o.job.outcome == backends.Crashed && o.job.ran.to < r.grantedAt
 		return o.bid && !killed
 	}
-	return t.surelyStarted(tick) && !t.any(tick, mayHaveEnded)
+	return t.surelyStarted(tick) && !t.any(tick, mayHaveEnded) && !t.w.mayBeMarked(t.key, nameOf(tick), r.grantedAt)
 }
 
 // judgeOrder looks for an older tick that a run of a series has passed, although it was owed.

@@ -63,7 +63,8 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		succeeded := func(o *run) bool {
 			return o.RunID == r.RunID && o.job.outcome == backends.Succeeded && o.job.ran.to < r.refusedAt
 		}
-		if w.reruns(r) || !slices.ContainsFunc(rivals, succeeded) {
+		mayBeDone := slices.ContainsFunc(rivals, succeeded) || w.mayBeMarked(r.Key, r.RunID, r.refusedAt)
+		if w.reruns(r) || !mayBeDone {
 			w.violate(TrueRefusals, "%s is told that %q is done", r.name, r.RunID)
 		}
 

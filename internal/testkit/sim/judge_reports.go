@@ -98,13 +98,14 @@ func (w *world) hasFallback() bool {
 func (w *world) judgeCommands() {
 	for _, c := range w.commands {
 		mayRefuse := c.Verb != Pause && c.refused()
-		mayStopHalfWay := c.Verb == Forget && len(w.plan.Stores) > 1 // a run may take the key meanwhile
+		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may take the key meanwhile
 		if !c.troubled() && !c.succeeded() && !mayRefuse && !mayStopHalfWay {
 			w.violate(TrueOutages, "%s fails without a fault: %v", c.name, c.err)
 		}
 
 		w.judgeStop(c)
 		w.judgeIdle(c)
+		w.judgeMark(c)
 	}
 
 	for _, d := range w.drains {

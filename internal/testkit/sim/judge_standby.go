@@ -37,5 +37,5 @@ func (w *world) mayBeOutdated(r *run, rivals []*run) bool {
 	if outdated {
 		w.reach("a standby leaves an old tick")
 	}
-	return outdated
+	return outdated || (r.wantsLatestTick() && w.mayHaveMarkedNewerTick(r))
 }

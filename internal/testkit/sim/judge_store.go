@@ -88,6 +88,12 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 	for _, r := range w.runs {
 		delete(byHolder, r.name)
 	}
+	for _, c := range w.commands {
+		if c.Verb == Done && c.Key == key {
+			w.judgeMarkRecords(c, byHolder[c.name])
+			delete(byHolder, c.name)
+		}
+	}
 
 	if len(byHolder) > 0 {
 		w.violate(TrueHistory, "%q has records of %d runs that never were", key, len(byHolder))
@@ -129,6 +135,12 @@ func (w *world) crowdedOut(r *run) bool {
 		case o.troubled() || w.disturbed(o.life): // it may have left several records, and at any later time
 			newer += w.plan.Keep
 		case o.life.to+w.tolerance() > r.life.from:
+			newer++
+		}
+	}
+
+	for _, c := range w.commands {
+		if c.Verb == Done && c.Key == r.Key && c.effect().to+w.tolerance() > r.life.from {
 			newer++
 		}
 	}

@@ -123,9 +123,10 @@ func (t *timetable) surelyStarted(tick time.Duration) bool {
 	return t.any(tick, func(r *run) bool { return r.started() && !r.outage })
 }
 
-// maybeStarted reports whether a run of the tick may have had a lease before a time.
+// maybeStarted reports whether a run of the tick may have had a lease before a time, or an operator has marked it.
 func (t *timetable) maybeStarted(tick, before time.Duration) bool {
-	return t.any(tick, func(r *run) bool { return r.life.from < before && (r.granted() || r.bid) })
+	mayHaveRun := func(r *run) bool { return r.life.from < before && (r.granted() || r.bid) }
+	return t.any(tick, mayHaveRun) || t.w.mayBeMarked(t.key, nameOf(tick), before)
 }
 
 func (t *timetable) surelyPaused(tick time.Duration) bool {
@@ -207,6 +208,8 @@ func (t *timetable) judgeGap(gap backends.Record) {
 	}
 
 	for tick := last; tick >= first && last-tick < 1000*every; tick -= every {
+		t.judgeMarkedTick(tick)
+
 		var fate string
 		switch {
 		case t.surelyStarted(tick) && t.w.forgot(t.key, nameOf(tick), span{0, never}) == "":

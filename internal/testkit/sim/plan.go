@@ -91,6 +91,7 @@ const (
 	Stop    Verb = "stop"
 	Unlock  Verb = "unlock"
 	Forget  Verb = "forget"
+	Done    Verb = "done"
 	Prune   Verb = "prune"
 	History Verb = "history"
 	Table   Verb = "history with gaps"
@@ -106,7 +107,7 @@ type Command struct {
 	All    bool          // pause or resume all keys that begin with Prefix, instead of Key
 	Prefix string        // with All
 	For    time.Duration // of a pause; --idle of prune
-	RunID  string        // forget only this
+	RunID  string        // to mark as done; or forget only this
 
 	Mishap Mishap
 }

@@ -139,9 +139,7 @@ func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 			return backends.ErrNotHeld
 		}
 
-		blank := state.Mark{Rev: d.NextRev(at), At: at.Now}
-		d.SetMark(runID, blank)
-		d.Did = "a done-mark was forgotten"
+		blank := d.ForgetDone(runID, at)
 
 		names := storage.ArchiveNames(key, runID, d.Retention(c.store.Settings).DoneAge, at)
 		return backends.Each(len(names), func(i int) error { return archive.EraseMark(ctx, c.store, names[i], runID, blank) })

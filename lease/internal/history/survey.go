@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -115,6 +116,7 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	if s.Log.Unanswered != nil {
 		e.Recent = append(e.Recent, *s.Log.Unanswered)
 	}
+	e.Recent = slices.DeleteFunc(e.Recent, func(r backends.Record) bool { return health.IsUndoneMark(&r) })
 	for i := range e.Recent {
 		e.Recent[i].Output = ""
 	}

@@ -1,0 +1,90 @@
+package verbs
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/report/show"
+)
+
+var doneRow = &config.Verb{
+	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
+	Help: "mark a tick or run id as succeeded, and run nothing",
+	Long: "Use it if the work is done although no run has reported that. No host starts that tick or run id afterwards. " +
+		"lockrun forget KEY --run-id ID undoes it.\n" +
+		"It exits 75 while that run holds the key, and 1 if the key seems mistyped.",
+
+	Access:  config.Writes,
+	Options: "run-id reason holder", FlagsOnly: "run-id",
+	Variants: map[string]config.Variant{
+		"run-id": {Help: "the run id, or the time of the tick", Default: "required"},
+		"reason": {Help: "why, for the history"},
+		"holder": {Help: signatureHelp},
+	},
+	Check: checkDone,
+}
+
+func checkDone(in *config.Input) {
+	if in.RunID == "" {
+		in.Reject("no run given; add --run-id with the run id or the time of the tick, as lockrun check or lockrun history shows it")
+	}
+}
+
+// doDone marks a run as succeeded.
+func doDone(c *Call) error { return c.withStores(markDone) }
+
+func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
+	key := c.Cfg.Keys[0]
+
+	// A mark under a wrong key would leave the real run undone. But a key may also be new, as in a store that replaces a lost one.
+	unused := unusedKeys(c)
+	if len(unused) > 0 && unused[0].near != "" {
+		c.UI.Err("nothing was marked: %s", unused[0])
+		return No
+	}
+
+	host, _ := os.Hostname() // only shown to people
+	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: c.Cfg.RunID, Reason: c.Cfg.Reason,
+		By: c.operator(), Host: host, PID: os.Getpid()})
+
+	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
+		c.UI.Err("nothing was marked, because that run has not ended: %v; wait for it%s", held,
+			show.Then("; if that host is dead, break its lease first", show.AdviserFor(c.Cfg).Unlock(key, held.Token)))
+		return Unfinished
+	}
+	if err != nil {
+		return err
+	}
+
+	if marked.Already != nil {
+		c.UI.Announce("nothing to mark: %v", marked.Already)
+		return nil
+	}
+
+	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
+	if len(unused) > 0 {
+		c.UI.Warn("no job has run with the key %q on %s; the mark counts only for runs with this very key, run id and store", key, set.Name())
+	}
+	warnOfOddTick(c, marked)
+	return nil
+}
+
+// warnOfOddTick speaks of a mark that may not be the one that was meant.
+func warnOfOddTick(c *Call, marked storeset.Marked) {
+	key := c.Cfg.Keys[0]
+	at, isTime := config.TimeOfTick(marked.RunID)
+	asTick := at.UTC().Format(time.RFC3339)
+
+	switch {
+	case marked.Schedule != "" && marked.Ahead:
+		c.UI.Alarm("tick %s of %q has not come yet, and will not run at its time%s", marked.RunID, key,
+			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
+	case marked.Schedule == "" && isTime && asTick != marked.RunID:
+		c.UI.Alarm("the store knows no schedule of %q, so the run id counts as it is written; if it is a tick, mark %s too", key, asTick)
+	}
+}

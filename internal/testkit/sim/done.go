@@ -1,0 +1,162 @@
+package sim
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file draws and judges lockrun done.
+
+// marks lets an operator mark some of the plan's ticks and run ids as done: before their runs, during them, or afterwards. It
+// draws from a generator of its own, so the rest of a plan is the same with and without them.
+func (d *drawing) marks() {
+	random := rand.New(rand.NewPCG(d.plan.Seed, 2))
+
+	var named []Run
+	for _, step := range d.plan.Steps {
+		if r, isRun := step.(Run); isRun && r.RunID+r.Schedule != "" && r.At >= d.from {
+			named = append(named, r)
+		}
+	}
+	if len(named) == 0 || d.plan.Strict || random.IntN(4) > 0 {
+		return
+	}
+
+	own := &drawing{Rand: random, odds: map[string]int{}}
+	for range 1 + own.IntN(3) {
+		r := pick(random, named...)
+		c := Command{Verb: Done, Host: own.host(), Key: r.Key, RunID: r.RunID, Mishap: own.mishap()}
+		c.At = max(0, r.At+pick(random, -own.upTo(3*time.Second), own.upTo(50*time.Millisecond), own.upTo(15*time.Second)))
+		if c.RunID == "" {
+			c.RunID = nameOf(cadenceOf(r.Schedule).tickOfStart(d.plan.Stores[0].shows(r.At)))
+		}
+		d.add(c)
+
+		if own.IntN(4) == 0 {
+			d.add(Command{At: c.At + own.upTo(3*time.Second), Verb: Forget, Host: c.Host, Key: c.Key, RunID: c.RunID})
+		}
+	}
+}
+
+// mayBeMarked reports whether an operator may have marked a run id before that time.
+func (w *world) mayBeMarked(key, runID string, before time.Duration) bool {
+	return slices.ContainsFunc(w.commands, func(c *command) bool {
+		return c.Verb == Done && c.Key == key && c.RunID == runID && c.effect().from < before
+	})
+}
+
+// mayHaveMarkedNewerTick reports whether a later tick than the run's may have been marked when it was refused.
+func (w *world) mayHaveMarkedNewerTick(r *run) bool {
+	return slices.ContainsFunc(w.commands, func(c *command) bool {
+		return c.Verb == Done && c.Key == r.Key && tickOf(c.RunID) > tickOf(r.RunID) && c.effect().from < r.refusedAt
+	})
+}
+
+// markedLimits are the reasons why the stores may no longer have an operator's mark at that time.
+func (w *world) markedLimits(c *command, at time.Duration) []limit {
+	made := c.life
+	if c.foundDone { // it has relied on an earlier write
+		made.from = 0
+	}
+
+	return []limit{
+		w.forgot(c.Key, c.RunID, span{c.life.from, at}),
+		w.lostData(made, at),
+		w.lostCopies(span{c.life.from, at}),
+		limitIf(at-made.from > doneAge-day, retention),
+	}
+}
+
+// judgeMark checks what lockrun done has answered, and that no run has started the marked run id since.
+func (w *world) judgeMark(c *command) {
+	if c.Verb != Done {
+		return
+	}
+
+	meant := slices.DeleteFunc(slices.Clone(w.runs), func(r *run) bool { return r.Key != c.Key || r.RunID != c.RunID })
+
+	switch {
+	case c.succeeded():
+		w.reach("a run is marked as done")
+		for _, r := range meant {
+			w.judgeRunBesideMark(c, r)
+		}
+
+	case !c.refused():
+
+	case errors.As(c.err, new(*backends.HeldError)):
+		w.reach("a mark is refused while its run holds the key")
+
+		mayHold := func(r *run) bool {
+			unnamed := r.RunID == "" && r.troubled() // it was killed before it said which tick it had
+			return r.Key == c.Key && (r.RunID == c.RunID || unnamed) && (w.holding(r).meets(c.life) || (r.bid && r.life.meets(c.life)))
+		}
+		if !slices.ContainsFunc(w.runs, mayHold) {
+			w.violate(MarksHold, "%s is refused, but no run of %q holds the key: %v", c.name, c.RunID, c.err)
+		}
+
+	default:
+		lacksTick := func(r *run) bool {
+			_, noTime := time.Parse(time.RFC3339, c.RunID)
+			return r.Key == c.Key && r.Schedule != "" && (noTime != nil || tickOf(c.RunID)%cadenceOf(r.Schedule).every != 0)
+		}
+		if !slices.ContainsFunc(w.runs, lacksTick) {
+			w.violate(MarksHold, "%s is refused, although the job can have the run %q: %v", c.name, c.RunID, c.err)
+		}
+	}
+}
+
+// judgeRunBesideMark checks a run with the id that an operator has marked. Its job must have ended before.
+func (w *world) judgeRunBesideMark(c *command, r *run) {
+	if !r.started() || w.mayRerun(r) {
+		return
+	}
+
+	withoutMainStore := limitIf(r.outage, onUnavailable)
+
+	switch {
+	case r.askedAt > c.life.to:
+		w.violateUnless(append(w.markedLimits(c, r.grantedAt), withoutMainStore), MarksHold,
+			"%s starts %q, which %s has marked as done", r.name, r.RunID, c.name)
+	case r.job.ran.has(c.life.to) && !c.foundDone:
+		limits := slices.Concat(w.leaseLimits(r, c.life.to), w.markedLimits(c, c.life.to), []limit{withoutMainStore})
+		w.violateUnless(limits, MarksHold, "%s marks %q as done, while %s runs it", c.name, c.RunID, r.name)
+	}
+}
+
+// judgeMarkRecords checks the rows of an operator in the history: one for a mark, which is no attempt and has no duration.
+func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
+	for _, rec := range records {
+		ranNothing := rec.Attempt == 0 && rec.Token == 0 && rec.Duration == nil && rec.ExitCode == nil
+		if rec.Outcome != backends.Succeeded || rec.RunID != c.RunID || !ranNothing {
+			w.violate(TrueHistory, "%s has marked %q, but its record is %s of %q, attempt %d", c.name, c.RunID, rec.Outcome, rec.RunID, rec.Attempt)
+		}
+	}
+
+	changedNothing := c.refused() || c.foundDone
+	onlyStore := len(w.plan.Stores) == 1 // of several, the main one may have had the mark already
+	since := span{c.life.from - w.tolerance(), never}
+
+	switch {
+	case len(records) > 1, len(records) == 1 && changedNothing && !c.troubled():
+		w.violate(TrueHistory, "%s has %d records; it has changed nothing: %t", c.name, len(records), changedNothing)
+	case len(records) == 0 && c.succeeded() && !changedNothing && onlyStore:
+		limits := []limit{w.forgot(c.Key, "", since), w.pruned(since), w.lostData(since, never),
+			limitIf(w.plan.Keep > 0 || now()-c.life.from > historyAge-time.Hour, retention)}
+		w.violateUnless(limits, TrueHistory, "%s has marked %q, but has no record of that", c.name, c.RunID)
+	}
+}
+
+// judgeMarkedTick checks that a tick which the history calls missed has not been marked.
+func (t *timetable) judgeMarkedTick(tick time.Duration) {
+	for _, c := range t.w.commands {
+		if c.Verb == Done && c.Key == t.key && c.RunID == nameOf(tick) && c.succeeded() {
+			limits := []limit{t.w.forgot(c.Key, c.RunID, span{c.life.from, never}), t.lostData()}
+			t.w.violateUnless(limits, OneFate, "the tick %s of %q is missed, but %s has marked it as done", c.RunID, t.key, c.name)
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/client/storeset"
+)
+
+func TestStoriesOfMarks(t *testing.T) {
+	payment := Run{RunID: "pay", Attempts: 1, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: s}}
+	again := Run{At: 30 * s, RunID: "pay", Attempts: 1}
+	mark := Command{At: 10 * s, Verb: Done, RunID: "pay"}
+
+	tell(t, []story{
+		{"a crashed payment is marked", "killed done", Plan{Steps: []Step{payment, mark, again}}},
+
+		{"a payment whose mark is undone still has no attempt left", "killed skipped",
+			Plan{Steps: []Step{payment, mark, Command{At: 20 * s, Verb: Forget, RunID: "pay"}, again}}},
+
+		{"a mark is no attempt", "succeeded",
+			Plan{Steps: []Step{mark, Command{At: 20 * s, Verb: Forget, RunID: "pay"}, again}}},
+
+		{"a run that holds the key is not marked", "failed succeeded",
+			Plan{Steps: []Step{Run{RunID: "pay", Job: 20 * s, Fails: true}, mark, Run{At: 30 * s, RunID: "pay"}}}},
+
+		{"a mark reaches the fallback", "done",
+			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true}},
+				Steps: []Step{mark, Outage{At: 20 * s, For: 60 * s}, Run{At: 30 * s, RunID: "pay"}}}},
+
+		{"the mark of a tick that never started outlasts its move into the ranges", "done",
+			Plan{Steps: append(ticks(30), Command{At: 1500 * ms, Verb: Done, RunID: tick(-5)},
+				Run{At: 60 * s, RunID: tick(-5), Schedule: everyMinute})}},
+	})
+}
+
+func TestTheJudgeMissesNoLostMark(t *testing.T) {
+	result := Play(t, Plan{Steps: []Step{Command{Verb: Done, RunID: "r"}, amnesia{At: s}, Run{At: 2 * s, RunID: "r"}}})
+	if !result.Breaks(MarksHold) {
+		t.Error(result.Trace)
+	}
+}

@@ -1,0 +1,96 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/reason"
+)
+
+// An operator can declare that a run id has succeeded. That is stored as an ordinary done-mark, and as a success without a
+// token. So every release obeys it, and sees the job as healthy again.
+
+// MarkDone marks the run id of rec as done, and records that. The document must have the mark of that id.
+//
+// It refuses while a run with that id has a slot, since its work may still go on. It counts no attempt.
+func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) error {
+	id := rec.RunID
+
+	old := d.Runs[id]
+	if !old.Done.IsZero() {
+		return &backends.DoneError{Key: d.Key, RunID: id, At: old.Done, Schedule: old.Schedule, Zone: old.Zone}
+	}
+	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) }); l != nil {
+		return l.heldError(d.Key, l.reason(at), l.until(at), at)
+	}
+
+	k = d.AdoptRetention(k, at)
+	d.recordCrashesOf(id, k, at)
+
+	rec.Schedule, rec.Zone = cmp.Or(rec.Schedule, old.Schedule), cmp.Or(rec.Zone, old.Zone)
+	rec.About = d.Log.about()
+	d.Log.NoteUnmarked()
+	d.Log.add(Dated(rec, at), k, at)
+
+	d.countAttempts(id, 0, time.Time{}, at)
+	d.noteSchedule(id, rec.Schedule, rec.Zone)
+	d.countAttempts(id, 0, at.Now, at)
+
+	d.Did = "marked as done by " + rec.Holder
+	return nil
+}
+
+// recordCrashesOf records the leases of a run id that have run out. After the mark they would count as new failures.
+func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
+	for i := range d.Slots {
+		if l := &d.Slots[i]; l.RunID == id && !l.Recorded && !l.Released && !l.Provisional {
+			l.Recorded = true
+			d.Log.add(l.CrashRecord(d.Key, at), k, at)
+		}
+	}
+}
+
+// ForgetDone lets a run id run again, and returns the mark that replaces its copies in the archives.
+//
+// After a real success, the count of attempts starts anew. But to undo an operator's mark restores what was before it: a
+// payment that had no attempt left must not start again by itself, and has to need a look again.
+func (d *Document) ForgetDone(id string, at Moment) (blank Mark) {
+	blank = Mark{Rev: d.NextRev(at), At: at.Now}
+
+	mark := blank
+	if d.Log.undoMark(id) {
+		mark = d.Runs[id]
+		mark.Rev, mark.At, mark.Done = blank.Rev+1, blank.At, time.Time{} // so that it replaces the blank copies
+	}
+
+	d.SetMark(id, mark)
+	d.Did = "a done-mark was forgotten"
+	return blank
+}
+
+// undoMark notes in the record of an operator's mark that it no longer counts. It reports false if the last success of the run
+// id was a real one, or has left the document.
+func (g *Log) undoMark(id string) bool {
+	for i, line := range slices.Backward(g.Recent) {
+		rec := ParseRecord(line)
+		if rec.RunID != id || rec.Outcome != backends.Succeeded {
+			continue
+		}
+		if !health.IsMark(&rec) || health.IsUndoneMark(&rec) {
+			return false
+		}
+
+		rec.Reason = reason.Undone(rec.Reason)
+		g.Recent[i] = rewrite(line, rec)
+
+		if g.Good != nil && g.Good.Owner == rec.Owner {
+			g.Good = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
+		}
+		return true
+	}
+
+	return false
+}

@@ -197,6 +197,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	}
 
 	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.Grant(), interrupted: d.InterruptedBefore(l, r, at)}
+	a.lease.repeats = d.FirstRepeat(r, at)
 	a.lease.grant.Failures = d.Log.Failures()
 	a.lease.grant.LastZone = lastZone
 	a.lease.grant.Uncounted = uncounted

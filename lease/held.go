@@ -22,7 +22,7 @@ type held struct {
 	grant backends.Grant
 	asked atomic.Bool // a request to stop was seen
 
-	interrupted *backends.Record
+	interrupted, repeats *backends.Record
 }
 
 func (l *held) Grant() backends.Grant { return l.grant }
@@ -35,6 +35,9 @@ func (l *held) Request() backends.Request {
 
 // Interrupted implements full.Lease.
 func (l *held) Interrupted() *backends.Record { return l.interrupted }
+
+// FirstRepeat implements full.Lease.
+func (l *held) FirstRepeat() *backends.Record { return l.repeats }
 
 func (l *held) Files() []*os.File {
 	if l.b.store.Can.Witness != nil && l.slot.Proof != "" {

@@ -81,6 +81,10 @@ type Lease interface {
 	// Interrupted returns the attempt of the same run id before this lease, if that was interrupted. Otherwise it returns nil.
 	Interrupted() *backends.Record
 
+	// FirstRepeat returns the success of another host in the same minute, if this run seems to repeat that, and the key's last
+	// runs show no such repeat. Otherwise it returns nil.
+	FirstRepeat() *backends.Record
+
 	// Report tells the store how a job has ended, so long ago, and frees the lease. Unlike Release, it also works if the
 	// lease is gone. It returns backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
 	Report(ctx context.Context, end backends.End, ago time.Duration) (Receipt, error)

@@ -62,6 +62,7 @@ func (n *Narrator) Granted() {
 		n.UI.Info("took token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
 		n.announceTick()
 		n.warn(secondStartWarning(r.Request, r.Lease.Interrupted()))
+		n.warn(n.repeatWarning())
 		n.warn(r.Lease.Warning)
 		n.warn(zoneWarning(r.Request, r.Lease.LastZone))
 	}

@@ -1,0 +1,26 @@
+package narrate
+
+import (
+	"fmt"
+
+	"github.com/lockrun/lockrun/internal/cli/config"
+)
+
+// repeatWarning is for a line that has only a lock, and that a late host has just started again. A run that may wait is meant to
+// follow another. So is one that a person or a pipeline has started.
+func (n *Narrator) repeatWarning() string {
+	earlier := n.run.Lease.FirstRepeat()
+
+	onPurpose := n.Cfg.Wait > 0 || n.UI.OnTerminal() || config.Variable(n.Env, "CI") != ""
+	if earlier == nil || onPurpose {
+		return ""
+	}
+
+	host := earlier.Holder
+	if host == n.Cfg.Holder { // the hosts share a --holder
+		host = earlier.Host
+	}
+
+	return fmt.Sprintf("%q runs twice: %s has started it in this same minute, and has succeeded; a lock alone does not stop a host "+
+		"that comes late; on each host, add --schedule with the five time fields of the crontab line, in quotes", n.Cfg.Key, host)
+}

@@ -34,7 +34,8 @@ type recordJSON struct {
 	TraceID   *string  `json:"trace_id"`
 	Ticks     *int     `json:"ticks"`
 	Scope     string   `json:"scope,omitempty"`
-	Owner     string   `json:"owner,omitempty"` // only read: package lease adds it to what it stores
+	Owner     string   `json:"owner,omitempty"`     // only read: package lease adds it to what it stores
+	LastSeen  *string  `json:"last_seen,omitempty"` // likewise
 }
 
 // stateJSON is the same for status.
@@ -95,6 +96,7 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 	if r.StartedAt, err = parseStamp(j.StartedAt); err != nil {
 		return err
 	}
+	r.LastSeen, _ = parseStamp(j.LastSeen) // a record is whole without it
 	r.EndedAt, err = parseStamp(j.EndedAt)
 	return err
 }

@@ -39,6 +39,10 @@ type Record struct {
 	TraceID   string // see Request.TraceID
 	Ticks     int    // how many were Missed, from the one in RunID on
 
+	// LastSeen is the last sign of life of a run that has Crashed or was Unlocked, whose EndedAt is only the end of its lease.
+	// It is zero if an earlier release wrote the record. JSON leaves it out.
+	LastSeen time.Time
+
 	Scope PauseScope // of one of the [Acts], if it was for many keys or for a host
 }
 
@@ -86,6 +90,7 @@ type State struct {
 	Reason     string // minimum hold, or the pause, or both: see AlsoPaused
 	Waiters    *int
 	Ended      bool        // held only by the minimum hold of a run that is over
+	Overdue    bool        // the holder has missed a heartbeat, and may be dead. JSON leaves it out
 	Pause      *State      // of a key that is held and paused
 	Pauses     []PastPause // the last few that have ended, oldest first
 

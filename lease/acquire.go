@@ -227,7 +227,7 @@ func (a *acquireCall) granted(ctx context.Context) {
 func (a *acquireCall) refused(ctx context.Context, err error) {
 	no, isHeld := errors.AsType[*backends.HeldError](err)
 	if isHeld && a.d != nil {
-		no.Slow = holderIsSlow(a.d, no, a.at)
+		judgeHolder(a.d, no, a.at)
 	}
 	if isHeld && no.Transient && a.d != nil && a.waiter != nil {
 		_ = a.b.queue.keepPlace(ctx, a.d, a.waiter, a.at) // the next request tries again

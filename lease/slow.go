@@ -9,7 +9,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// holderIsSlow judges the holder that a refusal names. It needs only the document that was read for the refusal.
+// judgeHolder adds to a refusal whether the holder that it names is slow, or has missed a heartbeat. It needs only the document
+// that was read for the refusal.
+func judgeHolder(d *state.Document, no *backends.HeldError, at state.Moment) {
+	no.Slow = holderIsSlow(d, no, at)
+
+	why := cause.Of(no)
+	why.Silence = d.SilenceOf(no.Token, at)
+	cause.With(no, why)
+}
+
 func holderIsSlow(d *state.Document, no *backends.HeldError, at state.Moment) bool {
 	byOwnJob := cause.Of(no) == cause.Cause{Kind: cause.Job}
 	if !byOwnJob || at.Now.Sub(no.Since) <= health.NeverSlow {

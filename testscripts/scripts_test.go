@@ -43,7 +43,7 @@ func TestScripts(t *testing.T) {
 			"exits": plain(cmdExits), "many": plain(cmdMany), "until": plain(cmdUntil),
 			"spawn": plain(cmdSpawn), "ended": plain(cmdEnded), "running": plain(cmdRunning), "signal": plain(cmdSignal), "dead": cmdDead,
 			"waitfor": plain(cmdWaitfor), "stamp": plain(cmdStamp), "elapsed": plain(cmdElapsed), "json": plain(cmdJSON),
-			"ranat": plain(cmdRanAt),
+			"ranat": plain(cmdRanAt), "diedat": plain(cmdDiedAt),
 		},
 	})
 }

@@ -48,6 +48,7 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"a holder hears of a stop":  testStop,
 	"a forgotten key":           testForget,
 	"a long run is done":        testLongRun,
+	"an operator marks a run":   testOperatorsMark,
 	"a lost document":           testLostDocument,
 	"an interrupted request":    testInterrupted,
 	"contenders":                func(t *testing.T, open Opener) { Contend(t, open, Fight{}) },

@@ -5,6 +5,8 @@
 // unexported name, and only this package can reach what is in there.
 package cause
 
+import "time"
+
 // Kind is what stands in a run's way.
 type Kind int
 
@@ -23,6 +25,8 @@ const (
 type Cause struct {
 	Kind Kind
 	For  string // the job that has the key as a further key; "" if the lease is the key's own
+
+	Silence time.Duration // since the holder's last heartbeat, if it has missed one; otherwise 0
 }
 
 // Hidden holds a Cause inside an exported type.

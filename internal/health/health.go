@@ -20,7 +20,7 @@ const (
 	OK      Health = "ok"
 	Failed  Health = "failed"  // its last run went wrong, or a tick that was made up did
 	Late    Health = "late"    // it should have started, or each next tick replaces it
-	Slow    Health = "slow"    // it has been running for much longer than usual
+	Slow    Health = "slow"    // it has been running for much longer than usual, or its holder has missed a heartbeat
 	Paused  Health = "paused"  // an operator already knows
 	Unknown Health = "unknown" // no run of it has ever started, and no tick has gone by
 )
@@ -36,6 +36,8 @@ type Verdict struct {
 	Next   time.Time        // the next tick of its schedule that no pause covers; zero if there is none
 	Every  time.Duration    // usual time between starts; 0 if unknown
 	Usual  time.Duration    // usual duration of a run; 0 if unknown
+
+	Overdue *backends.State // the lease of a run whose holder has missed a heartbeat, and may be dead; or nil
 
 	About          string // what the job is; "" if no run said
 	Schedule, Zone string // as its runs have them; "" if it has none
@@ -60,6 +62,10 @@ func Judge(e *backends.Entry) Verdict {
 		v.Last = new(e.Recent[0])
 	}
 
+	if i := slices.IndexFunc(running, func(s backends.State) bool { return s.Overdue }); i >= 0 {
+		v.Overdue = &running[i]
+	}
+
 	failure, since := failureOf(e)
 
 	v.PausedItself = pause != nil && pause.Holder == reason.PauseAfter
@@ -72,6 +78,8 @@ func Judge(e *backends.Entry) Verdict {
 		v.Health = Paused
 	case failure != nil:
 		v.Health, v.Since, v.Last = Failed, since, failure
+	case v.Overdue != nil:
+		v.Health, v.Since = Slow, *v.Overdue.RenewedAt
 	case len(running) > 0 && h.tooLong(*Oldest(running).AcquiredAt, e.At):
 		v.Health, v.Since = Slow, *Oldest(running).AcquiredAt
 	case v.NeverFinishes():

@@ -11,7 +11,9 @@ const (
 func Marked(why string) string { return strings.TrimSuffix(marked+": "+why, ": ") }
 
 // IsMarked reports whether a reason is that of [Marked], also if it was [Undone].
-func IsMarked(reason string) bool { return strings.HasPrefix(strings.TrimPrefix(reason, undone), marked) }
+func IsMarked(reason string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(reason, undone), marked)
+}
 
 // Undone adds to the reason of [Marked] that lockrun forget has taken the mark back.
 func Undone(reason string) string { return undone + reason }

@@ -28,6 +28,7 @@ type Config struct {
 
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
 	BackendsFlagged        bool // the command line names Backends
+	ConfigFlagged          bool // and ConfigFile
 
 	TTL, Heartbeat, Grace time.Duration // for renew, a TTL of 0 keeps the granted length
 	AutoTTL               bool          // the three above are provisional until WithTTL is called

@@ -24,6 +24,7 @@ var (
 		Access: Writes, Since: FirstRelease, scope: ofAcquire,
 		Options: "result-file", FlagsOnly: "result-file",
 		Variants: map[string]Variant{
+			"ttl":         {Help: "how long the lease lasts after each renewal. Without `--while-pid`, the script has to end or renew within this time"},
 			"result-file": {Help: "write the lease with its token and slot, or why there is none, to this file, as JSON"},
 		},
 		Check: checkAcquire,
@@ -36,7 +37,7 @@ var (
 		Access: Writes, Since: FirstRelease, scope: ofHolder,
 		Options: "ttl",
 		Variants: map[string]Variant{
-			"ttl":    {Default: "as first granted"},
+			"ttl":    {Help: "how long the lease lasts from now on", Default: "as first granted"},
 			"record": {Help: recordsHelp},
 		},
 		Check: checkRenew,

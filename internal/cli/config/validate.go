@@ -44,7 +44,7 @@ func (s *resolver) flagged(option string) bool { return s.chosen[option].level =
 func (s *resolver) fillDefaults() {
 	c := s.cfg
 	c.ExplicitBackendTimeout = s.given("backend-timeout")
-	c.BackendsFlagged = s.flagged("backend")
+	c.BackendsFlagged, c.ConfigFlagged = s.flagged("backend"), s.flagged("config")
 
 	c.Named = c.Holder != ""
 	if !c.Named {

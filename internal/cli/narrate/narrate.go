@@ -61,7 +61,9 @@ func (n *Narrator) Granted() {
 	if r.Lease != nil {
 		n.UI.Info("took token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
 		n.announceTick()
-		n.warn(secondStartWarning(r.Request, r.Lease.Interrupted()))
+		if warning := secondStartWarning(r.Request, r.Lease.Interrupted()); warning != "" {
+			n.warn(warning + n.next(n.advise().History(n.Cfg.Key)))
+		}
 		n.warn(n.repeatWarning())
 		n.warn(r.Lease.Warning)
 		n.warn(zoneWarning(r.Request, r.Lease.LastZone))
@@ -142,9 +144,11 @@ func (n *Narrator) Ended(e run.Ending) {
 		n.refused(e)
 		return
 	case e.Outcome == backends.Succeeded:
-		n.warn(e.Reason)
+		if e.Reason != "" {
+			n.warn(e.Reason + n.next(n.advise().History(n.Cfg.Key)))
+		}
 	case e.Reason != "":
-		n.UI.Err("%s", e.Reason)
+		n.UI.Err("%s%s", e.Reason, n.nextAfter(e))
 	}
 
 	if n.run.Lease != nil {
@@ -162,7 +166,7 @@ func (n *Narrator) refused(e run.Ending) {
 	case outage && e.Exit == run.Skipped:
 		n.UI.Alarm("%s; skipped (--on-unavailable skip) (key %q)", call.StoreFailure(err), n.Cfg.Key)
 	case outage && e.Exit == run.Unavailable:
-		n.UI.Err("%s; the command was not started (key %q)", call.StoreFailure(err), n.Cfg.Key)
+		n.UI.Err("%s; the command was not started (key %q)%s", call.StoreFailure(err), n.Cfg.Key, n.next(n.advise().Doctor()))
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		n.Failed(err)
 	case errors.Is(err, catchup.ErrNotOwed):
@@ -176,7 +180,7 @@ func (n *Narrator) refused(e run.Ending) {
 func (n *Narrator) skipped(e run.Ending) {
 	warning := n.refusalWarning(e)
 	if warning == "" {
-		warning = n.slowHolderWarning(e.Refusal)
+		warning = n.holderWarning(e.Refusal)
 	}
 
 	switch {
@@ -195,14 +199,15 @@ func (n *Narrator) released(e run.Ending) {
 
 	switch {
 	case r.Lease.Repeated():
-		n.UI.Alarm("%q of %q has run twice: another attempt began before this host could report that the job %s; see lockrun history %s",
-			req.RunID, req.Key, e.Outcome.Traits().Phrase, ui.ShellWord(req.Key))
+		n.UI.Alarm("%q of %q has run twice: another attempt began before this host could report that the job %s%s",
+			req.RunID, req.Key, e.Outcome.Traits().Phrase, show.Then("; see", n.advise().History(req.Key)))
 	case e.ReleaseErr == nil, errors.Is(e.ReleaseErr, backends.ErrLost):
 	case e.Outcome == backends.Lost:
 		n.UI.Info("cannot release the lost lease either: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
-		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %s (key %q)",
-			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key)
+		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %s (key %q)%s",
+			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key,
+			show.Then("; the job has succeeded, so mark it once the store is back", n.advise().MarkDone(req.Key, req.RunID)))
 	default:
 		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out: %s (key %q)", call.StoreFailure(e.ReleaseErr), req.Key)
 	}
@@ -215,7 +220,7 @@ func (n *Narrator) released(e run.Ending) {
 }
 
 func (n *Narrator) PausedItself(why string) {
-	n.UI.Alarm("%q is paused now, because %s (--pause-after); to let it run again: %s", n.Cfg.Key, why, show.AdviserFor(n.Cfg).Resume(n.Cfg.Key))
+	n.UI.Alarm("%q is paused now, because %s (--pause-after)%s", n.Cfg.Key, why, show.Then("; to let it run again", n.advise().Resume(n.Cfg.Key)))
 }
 
 func (n *Narrator) Missed(step run.Step, err error) {

@@ -5,25 +5,52 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// slowHolderWarning is for the first run that a slow holder blocks. A job that hangs would otherwise stop everywhere in silence.
-// Only such a refusal costs a request.
-func (n *Narrator) slowHolderWarning(err error) string {
+// holderWarning is for the first run that a holder blocks which is slow, or may be dead. The job would otherwise stop
+// everywhere in silence. Only such a refusal costs a request.
+func (n *Narrator) holderWarning(err error) string {
 	held, isHeld := errors.AsType[*backends.HeldError](err)
-	if !isHeld || !held.Slow || !n.run.FirstToWarn(fmt.Sprint("slow ", held.Token)) {
+
+	switch {
+	case !isHeld:
+	case cause.Of(held).Silence > 0:
+		return n.silentHolderWarning(held)
+	case held.Slow:
+		return n.slowHolderWarning(held)
+	}
+	return ""
+}
+
+// silentHolderWarning tells a person at a terminal each time, since the usual skip would say that the job runs.
+func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
+	if !n.UI.OnTerminal() && !n.run.FirstToWarn(fmt.Sprint("silent ", held.Token)) {
+		return ""
+	}
+
+	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, show.MayBeDead(held.Holder, cause.Of(held).Silence, held.Until)) +
+		show.Then("; "+show.IfDead, n.advise().Unlock(held.Key, held.Token))
+}
+
+func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
+	if !n.run.FirstToWarn(fmt.Sprint("slow ", held.Token)) {
 		return ""
 	}
 
 	age := held.Until.Add(-held.Left).Sub(held.Since)
 	lease := backends.State{Key: held.Key, Token: held.Token, Stoppable: true}
 
-	warning := fmt.Sprintf("nothing ran: %q has been running on %s for %s, which is too long, and blocks all further runs; "+
-		"if it hangs, end it (%s) with %s", held.Key, held.Holder, ui.Duration(age), show.StopRisk(lease), show.AdviserFor(n.Cfg).Stop(lease))
+	warning := fmt.Sprintf("nothing ran: %q has been running on %s for %s, which is too long, and blocks all further runs",
+		held.Key, held.Holder, ui.Duration(age))
 	if n.Cfg.Timeout == 0 {
-		warning += ", and give the job a --timeout"
+		warning += "; give the job a --timeout"
+	}
+
+	if stop := n.advise().Stop(lease); stop != "" {
+		warning += fmt.Sprintf("; if it hangs, end it (%s) with %s", show.StopRisk(lease), stop)
 	}
 	return warning
 }

@@ -39,7 +39,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && (cause.Of(held).Kind == cause.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
 		return n.notAgainWarning(e, held)
 	case isHeld && req.Replace && held.Unstoppable:
-		return "nothing ran: " + show.AdviserFor(n.Cfg).Unstoppable(req.Key, held.Holder, held.Token)
+		return "nothing ran: " + n.advise().Unstoppable(req.Key, held.Holder, held.Token)
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
 		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
 			"with --replace, wait longer or leave --wait out", req.Key, ui.Duration(n.Cfg.Wait))
@@ -79,7 +79,12 @@ func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) strin
 	case n.Cfg.Standby > 0 && held.Token != 0 && !n.run.FirstToWarn(fmt.Sprint("ended ", held.Token)):
 		return ""
 	}
-	return "not started again: " + e.Reason
+
+	next := n.advise().Check(n.Cfg.Key)
+	if held.Attempts == 0 { // a newer tick has started, and check speaks only of that
+		next = n.advise().History(n.Cfg.Key)
+	}
+	return "not started again: " + e.Reason + n.next(next)
 }
 
 // secondStartWarning is for a run that starts an interrupted tick or run id again.

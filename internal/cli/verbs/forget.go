@@ -64,7 +64,7 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 		c.UI.Err("nothing to forget: there is no key %q; lockrun status lists the keys", key)
 		return No
 	case id != "":
-		c.UI.Notice("forgot run %q of %q: it can run again", id, key)
+		c.UI.Notice("forgot run %q of %q: it is no longer done", id, key)
 	default:
 		c.UI.Notice("forgot %q with its history, done-marks and pause", key)
 	}

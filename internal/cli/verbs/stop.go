@@ -41,7 +41,7 @@ func stop(ctx context.Context, c *Call, set *storeset.Set) error {
 	key := c.Cfg.Keys[0]
 	jobs, err := set.Stop(ctx, storeset.StopRequest{
 		Key: key, Token: c.Cfg.Token, Reason: "asked to stop by " + c.operator(), Wait: c.Cfg.Wait,
-		Asked: func(job backends.State) { c.UI.Notice("asked %s to stop %q", job.Holder, key) },
+		Asked: func(job backends.State) { tellAsked(c, job) },
 	})
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
@@ -62,6 +62,15 @@ func stop(ctx context.Context, c *Call, set *storeset.Set) error {
 	return cmp.Or(err, verdict)
 }
 
+// tellAsked says at once if a holder is unlikely to hear the request.
+func tellAsked(c *Call, job backends.State) {
+	c.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
+
+	if job.Overdue {
+		c.UI.Warn("%s", show.AdviserFor(c.Cfg).Overdue(job, job.ExpiresAt.Add(-*job.ExpiresIn)))
+	}
+}
+
 // tellFate says what became of a job, and reports whether it is gone.
 func tellFate(c *Call, s storeset.Stopped) bool {
 	switch job := s.Job; s.Fate {
@@ -79,8 +88,8 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 	case storeset.Vanished:
 		c.UI.Err("the lease of %q has vanished without a record, so the job may still run; look on %s", job.Key, job.Holder)
 	default:
-		c.UI.Err("%q on %s has not stopped within %s, and the request stands; if that host is gone: %s",
-			job.Key, job.Holder, ui.Duration(c.Cfg.Wait), show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token))
+		c.UI.Err("%q on %s has not stopped within %s, and the request stands%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
+			show.Then("; if that host is gone", show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token)))
 	}
 
 	return false

@@ -3,6 +3,7 @@ package show
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -28,7 +29,12 @@ func AdviserFor(cfg *config.Config) Adviser {
 			stores = append(stores, cmp.Or(st.Name, st.URL))
 		}
 	}
-	return AdviserOf(stores)
+
+	a := AdviserOf(stores)
+	if path, err := filepath.Abs(cfg.ConfigFile); cfg.ConfigFlagged && err == nil { // it may choose the store, or define its name
+		a.stores = append([]string{"--config", path}, a.stores...)
+	}
+	return a
 }
 
 // AdviserOf returns an adviser whose lines name these stores, without their passwords.
@@ -99,6 +105,19 @@ func (a Adviser) Unlock(key string, token int64) string {
 
 // Forget returns the line that removes a retired job.
 func (a Adviser) Forget(key string) string { return a.line("forget", key) }
+
+// Check returns the line that says what is wrong with a job, and what can be done.
+func (a Adviser) Check(key string) string {
+	return shellLine(slices.Concat([]string{"lockrun", "check"}, a.stores, []string{"--prefix", key}))
+}
+
+// History returns the line that lists the runs of a job.
+func (a Adviser) History(key string) string { return a.line("history", key) }
+
+// Doctor returns the line that examines the stores.
+func (a Adviser) Doctor() string {
+	return shellLine(slices.Concat([]string{"lockrun", "doctor"}, a.stores))
+}
 
 // Resume returns the line that ends the pause of a key.
 func (a Adviser) Resume(key string) string { return a.line("resume", key) }

@@ -6,49 +6,36 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// WhyCrashed names both causes of a crash. The store knows only that nobody has reported the end of the run.
-const WhyCrashed = "its host or lockrun died, or could not reach the store"
-
-// Reason returns the reason of a record. For a crash without one, it returns [WhyCrashed].
-func Reason(r *backends.Record) string {
-	if r.Outcome == backends.Crashed && r.Reason == "" {
-		return WhyCrashed
-	}
-	return r.Reason
-}
-
-// reasonOf is Reason for a table. A terminal would cut off one of the causes of a crash, so there they stand below the table.
-func (t *table) reasonOf(r *backends.Record, p *Page) string {
-	if p.terminal && Reason(r) != r.Reason {
-		t.footnote = "crashed: " + WhyCrashed
-		return r.Reason
-	}
-	return Reason(r)
-}
-
 // Repeat is what a person has to know before they repeat a run that went wrong.
 type Repeat struct {
 	Run *backends.Record
 
 	RunningOn     string // the holder that repeats it now, if there is one
 	NoAttemptLeft bool   // the store knows that only if it has refused a later run
+	Done          bool   // its tick or run id has succeeded since
 }
 
-// NoteLeases looks among the key's leases for a run that repeats this one.
-func (r *Repeat) NoteLeases(states []backends.State) {
-	for _, s := range health.OwnRuns(&backends.Entry{States: states}) {
-		if s.RunID == r.Run.RunID && s.Token > r.Run.Token {
+// RepeatOf looks at what has followed a run of a job.
+func RepeatOf(j Job, run *backends.Record) *Repeat {
+	r := &Repeat{Run: run}
+
+	for _, s := range health.OwnRuns(&backends.Entry{States: j.States}) {
+		if s.Key == run.Key && s.RunID == run.RunID && s.Token > run.Token {
 			r.RunningOn = s.Holder
 		}
 	}
-}
 
-// NoteRecord looks whether another record of the key is a refusal to repeat the run.
-func (r *Repeat) NoteRecord(other *backends.Record) {
-	sameRun := other.RunID == r.Run.RunID && other.Key == r.Run.Key && r.Run.Attempt > 0
-	if sameRun && other.Outcome.Refusal() && reason.IsOutOfAttempts(other.Reason) {
-		r.NoAttemptLeft = true
+	for _, other := range j.Records {
+		if other.Key != run.Key || other.RunID != run.RunID || run.RunID == "" {
+			continue
+		}
+
+		refused := run.Attempt > 0 && other.Outcome.Refusal() && reason.IsOutOfAttempts(other.Reason)
+		succeeded := other.Outcome == backends.Succeeded && !health.IsUndoneMark(other) && !other.EndedAt.Before(run.EndedAt)
+		r.NoAttemptLeft, r.Done = r.NoAttemptLeft || refused, r.Done || succeeded
 	}
+
+	return r
 }
 
 // Attempts returns the value of --attempts that allows one more start, or 0 if none is known to be needed.

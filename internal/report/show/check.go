@@ -112,12 +112,16 @@ func backTo(since time.Time, depth *time.Time) *time.Time {
 // unhealthy says why a job needs a look, or returns "".
 func unhealthy(e *backends.Entry, v health.Verdict) string {
 	switch {
+	case v.Health == health.Failed && EndIsUnknown(v.Last):
+		return "has failed: " + howAndWhere(v.Last) + ", started " + ago(v.Last.StartedAt, e.At)
 	case v.Health == health.Failed:
 		return "has failed: " + howAndWhere(v.Last) + ", " + ago(v.Last.EndedAt, e.At)
 	case v.Health == health.Late && v.NeverFinishes():
 		return fmt.Sprintf("is late: the next tick has replaced each of its last %d runs, the first %s", v.Replaced, ago(v.Since, e.At))
 	case v.Health == health.Late:
 		return "is late: it should have started " + ago(v.Since, e.At)
+	case v.Health == health.Slow && v.Overdue != nil:
+		return fmt.Sprintf("may be dead: %s has missed a heartbeat, and started %s", v.Overdue.Holder, ago(*v.Overdue.AcquiredAt, e.At))
 	case v.Health == health.Slow && v.Usual == 0:
 		return "is slow: it has run past two more ticks, and started " + ago(v.Since, e.At)
 	case v.Health == health.Slow:
@@ -135,7 +139,7 @@ func howAndWhere(r *backends.Record) string {
 }
 
 func ago(t, now time.Time) string {
-	return fmt.Sprintf("%s ago, at %s", ui.Duration(max(now.Sub(t), 0)), t.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s ago, at %s", ui.Duration(max(now.Sub(t), 0)), utc(t))
 }
 
 // successWithin wants a success that is no older than this.
@@ -173,7 +177,10 @@ func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 	parts = append(parts, sinceSuccess(e.Records)...)
 
 	for _, s := range e.States {
-		if s.State != backends.Free {
+		switch {
+		case s.Overdue:
+			parts = append(parts, fmt.Sprintf("held by %s now, which has missed a heartbeat and may be dead", s.Holder))
+		case s.State != backends.Free:
 			parts = append(parts, fmt.Sprintf("%s by %s now", s.State, s.Holder))
 		}
 	}
@@ -186,6 +193,9 @@ func sinceSuccess(records []backends.Record) (parts []string) {
 	var seen []backends.Outcome
 	counts := map[backends.Outcome]int{}
 	for _, r := range records {
+		if health.IsUndoneMark(&r) {
+			continue
+		}
 		if r.Outcome == backends.Succeeded {
 			break
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
-	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // indent sets off what a job printed, and the lines to paste.
@@ -17,87 +17,70 @@ const indent = "    "
 
 // facts returns what an operator needs to know about a job in trouble, and what to do. With room, it has more of the output.
 func facts(e *backends.Entry, v health.Verdict, advise Adviser, room bool) (all []string) {
-	switch {
-	case v.Health == health.Failed:
-		all = append(all, failureFacts(withOutput(v.Last, e.Records), room)...)
-		if v.PausedItself {
-			all = append(all, "--pause-after has paused it; to let it run again:", indent+advise.Resume(e.Key))
-		}
-		all = append(all, howToRepeat(e, v.Last, advise)...)
-	case v.Health == health.Slow:
-		l := health.Oldest(health.OwnRuns(e))
-		all = append(all, fmt.Sprintf("it runs on %s as process %d; to end it (%s):", l.Holder, l.PID, StopRisk(l)), indent+advise.Stop(l))
-	case v.Health == health.Late && v.NeverFinishes():
-		all = append(all, "give it a longer interval, or leave out --replace")
-	case v.Health == health.Late:
-		all = append(all, lateFacts(e, v, advise)...)
+	j := Job{Verdict: v, Key: e.Key, States: e.States, Ticks: e.Ticks}
+	for _, r := range slices.Concat(e.Records, e.Recent) {
+		j.Records = append(j.Records, &r)
 	}
 
+	switch {
+	case v.Health == health.Failed:
+		all = failureFacts(withOutput(v.Last, e.Records), room)
+		all = append(all, leaseFacts(j, e.At)...)
+	case v.Health == health.Slow && v.Overdue != nil:
+		all = []string{fmt.Sprintf("its last heartbeat was %s", ago(*v.Overdue.RenewedAt, e.At)), leaseEnd(*v.Overdue)}
+	case v.Health == health.Slow:
+		l := health.Oldest(health.OwnRuns(e))
+		all = []string{fmt.Sprintf("it runs on %s as process %d", l.Holder, l.PID)}
+	case v.Health == health.Late && !v.NeverFinishes():
+		all = lateFacts(j)
+	}
+
+	for _, c := range advise.Choices(j) {
+		all = append(all, c.lines()...)
+	}
 	return all
 }
 
-// lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
-func lateFacts(e *backends.Entry, v health.Verdict, advise Adviser) []string {
-	all := []string{"it has never run"}
-	if v.Last != nil {
-		all[0] = "it last ran on " + v.Last.Holder
+func (c Choice) lines() []string {
+	if c.Line == "" {
+		return slices.Concat(wrapped(c.Caution), wrapped(c.Title))
 	}
-	runNow := howToRun("to run it now", advise, e.Key, v.Schedule, "", 0)
-
-	if skip := latestSkip(e, v.Since); skip != nil {
-		why := wrapped(fmt.Sprintf("%s has skipped its latest tick: %s", skip.Holder, skip.Reason))
-		return slices.Concat(all, why, []string{"give it a longer --wait, or other times"}, runNow)
-	}
-	return slices.Concat(all, runNow, []string{"if the job is retired, or has another key now:", indent + advise.Forget(e.Key)})
+	return append(wrapped(c.Caution), strings.TrimSuffix(c.Title+", "+c.Where, ", ")+":", indent+c.Line)
 }
 
-// latestSkip returns the run that found a key busy at the latest tick of a job that is late since then, or nil.
-func latestSkip(e *backends.Entry, since time.Time) *backends.Record {
-	for _, s := range e.Ticks {
-		since = schedule.Latest(since, s.Last)
+func leaseEnd(l backends.State) string {
+	return fmt.Sprintf("its lease ends at %s, in %s", utc(*l.ExpiresAt), ui.Duration(max(*l.ExpiresIn, 0)))
+}
+
+// leaseFacts says who has the key of a job that has failed, if that changes what can be done.
+func leaseFacts(j Job, now time.Time) []string {
+	if j.Overdue != nil {
+		return wrapped("it was started again, but " + mayBeDead(*j.Overdue, now))
+	}
+	if holder := RepeatOf(j, j.Last).RunningOn; holder != "" {
+		return []string{"it is running again on " + holder}
 	}
 
-	for i, r := range e.Records {
-		obstacle := reason.Obstacle(r.Reason)
-		wasBusy := r.Outcome == backends.Skipped && (reason.IsNeeds(obstacle) || reason.IsHeld(obstacle))
-		if wasBusy && r.EndedAt.After(since.Add(-earlyHost)) {
-			return &e.Records[i]
+	for _, s := range j.States {
+		if s.Ended && s.Token == j.Last.Token {
+			return wrapped(fmt.Sprintf("it keeps the lock until %s (%s), so wait until then", utc(*s.ExpiresAt), s.Reason))
 		}
 	}
 	return nil
 }
 
-// earlyHost is how long before a tick, by the store's clock, a host may ask for it.
-const earlyHost = 5 * time.Second
-
-func howToRepeat(e *backends.Entry, run *backends.Record, advise Adviser) (all []string) {
-	repeat := Repeat{Run: run}
-	repeat.NoteLeases(e.States)
-	for i := range e.Records {
-		repeat.NoteRecord(&e.Records[i])
+// lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
+func lateFacts(j Job) []string {
+	all := []string{"it has never run"}
+	if i := slices.IndexFunc(j.Records, func(r *backends.Record) bool { return r.Outcome.Started() && !health.IsMark(r) }); i >= 0 {
+		all[0] = "it last ran on " + j.Records[i].Holder
 	}
 
-	if repeat.RunningOn != "" {
-		return []string{"it is running again on " + repeat.RunningOn}
-	}
-
-	title := "to run it again"
-	if caution := repeat.Caution(); caution != "" {
-		all, title = wrapped(caution), "if it is safe to start it from the beginning"
-	}
-	all = append(all, howToRun(title, advise, e.Key, run.Schedule, run.RunID, repeat.Attempts())...)
-
-	if repeat.NoAttemptLeft {
-		all = append(all, "if all its work is done, mark it as succeeded:", indent+advise.MarkDone(run.Key, run.RunID))
+	if skip := BusySkip(j); skip != nil {
+		all = append(all, wrapped(fmt.Sprintf("%s has skipped its latest tick: %s", skip.Holder, skip.Reason))...)
+		all = append(all, "give it a longer --wait, or other times")
 	}
 	return all
-}
-
-func howToRun(title string, advise Adviser, key, schedule, runID string, attempts int) []string {
-	if schedule == "" {
-		return []string{title + ", with its command and its other options:", indent + advise.Run(key, runID, attempts)}
-	}
-	return []string{title + ", on a host that has its crontab:", indent + advise.Retry(key, runID, attempts)}
 }
 
 // withOutput returns the copy of a run that has its output, if there is one.
@@ -110,6 +93,9 @@ func withOutput(run *backends.Record, records []backends.Record) *backends.Recor
 }
 
 func failureFacts(r *backends.Record, room bool) (all []string) {
+	if sign := lastSign(r); sign != "" {
+		all = append(all, sign+"; nobody knows how far it came")
+	}
 	if r.Failures > 1 {
 		all = append(all, fmt.Sprintf("%d runs in a row have not succeeded", r.Failures))
 	}

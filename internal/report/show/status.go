@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -31,6 +32,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 			continue
 		}
 		for _, l := range lines {
+			l.advise = AdviserFor(cfg)
 			t.row(l.cells(t, p, e.At)...)
 		}
 	}
@@ -49,6 +51,7 @@ func IsHeld(s backends.State) bool { return s.State == backends.Held }
 type StatusLine struct {
 	state   backends.State
 	verdict health.Verdict
+	advise  Adviser
 }
 
 // StatusLines returns the lines of a key.
@@ -93,16 +96,27 @@ func (l StatusLine) cells(t *table, p *Page, now time.Time) []string {
 		failed = fmt.Sprintf("%d/%d", v.Bad, v.Of)
 	}
 
-	why := s.Reason
-	if why == "" && v.Health == health.Failed && v.Last.Outcome == backends.Crashed {
-		why = t.reasonOf(v.Last, p)
-	}
-
 	lead, about := p.namesOf(s.Key, v.About)
 	return slices.Concat(
 		[]string{lead, key, s.State, s.Holder, age, left, nonZero(s.Attempt), nonZero(len(s.Queue)), nonZero(s.Token), string(v.Health)},
 		lastRunCells(v.Last, now),
-		[]string{failed, next, s.RunID, why, about})
+		[]string{failed, next, s.RunID, l.reason(t, p, now), about})
+}
+
+// reason explains a lease or a pause, or else a crash.
+func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
+	s, last := l.state, l.verdict.Last
+
+	switch {
+	case s.Overdue && p.terminal:
+		t.note(shownKey(s.Key) + ": " + l.advise.Overdue(s, now))
+		return joined("may be dead", s.Reason)
+	case s.Overdue:
+		return joined(s.Reason, l.advise.Overdue(s, now))
+	case s.Reason == "" && l.verdict.Health == health.Failed && last.Outcome == backends.Crashed:
+		return joined("started at "+utc(last.StartedAt), t.reasonOf(last, p))
+	}
+	return s.Reason
 }
 
 // lastRunCells says how, when and where a run ended.
@@ -115,7 +129,15 @@ func lastRunCells(r *backends.Record, now time.Time) []string {
 	if r.Outcome == backends.Failed && r.ExitCode != nil {
 		how = fmt.Sprint("exit ", *r.ExitCode)
 	}
-	return []string{how, roughly(now.Sub(r.EndedAt)), r.Holder}
+
+	when := r.EndedAt
+	if EndIsUnknown(r) {
+		when = schedule.Latest(r.StartedAt, LastSign(r))
+	}
+	if health.IsMark(r) {
+		how = "marked done"
+	}
+	return []string{how, roughly(now.Sub(when)), r.Holder}
 }
 
 // roughly formats a duration with one unit.

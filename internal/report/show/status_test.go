@@ -18,7 +18,7 @@ func TestStatusAt80Columns(t *testing.T) {
 		AcquiredAt: new(now.Add(-time.Minute)), ExpiresIn: new(time.Minute), RunID: "2026-12-01T06:00:00Z"}
 
 	tab := statusTable()
-	tab.row(StatusLine{held, health.Verdict{Health: health.Failed, Last: last, Next: now.Add(18 * time.Hour), Bad: 3, Of: 4, About: "Fetches"}}.cells(tab, &Page{}, now)...)
+	tab.row(StatusLine{state: held, verdict: health.Verdict{Health: health.Failed, Last: last, Next: now.Add(18 * time.Hour), Bad: 3, Of: 4, About: "Fetches"}}.cells(tab, &Page{}, now)...)
 
 	want := "KEY                STATE  HOLDER  AGE  LEFT  HEALTH  LAST RUN  AGO  ON     NEXT\n" +
 		"supplier-invoices  held   web-2   1m   1m    failed  exit 3    1h   web-1  18h\n"
@@ -41,7 +41,7 @@ func TestAHashedKeyFollowsItsDescription(t *testing.T) {
 		{Page{}, key + " .* " + about},
 	} {
 		status := statusTable()
-		status.row(StatusLine{backends.State{Key: key}, health.Verdict{About: about}}.cells(status, &c.page, time.Time{})...)
+		status.row(StatusLine{state: backends.State{Key: key}, verdict: health.Verdict{About: about}}.cells(status, &c.page, time.Time{})...)
 
 		history := newHistoryTable(&config.Config{}, &c.page)
 		history.row(history.cells(backends.Record{Key: key, About: about, Outcome: backends.Failed, Holder: "web-1"})...)

@@ -19,7 +19,7 @@ type table struct {
 	least    []int    // the width that each of those keeps while there are columns to hide; nil: 8
 	optional []int    // columns to hide if they are empty or truncating is not enough, in this order
 	colored  []int    // columns with a state or an outcome
-	footnote string   // a line below the rows, or ""
+	notes    []string // lines below the rows
 }
 
 // leadHeading is that of the column for the lead of namesOf. Most tables do without it.
@@ -61,9 +61,31 @@ func (t *table) print(p *Page) {
 		fmt.Fprintln(p, t.line(p, widths, strings.Split(row, "\n"), false))
 	}
 
-	if t.footnote != "" {
-		fmt.Fprintln(p, t.footnote)
+	for _, note := range t.notes {
+		fmt.Fprintln(p, ui.OneLine(note))
 	}
+}
+
+// note adds a line below the rows, once. It is for what a terminal must not cut off.
+func (t *table) note(text string) {
+	if !slices.Contains(t.notes, text) {
+		t.notes = append(t.notes, text)
+	}
+}
+
+// reasonOf returns the cell that explains a record. On a terminal, the two causes of a crash stand below the table.
+func (t *table) reasonOf(r *backends.Record, p *Page) string {
+	why := Reason(r)
+	if p.terminal && why != r.Reason {
+		t.note("crashed: " + WhyCrashed)
+		why = r.Reason
+	}
+	return joined(lastSign(r), why)
+}
+
+// joined puts those of the texts on one line that are not empty.
+func joined(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
 
 // line formats the heading or a row.
@@ -95,7 +117,7 @@ const reset, bold, dim, red, green, yellow = "\x1b[0m", "\x1b[1m", "\x1b[2m", "\
 // colorOf returns the colour of a state, an outcome or the result of a check.
 func colorOf(word string) string {
 	switch word {
-	case "held", "ok", "active":
+	case "held", "ok", "active", "marked done":
 		return green
 	case "paused", "drained", "advice", "late", "slow":
 		return yellow

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
@@ -68,7 +69,7 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 
 	for _, j := range v.Jobs {
 		for _, r := range slices.Concat(j.Runs, j.Held) {
-			if !r.EndedAt.After(w.From) {
+			if !r.EndedAt.After(w.From) || health.IsMark(r) { // an operator is no host
 				continue
 			}
 
@@ -89,7 +90,7 @@ func (h *holder) add(r *backends.Record, slow bool) {
 	switch {
 	case slow:
 		h.slow = append(h.slow, r)
-		h.running = append(h.running, nameOf(r)+" (slow)")
+		h.running = append(h.running, nameOf(r)+" ("+cmp.Or(r.Reason, "slow")+")")
 	case r.Outcome == running:
 		h.running = append(h.running, nameOf(r))
 	}

@@ -34,7 +34,7 @@ func TestAnInterruptedTickIsRed(t *testing.T) {
 	j := assessed(rebooted())
 
 	wants(t, "the lane", string(jobLane(newWindow("24h", morning), j)), `<rect class="cut"`)
-	wants(t, "the advice", j.Advice().Caution, "may be half done; look before you run it again")
+	wants(t, "the advice", offered(j), "may be half done; look before you run it again")
 }
 
 func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
@@ -44,7 +44,7 @@ func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
 	j := assessed(run)
 	j.addRecords(refusal)
 
-	wants(t, "the advice", j.Advice().Caution+j.Advice().Line, "look before you allow another attempt", "--attempts 2")
+	wants(t, "the advice", offered(j), "look before you allow another attempt", "--attempts 2")
 }
 
 func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
@@ -52,8 +52,8 @@ func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
 	j := holding(crash, backends.State{Holder: "web-3", RunID: crash[0].RunID, Token: 2}, time.Minute)
 
 	wants(t, "the detail", j.Detail, "died, or could not reach the store", "Running again on web-3")
-	if j.Advice() != nil {
-		t.Errorf("the advice is %+v", j.Advice())
+	if j.Choices() != nil {
+		t.Errorf("the advice is %+v", j.Choices())
 	}
 }
 

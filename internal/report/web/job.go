@@ -34,6 +34,7 @@ type Job struct {
 	Slots  int
 	Queue  []backends.Queued
 	states []backends.State
+	ticks  []backends.Stretch
 
 	State   string // failing, late, slow: these need a look; running, paused, fine, rest
 	Summary string // the state in a few words
@@ -58,7 +59,7 @@ func worst(a, b *Job) int {
 
 func (j *Job) addRecords(records []*backends.Record) {
 	for _, r := range records {
-		if r.Outcome.Kind() == backends.KindSkip {
+		if r.Outcome.Kind() == backends.KindSkip || health.IsUndoneMark(r) {
 			j.Skips = append(j.Skips, r)
 			continue
 		}
@@ -71,7 +72,7 @@ func (j *Job) addRecords(records []*backends.Record) {
 }
 
 func newJob(e *backends.Entry, v health.Verdict) *Job {
-	j := &Job{Verdict: v, Key: e.Key, Slots: 1, Pause: health.PauseOf(e), Pauses: e.States[0].Pauses, states: e.States}
+	j := &Job{Verdict: v, Key: e.Key, Slots: 1, Pause: health.PauseOf(e), Pauses: e.States[0].Pauses, states: e.States, ticks: e.Ticks}
 	j.addRunning(e)
 	j.addMissed(e)
 
@@ -106,8 +107,11 @@ func (j *Job) addRunning(e *backends.Entry) {
 		if s.Job != "" {
 			held.Reason = reason.For(s.Job)
 		}
+		if s.Overdue && s.Job == "" {
+			held.Reason = "may be dead"
+		}
 
-		if j.Health == health.Slow && s.Job == "" && health.TooLong(e, held.StartedAt) {
+		if j.Health == health.Slow && s.Job == "" && (s.Overdue || health.TooLong(e, held.StartedAt)) {
 			j.slow = append(j.slow, held)
 		}
 
@@ -146,6 +150,8 @@ func (j *Job) describe(now time.Time) {
 		j.late(now)
 	case j.State == "paused":
 		j.paused(now)
+	case j.State == "slow" && j.Overdue != nil:
+		j.Summary, j.Detail = "May be dead, on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
 	case len(j.Held) > 0:
 		j.running(now)
 	case j.Last == nil && len(j.states) > 0 && j.states[0].Token > 0: // it was held, but only as a further key
@@ -200,6 +206,8 @@ func (j *Job) failing(now time.Time) {
 		j.Summary = "Could not start " + moment(last.StartedAt, now)
 	case !last.Outcome.Started():
 		j.Summary = fmt.Sprintf("Could not start since %s, %d tries", clock(first.StartedAt, now), n)
+	case n == 1 && show.EndIsUnknown(last):
+		j.Summary = "Started " + moment(last.StartedAt, now) + ", and " + verb(last)
 	case n == 1:
 		j.Summary = upper(verb(last)) + " " + moment(last.EndedAt, now)
 	default:
@@ -212,6 +220,10 @@ func (j *Job) failing(now time.Time) {
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)
 	}
 
+	if sign := lastSign(last, now); sign != "" {
+		j.Detail += ", " + sign
+	}
+
 	why, log, _ := reason.CutNoOutput(show.Reason(last))
 	if log != "" {
 		j.Detail += ", with its output in " + log
@@ -219,7 +231,11 @@ func (j *Job) failing(now time.Time) {
 	if j.Output == "" && why != "" {
 		j.Detail += ": " + why
 	}
-	if holder := j.repeatOf(last).RunningOn; holder != "" {
+
+	switch holder := show.RepeatOf(j.facts(last.Key), last).RunningOn; {
+	case j.Overdue != nil:
+		j.Detail += ". Its next run, on " + j.Overdue.Holder + ", may be dead: " + silence(j.Overdue, now)
+	case holder != "":
 		j.Detail += ". Running again on " + holder
 	}
 	if j.PausedItself {
@@ -304,6 +320,12 @@ func (j *Job) late(now time.Time) {
 	j.Detail = "It has never run"
 	if j.Last != nil {
 		j.Detail = "Last ran " + moment(j.Last.StartedAt, now) + " on " + j.Last.Holder
+	}
+	if j.Last != nil && health.IsMark(j.Last) {
+		j.Detail = "Last marked as done " + moment(j.Last.StartedAt, now) + " by " + j.Last.Holder
+	}
+	if skip := show.BusySkip(j.facts(j.Key)); skip != nil {
+		j.Detail = skip.Holder + " has skipped its latest tick: " + skip.Reason
 	}
 
 	for _, p := range j.Pauses {

@@ -58,9 +58,9 @@ func TestJobStates(t *testing.T) {
 		{ago(backends.Stopped, hour), "rest", "Was stopped 58 min ago"},
 		{ago(backends.Unavailable, hour, 2*hour), "failing", "Could not start since 06:14, 2 tries"},
 		{ago(backends.NotStarted, hour), "failing", "Could not start at 07:14"},
-		{ago(backends.Unlocked, hour), "failing", "Was unlocked at 07:16"},
+		{ago(backends.Unlocked, hour), "failing", "Started at 07:14, and was unlocked"},
 		{ago(backends.NotStarted, 9*day), "failing", "Could not start on 8 Dec at 08:14"},
-		{ago(backends.Crashed, hour), "failing", "Crashed at 07:16"},
+		{ago(backends.Crashed, hour), "failing", "Started at 07:14, and crashed"},
 	} {
 		if j := assessed(c.runs); j.State != c.state || j.Summary != c.says {
 			t.Errorf("%s: %q, want %s: %q", j.State, j.Summary, c.state, c.says)

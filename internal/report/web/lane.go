@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // block is the rectangle of one run.
@@ -36,15 +37,22 @@ func blockOf(r *backends.Record, w Window) block {
 	if b.class == "none" { // it never started, so it has no length of its own
 		b.to = b.from.Add(5 * w.pixel())
 	}
+	if sign := show.LastSign(r); !sign.IsZero() { // the rest of its lease would look like work
+		b.to = sign
+	}
 	return b
 }
 
 // link returns the opening and closing markup of the block's link, with its tooltip.
 func (b *block) link(w Window) (begin, end string) {
 	when := clock(b.StartedAt, w.Now)
-	if b.Outcome.Started() {
+	switch {
+	case show.HasDuration(b.Record):
 		when += fmt.Sprintf(" to %s, %s on %s", b.EndedAt.In(w.Now.Location()).Format("15:04"), span(took(b.Record)), b.Holder)
+	case b.Outcome.Started():
+		when = whenAndWhere(b.Record, w.Now)
 	}
+
 	return `<a href="` + html.EscapeString(runURL(b.Record)) + `" tabindex="-1">`,
 		"<title>" + html.EscapeString(nameOf(b.Record)+"\n"+upper(verb(b.Record))+"\n"+when) + "</title></a>"
 }

@@ -53,6 +53,7 @@ func functions() template.FuncMap {
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
 		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
 		"whereOutputIs": show.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
+		"hasDuration": show.HasDuration, "endIsUnknown": show.EndIsUnknown, "lastSign": show.LastSign, "whenAndWhere": whenAndWhere,
 		"full": func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 		"row": func(w Window, j *Job) any {
 			return struct {
@@ -197,6 +198,8 @@ func runGlyph(r *backends.Record) string {
 	switch {
 	case isHandover(r):
 		return "stop"
+	case health.IsUndoneMark(r):
+		return "skip"
 	case health.AskedToEnd(r):
 		return "cut"
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // chart draws how long runs took, under the same axis as their lane.
@@ -22,7 +24,7 @@ const chartHeight = 150
 func tookChart(w Window, j *Job) template.HTML {
 	var runs []block
 	for _, r := range slices.Concat(j.Runs, j.Held) {
-		if r.Outcome.Started() && r.EndedAt.After(w.From) {
+		if show.HasDuration(r) && r.EndedAt.After(w.From) {
 			runs = append(runs, blockOf(r, w))
 		}
 	}

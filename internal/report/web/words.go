@@ -32,6 +32,41 @@ func lastLines(s string) string {
 	return strings.Join(lines[max(0, len(lines)-8):], "\n")
 }
 
+// lastSign says when a run whose end is unknown was last heard of, or returns "".
+func lastSign(r *backends.Record, now time.Time) string {
+	if at := show.LastSign(r); !at.IsZero() {
+		return "last sign of life " + moment(at, now)
+	}
+	return ""
+}
+
+// silence describes the lease of a holder that has missed a heartbeat.
+func silence(l *backends.State, now time.Time) string {
+	return fmt.Sprintf("it started %s, and has sent no heartbeat for %s. Its lease ends %s",
+		moment(*l.AcquiredAt, now), span(now.Sub(*l.RenewedAt)), moment(*l.ExpiresAt, now))
+}
+
+// whenAndWhere begins the description of a record.
+func whenAndWhere(r *backends.Record, now time.Time) string {
+	text := moment(r.StartedAt, now)
+
+	switch {
+	case r.Holder == "":
+	case r.Outcome.Note(), health.IsMark(r):
+		text += " by " + r.Holder
+	default:
+		text += " on " + r.Holder
+	}
+
+	switch {
+	case show.HasDuration(r):
+		text += ", after " + span(took(r))
+	case show.EndIsUnknown(r):
+		text = strings.TrimSuffix("started "+text+", "+lastSign(r, now), ", ")
+	}
+	return upper(text)
+}
+
 // said returns one line about a run for a table.
 func said(r *backends.Record) string {
 	text := cmp.Or(lastLine(r.Output), show.Reason(r))
@@ -46,6 +81,10 @@ func verb(r *backends.Record) string {
 	switch {
 	case health.AskedToEnd(r):
 		return "was ended by " + r.Signal
+	case health.IsUndoneMark(r):
+		return "was marked as done, for a while"
+	case health.IsMark(r):
+		return "was marked as done"
 	case r.Outcome == backends.Missed:
 		return "missed " + plural(r.Ticks, "tick")
 	case r.Outcome == backends.Failed && r.ExitCode != nil:
@@ -56,8 +95,15 @@ func verb(r *backends.Record) string {
 
 // explain describes the outcome, and what lockrun did about it.
 func explain(r *backends.Record) string {
-	if health.AskedToEnd(r) {
+	switch {
+	case health.AskedToEnd(r):
 		return "lockrun got a signal and passed it on, as at a shutdown or a handover. The lease was released."
+	case health.IsUndoneMark(r):
+		return "Nothing ran. Somebody declared this run to have succeeded, and lockrun forget has undone that."
+	case health.IsMark(r):
+		return "Nothing ran. Somebody declared with lockrun done that this run has succeeded, so no host starts it."
+	case r.Outcome == backends.Unlocked && show.EndIsUnknown(r):
+		return "Somebody broke the lease. Its holder has not reported since, so nobody knows how far the job came."
 	}
 
 	return r.Outcome.Traits().Explanation

@@ -21,6 +21,9 @@ func EncodeRecord(r backends.Record) string {
 	if r.Owner != "" { // an earlier release may drop it
 		members = append(members, `owner":`+string(Marshal(r.Owner)))
 	}
+	if !r.LastSeen.IsZero() {
+		members = append(members, `last_seen":`+string(Marshal(r.LastSeen)))
+	}
 	return "{" + strings.Join(members, `,"`) + "}"
 }
 
@@ -42,6 +45,7 @@ func ParsePage(text []byte) (all []backends.Record) {
 func rewrite(old string, r backends.Record) string {
 	rest := parseObject(old)
 	delete(rest, "owner")
+	delete(rest, "last_seen")
 	for name := range parseObject(string(Marshal(r))) {
 		delete(rest, name)
 	}

@@ -263,7 +263,7 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 		l := d.FindSlot(func(l *Slot) bool { return l.N == *s.Slot })
 		if !l.Recorded {
 			rec := l.Record(d.Key)
-			rec.Outcome, rec.Reason, rec.EndedAt = backends.Unlocked, by, at.Now
+			rec.Outcome, rec.Reason, rec.EndedAt, rec.LastSeen = backends.Unlocked, by, at.Now, l.Renewed
 			d.Log.add(rec, d.Retention(k), at)
 		}
 		if l.Job != "" {
@@ -289,7 +289,9 @@ func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 	}
 
 	if !l.Recorded {
-		d.Log.add(l.CrashRecord(d.Key, at), d.Retention(k), at)
+		rec := l.CrashRecord(d.Key, at)
+		rec.LastSeen = rec.EndedAt // the guard has just seen the job die
+		d.Log.add(rec, d.Retention(k), at)
 		l.Recorded = true
 	}
 

@@ -178,7 +178,7 @@ func (l Slot) runOwner() string {
 // CrashRecord is the record of a lease that ended without a release. If its holder died earlier, nobody knows when, so it is dated now.
 func (l *Slot) CrashRecord(key string, at Moment) backends.Record {
 	rec := l.Record(key)
-	rec.Outcome, rec.EndedAt = backends.Crashed, l.Expires
+	rec.Outcome, rec.EndedAt, rec.LastSeen = backends.Crashed, l.Expires, l.Renewed
 	if at.Now.Before(l.Expires) {
 		rec.EndedAt = at.Now
 	}

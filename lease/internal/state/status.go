@@ -41,6 +41,7 @@ func (l Slot) state(d *Document, at Moment) backends.State {
 		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in,
 		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable, Owner: l.runOwner(), About: cmp.Or(l.About, d.Log.about())}
 	s.Ended, s.Reason, s.Job = !l.Live(at), l.reason(at), l.Job
+	s.Overdue = l.overdue(at)
 	if l.With != "" {
 		s.With = strings.Split(l.With, "\n")
 	}

@@ -1,0 +1,144 @@
+package show
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/schedule"
+)
+
+// This file decides what an operator can do about a job. check and the page both show that, so they offer the same.
+
+// Choice is one thing that an operator can do.
+type Choice struct {
+	Caution string // what to know first; may be ""
+	Title   string // when or why to do it, in lower case
+	Where   string // completes the title; may be ""
+	Line    string // "" if it is not done with lockrun, or could not be pasted safely
+
+	OwnLine string // instead of Line, a job without a crontab can add these options to its own
+}
+
+// noSafeLine stands in for the line of a [Choice] that cannot be printed.
+const noSafeLine = "no line to paste: the key or run id has a character that cannot be printed"
+
+// choose returns a choice that is done with a line.
+func choose(title, where, line string) Choice {
+	if line == "" {
+		return Choice{Title: title + " (" + noSafeLine + ")"}
+	}
+	return Choice{Title: title, Where: where, Line: line}
+}
+
+// Job is what the choices depend on.
+type Job struct {
+	health.Verdict
+
+	Key     string
+	States  []backends.State
+	Records []*backends.Record // runs and refusals, as far as they were read; the newest of each first
+	Ticks   []backends.Stretch
+}
+
+// Choices returns what can be done about a job that needs a look. For a holder that may be dead, that is all.
+func (a Adviser) Choices(j Job) (all []Choice) {
+	switch {
+	case j.Overdue != nil && !j.Health.Good():
+		return []Choice{choose(IfDead, "", a.Unlock(j.Key, j.Overdue.Token))}
+
+	case j.Health == health.Failed:
+		if j.PausedItself {
+			all = append(all, choose("--pause-after has paused it; to let it run again", "", a.Resume(j.Key)))
+		}
+		return append(all, a.ChoicesAfter(j, j.Last)...)
+
+	case j.Health == health.Slow:
+		l := health.Oldest(health.OwnRuns(&backends.Entry{States: j.States}))
+		return []Choice{choose("to end it ("+StopRisk(l)+")", "", a.Stop(l))}
+
+	case j.Health == health.Late && j.NeverFinishes():
+		return []Choice{{Title: "give it a longer interval, or leave out --replace"}}
+
+	case j.Health == health.Late:
+		all = append(all, a.toRun("to run it now", j, j.Schedule, "", 0))
+		if BusySkip(j) == nil { // otherwise hosts still ask for it
+			all = append(all, choose("if the job is retired, or has another key now", "", a.Forget(j.Key)))
+		}
+	}
+
+	return all
+}
+
+// ChoicesAfter returns what can be done about a run that went wrong, or a tick that was missed.
+func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
+	if run.Outcome == backends.Missed {
+		return []Choice{a.toRun("to make up for "+run.RunID, j, run.Schedule, run.RunID, 0)}
+	}
+
+	repeat := RepeatOf(j, run)
+	if repeat.RunningOn != "" || repeat.Done || (!run.Outcome.Bad() && run.Outcome != backends.Stopped) {
+		return nil
+	}
+
+	caution := repeat.Caution()
+	if caution == "" {
+		return []Choice{a.toRun("to run it again", j, run.Schedule, run.RunID, 0)}
+	}
+
+	again := a.toRun("if it is safe to start it from the beginning", j, run.Schedule, run.RunID, repeat.Attempts())
+	again.Caution = caution
+	if run.RunID == "" { // there is nothing to mark
+		return []Choice{again}
+	}
+	return []Choice{again, choose("if all its work is done, mark it as succeeded", "", a.MarkDone(j.Key, run.RunID))}
+}
+
+// toRun returns how to start a job. Only a command has a line that lockrun could run.
+func (a Adviser) toRun(title string, j Job, schedule, runID string, attempts int) Choice {
+	switch {
+	case isFunction(j) && runID != "":
+		return Choice{Title: title + ", let its Go program run it with the run id " + shownKey(runID)}
+	case isFunction(j):
+		return Choice{Title: title + ", let its Go program run it"}
+	case schedule == "":
+		return choose(title, "with its command and its other options", a.Run(j.Key, runID, attempts))
+	}
+
+	retry := choose(title, "on a host that has its crontab", a.Retry(j.Key, runID, attempts))
+	if runID != "" && retry.Line != "" {
+		retry.OwnLine = OwnLine(runID, attempts)
+	}
+	return retry
+}
+
+// isFunction reports whether the job is a function of a Go program. Its last run that has ended by itself shows that, since a
+// function has no exit code.
+func isFunction(j Job) bool {
+	i := slices.IndexFunc(j.Records, func(r *backends.Record) bool {
+		return (r.Outcome == backends.Succeeded || r.Outcome == backends.Failed) && !health.IsMark(r)
+	})
+	return i >= 0 && j.Records[i].Tries > 0 && j.Records[i].ExitCode == nil
+}
+
+// BusySkip returns the run that found a key busy at the latest tick of a late job, or nil.
+func BusySkip(j Job) *backends.Record {
+	since := j.Since
+	for _, s := range j.Ticks {
+		since = schedule.Latest(since, s.Last)
+	}
+
+	for _, r := range j.Records {
+		obstacle := reason.Obstacle(r.Reason)
+		wasBusy := r.Outcome == backends.Skipped && (reason.IsNeeds(obstacle) || reason.IsHeld(obstacle))
+		if wasBusy && r.EndedAt.After(since.Add(-earlyHost)) {
+			return r
+		}
+	}
+	return nil
+}
+
+// earlyHost is how long before a tick, by the store's clock, a host may ask for it.
+const earlyHost = 5 * time.Second

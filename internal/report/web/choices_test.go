@@ -1,0 +1,78 @@
+package web
+
+import (
+	"html/template"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/reason"
+)
+
+// offered returns all that the page offers for a job, as one text.
+func offered(j *Job) (text string) {
+	for _, c := range j.Choices() {
+		text += strings.Join([]string{c.Caution, c.Title, c.Line}, "\n") + "\n"
+	}
+	return text
+}
+
+// pagesOf returns the overview, the job's page and that of its newest run, without their markup.
+func pagesOf(t *testing.T, j *Job) (all string) {
+	query := url.Values{"key": {"k"}, "at": {j.Runs[0].StartedAt.Format(time.RFC3339Nano)}}
+	templates := template.Must(template.New("").Funcs(functions()).ParseFS(files, "page/*.html"))
+
+	for _, name := range []string{"", "job", "run"} {
+		var page strings.Builder
+		p := newPage(&View{At: morning, Jobs: []*Job{j}}, name, query)
+		if err := templates.ExecuteTemplate(&page, p.Name+".html", p); err != nil {
+			t.Fatal(err)
+		}
+		all += text(page.String())
+	}
+	return all
+}
+
+func TestACrashHasNoDuration(t *testing.T) {
+	crash := scheduled(ago(backends.Crashed, 5*hour+14*time.Minute))
+	crash[0].LastSeen, crash[0].EndedAt = crash[0].StartedAt.Add(3*time.Minute), crash[0].StartedAt.Add(13*time.Minute)
+
+	pages := pagesOf(t, assessed(crash))
+	wants(t, "the pages", pages, "Started at 03:00, and crashed", "last sign of life at 03:03", "lockrun done k --run-id "+crash[0].RunID)
+	if strings.Contains(pages, "13 min") || strings.Contains(pages, "at 03:13") {
+		t.Errorf("the end of the lease is shown as that of the job:\n%s", pages)
+	}
+}
+
+func TestAMarkIsNoRun(t *testing.T) {
+	crash, mark := scheduled(ago(backends.Crashed, 5*hour+14*time.Minute)), scheduled(ago(backends.Succeeded, hour))
+	mark[0].Holder, mark[0].Reason, mark[0].EndedAt = "anna", reason.Marked("the bank has it"), mark[0].StartedAt
+
+	j := assessed(mark, crash)
+	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
+	if j.Usual != 0 || j.ChoicesAfter(crash[0]) != nil {
+		t.Errorf("it usually takes %v, and the crash still has the choices %v", j.Usual, j.ChoicesAfter(crash[0]))
+	}
+}
+
+func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
+	lease := backends.State{Holder: "app-3", Token: 7, Stoppable: true, Overdue: true,
+		RenewedAt: new(morning.Add(-44 * time.Minute)), ExpiresAt: new(morning.Add(time.Minute))}
+	j := holding(ago(backends.Succeeded, 3*hour), lease, 44*time.Minute)
+
+	wants(t, "the pages", pagesOf(t, j), "k needs a look", "May be dead, on app-3", "Its lease ends at 08:15", "lockrun unlock k --token 7")
+	if strings.Contains(offered(j), "lockrun stop") {
+		t.Error("a dead host cannot obey a stop")
+	}
+}
+
+func TestAFunctionHasNoCrontab(t *testing.T) {
+	failure := scheduled(ago(backends.Failed, 5*hour))
+	failure[0].Tries = 1
+
+	if got := offered(assessed(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
+		t.Errorf("the page offers: %s", got)
+	}
+}

@@ -1,0 +1,29 @@
+package testscripts
+
+import (
+	"context"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/sqlite"
+	"github.com/lockrun/lockrun/internal/testkit/past"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// cmdDiedAt is "diedat KEY AGO KIND". It gives the script's store a lease of 45 minutes, which app-3 took so long ago and has
+// never renewed. KIND is "heartbeat", or "script" for a lease that has none.
+func cmdDiedAt(ts *testscript.TestScript, args []string) {
+	url, err := backends.ParseURL("sqlite://" + ts.Getenv("DB"))
+	ts.Check(err)
+	store, err := sqlite.Open(url, backends.Options{})
+	ts.Check(err)
+
+	b := lease.New(past.Store{Store: store, Behind: duration(ts, args[1])}, backends.Options{})
+	defer b.Close()
+
+	_, err = b.Acquire(context.Background(), backends.Request{Key: args[0], Owner: backends.NewOwner(), Holder: "app-3",
+		TTL: 45 * time.Minute, Slots: 1, Loose: true, Minded: args[2] == "heartbeat"})
+	ts.Check(err)
+}

@@ -23,7 +23,8 @@ func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	b := lease.New(past.Store{Store: store, Behind: duration(ts, args[1])}, backends.Options{})
 	defer b.Close()
 
+	hasHeartbeat := args[2] == "heartbeat"
 	_, err = b.Acquire(context.Background(), backends.Request{Key: args[0], Owner: backends.NewOwner(), Holder: "app-3",
-		TTL: 45 * time.Minute, Slots: 1, Loose: true, Minded: args[2] == "heartbeat"})
+		TTL: 45 * time.Minute, Slots: 1, Loose: true, Minded: hasHeartbeat, Stoppable: hasHeartbeat})
 	ts.Check(err)
 }

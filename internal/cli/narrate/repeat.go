@@ -7,11 +7,11 @@ import (
 )
 
 // repeatWarning is for a line that has only a lock, and that a late host has just started again. A run that may wait is meant to
-// follow another. So is one that a person or a pipeline has started.
+// follow another. So is one that a person or a pipeline has started, and a script may take a lock for any request.
 func (n *Narrator) repeatWarning() string {
 	earlier := n.run.Lease.FirstRepeat()
 
-	onPurpose := n.Cfg.Wait > 0 || n.UI.OnTerminal() || config.Variable(n.Env, "CI") != ""
+	onPurpose := n.Cfg.Wait > 0 || n.run.Spec.Script || n.UI.OnTerminal() || config.Variable(n.Env, "CI") != ""
 	if earlier == nil || onPurpose {
 		return ""
 	}

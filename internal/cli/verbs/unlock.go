@@ -49,7 +49,7 @@ func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
 	}
 
 	for _, s := range broken {
-		c.UI.Notice("unlocked %q; if its job still runs on %s, it is stopped at its next heartbeat", key, s.Holder)
+		c.UI.Notice("unlocked %q; the job on %s is stopped at its next heartbeat, if it still runs", key, s.Holder)
 	}
 	return err
 }

@@ -113,10 +113,12 @@ func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
 		return joined("may be dead", s.Reason)
 	case s.Overdue:
 		return joined(s.Reason, l.advise.Overdue(s, now))
-	case s.Reason == "" && l.verdict.Health == health.Failed && last.Outcome == backends.Crashed:
-		return joined("started at "+utc(last.StartedAt), t.reasonOf(last, p))
+	case s.Reason != "" || l.verdict.Health != health.Failed || last.Outcome != backends.Crashed:
+		return s.Reason
+	case p.terminal:
+		return t.reasonOf(last, p)
 	}
-	return s.Reason
+	return joined("started at "+utc(last.StartedAt), t.reasonOf(last, p))
 }
 
 // lastRunCells says how, when and where a run ended.

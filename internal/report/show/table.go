@@ -73,14 +73,20 @@ func (t *table) note(text string) {
 	}
 }
 
-// reasonOf returns the cell that explains a record. On a terminal, the two causes of a crash stand below the table.
+// reasonOf returns the cell that explains a record. A terminal would cut off what is known of a crash, so there it stands below
+// the table.
 func (t *table) reasonOf(r *backends.Record, p *Page) string {
-	why := Reason(r)
-	if p.terminal && why != r.Reason {
-		t.note("crashed: " + WhyCrashed)
-		why = r.Reason
+	if !p.terminal {
+		return joined(lastSign(r), Reason(r))
 	}
-	return joined(lastSign(r), why)
+
+	if sign := lastSign(r); sign != "" {
+		t.note(fmt.Sprintf("%s on %s: started at %s, %s", shownKey(r.Key), r.Holder, utc(r.StartedAt), sign))
+	}
+	if Reason(r) != r.Reason {
+		t.note("crashed: " + WhyCrashed)
+	}
+	return r.Reason
 }
 
 // joined puts those of the texts on one line that are not empty.

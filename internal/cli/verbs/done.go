@@ -68,7 +68,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
-		c.UI.Warn("no job has run with the key %q on %s; the mark counts only for runs with this very key, run id and store", key, set.Name())
+		c.UI.Alarm("no job has run with the key %q on %s; the mark counts only for runs with this very key, run id and store", key, set.Name())
 	}
 	warnOfOddTick(c, marked)
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/report/web"
 )
 
@@ -99,6 +100,6 @@ func pageOptions(c *Call) web.Options {
 	return web.Options{
 		Open:    func() (survey.Source, error) { return c.openSource(noStandIn) },
 		Timeout: c.Cfg.BackendTimeout, Zone: time.Local,
-		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups,
+		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups, Advise: show.AdviserFor(c.Cfg),
 	}
 }

@@ -7,9 +7,6 @@ import (
 	"github.com/lockrun/lockrun/internal/report/show"
 )
 
-// advise names no store, since the viewer's shell may know it by another name than the server does.
-var advise show.Adviser
-
 // facts returns what the choices depend on, for one key of the job.
 func (j *Job) facts(key string) show.Job {
 	records := slices.Concat(j.Runs, j.Skips)
@@ -18,13 +15,8 @@ func (j *Job) facts(key string) show.Job {
 	return show.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks}
 }
 
-// ChoicesAfter returns what can be done about one run or gap.
-func (j *Job) ChoicesAfter(r *backends.Record) []show.Choice {
-	return advise.ChoicesAfter(j.facts(r.Key), r)
-}
-
-// Choices returns what can be done about the job, as check does.
-func (j *Job) Choices() []show.Choice {
+// choices returns what can be done about a job, as check does.
+func choices(advise show.Adviser, j *Job) []show.Choice {
 	if j.keys > 0 {
 		return nil
 	}

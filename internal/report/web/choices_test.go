@@ -9,11 +9,12 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // offered returns all that the page offers for a job, as one text.
 func offered(j *Job) (text string) {
-	for _, c := range j.Choices() {
+	for _, c := range choices(show.Adviser{}, j) {
 		text += strings.Join([]string{c.Caution, c.Title, c.Line}, "\n") + "\n"
 	}
 	return text
@@ -22,7 +23,7 @@ func offered(j *Job) (text string) {
 // pagesOf returns the overview, the job's page and that of its newest run, without their markup.
 func pagesOf(t *testing.T, j *Job) (all string) {
 	query := url.Values{"key": {"k"}, "at": {j.Runs[0].StartedAt.Format(time.RFC3339Nano)}}
-	templates := template.Must(template.New("").Funcs(functions()).ParseFS(files, "page/*.html"))
+	templates := template.Must(template.New("").Funcs(functions(show.Adviser{})).ParseFS(files, "page/*.html"))
 
 	for _, name := range []string{"", "job", "run"} {
 		var page strings.Builder
@@ -52,8 +53,8 @@ func TestAMarkIsNoRun(t *testing.T) {
 
 	j := assessed(mark, crash)
 	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
-	if j.Usual != 0 || j.ChoicesAfter(crash[0]) != nil {
-		t.Errorf("it usually takes %v, and the crash still has the choices %v", j.Usual, j.ChoicesAfter(crash[0]))
+	if left := (show.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
+		t.Errorf("it usually takes %v, and the crash still has the choices %v", j.Usual, left)
 	}
 }
 
@@ -75,4 +76,14 @@ func TestAFunctionHasNoCrontab(t *testing.T) {
 	if got := offered(assessed(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
 		t.Errorf("the page offers: %s", got)
 	}
+}
+
+// Without its store, a pasted line would change the local file instead.
+func TestTheLinesNameTheStore(t *testing.T) {
+	store, o := newFlaky()
+	o.Advise = show.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})
+	run(t, store, "k", backends.Failed)
+
+	page := text(get(t, New(t.Context(), o), "/job?key=k").Body.String())
+	wants(t, "the page", page, "lockrun -b redis://jobs@leases.internal --key k")
 }

@@ -52,8 +52,8 @@ func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
 	j := holding(crash, backends.State{Holder: "web-3", RunID: crash[0].RunID, Token: 2}, time.Minute)
 
 	wants(t, "the detail", j.Detail, "died, or could not reach the store", "Running again on web-3")
-	if j.Choices() != nil {
-		t.Errorf("the advice is %+v", j.Choices())
+	if offered(j) != "" {
+		t.Errorf("the advice is %s", offered(j))
 	}
 }
 

@@ -17,6 +17,11 @@ import (
 // running is the placeholder outcome of a run in progress.
 const running backends.Outcome = "running"
 
+// overdue is the reason of such a run if its holder has missed a heartbeat.
+const overdue = "may be dead"
+
+func mayBeDead(r *backends.Record) bool { return r.Outcome == running && r.Reason == overdue }
+
 // Job is the history and current state of a key, or of a group of keys.
 type Job struct {
 	health.Verdict
@@ -108,7 +113,7 @@ func (j *Job) addRunning(e *backends.Entry) {
 			held.Reason = reason.For(s.Job)
 		}
 		if s.Overdue && s.Job == "" {
-			held.Reason = "may be dead"
+			held.Reason = overdue
 		}
 
 		if j.Health == health.Slow && s.Job == "" && (s.Overdue || health.TooLong(e, held.StartedAt)) {

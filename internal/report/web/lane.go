@@ -47,6 +47,8 @@ func blockOf(r *backends.Record, w Window) block {
 func (b *block) link(w Window) (begin, end string) {
 	when := clock(b.StartedAt, w.Now)
 	switch {
+	case mayBeDead(b.Record):
+		when += " on " + b.Holder + ", which " + overdue
 	case show.HasDuration(b.Record):
 		when += fmt.Sprintf(" to %s, %s on %s", b.EndedAt.In(w.Now.Location()).Format("15:04"), span(took(b.Record)), b.Holder)
 	case b.Outcome.Started():

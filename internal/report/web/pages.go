@@ -47,14 +47,17 @@ type Count struct {
 }
 
 // functions returns the template functions.
-func functions() template.FuncMap {
+func functions(advise show.Adviser) template.FuncMap {
 	return template.FuncMap{
 		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
 		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
 		"whereOutputIs": show.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": show.HasDuration, "endIsUnknown": show.EndIsUnknown, "lastSign": show.LastSign, "whenAndWhere": whenAndWhere,
-		"full": func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"mayBeDead":    mayBeDead,
+		"choices":      func(j *Job) []show.Choice { return choices(advise, j) },
+		"choicesAfter": func(j *Job, r *backends.Record) []show.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
+		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window

@@ -22,6 +22,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // Options configures the page.
@@ -32,6 +33,7 @@ type Options struct {
 	Prefix  string                        // only keys that begin with it
 	Groups  []string                      // prefixes; the keys of each are shown as one job
 	Hosts   Hosts                         // by which names it may be asked for
+	Advise  show.Adviser                  // writes the lines to paste
 
 	// MetricsOnly leaves out the page and the records, which may show more than the metrics do.
 	MetricsOnly bool
@@ -48,7 +50,7 @@ type server struct {
 // New returns the page and its API: /metrics, /healthz, /api/status and /api/history. It reads the store until ctx ends.
 func New(ctx context.Context, o Options) http.Handler {
 	s := &server{reader: newReader(o)}
-	s.pages = template.Must(template.New("").Funcs(functions()).ParseFS(files, "page/*.html"))
+	s.pages = template.Must(template.New("").Funcs(functions(o.Advise)).ParseFS(files, "page/*.html"))
 	s.reader.request() // the first poll is the slowest, so start it now
 	go s.reader.run(ctx)
 	return s

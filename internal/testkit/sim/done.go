@@ -58,16 +58,16 @@ func (w *world) mayHaveMarkedNewerTick(r *run) bool {
 
 // markedLimits are the reasons why the stores may no longer have an operator's mark at that time.
 func (w *world) markedLimits(c *command, at time.Duration) []limit {
-	made := c.life
-	if c.foundDone { // it has relied on an earlier write
-		made.from = 0
+	made, lost := c.life.from, w.lostWrites(c.process, at)
+	if c.foundDone || len(w.plan.Stores) > 1 { // it may have relied on the write of another
+		made, lost = 0, w.lostData(span{0, c.life.to}, at)
 	}
 
 	return []limit{
 		w.forgot(c.Key, c.RunID, span{c.life.from, at}),
-		w.lostData(made, at),
-		w.lostCopies(span{c.life.from, at}),
-		limitIf(at-made.from > doneAge-day, retention),
+		lost,
+		w.lostCopies(span{c.life.from, at}, ofRunIDs, ofTicks),
+		limitIf(at-made > doneAge-day, retention),
 	}
 }
 
@@ -96,7 +96,7 @@ func (w *world) judgeMark(c *command) {
 			return r.Key == c.Key && (r.RunID == c.RunID || unnamed) && (w.holding(r).meets(c.life) || (r.bid && r.life.meets(c.life)))
 		}
 		if !slices.ContainsFunc(w.runs, mayHold) {
-			w.violate(MarksHold, "%s is refused, but no run of %q holds the key: %v", c.name, c.RunID, c.err)
+			w.violate(TrueRefusals, "%s is refused, but no run of %q holds the key: %v", c.name, c.RunID, c.err)
 		}
 
 	default:
@@ -105,7 +105,7 @@ func (w *world) judgeMark(c *command) {
 			return r.Key == c.Key && r.Schedule != "" && (noTime != nil || tickOf(c.RunID)%cadenceOf(r.Schedule).every != 0)
 		}
 		if !slices.ContainsFunc(w.runs, lacksTick) {
-			w.violate(MarksHold, "%s is refused, although the job can have the run %q: %v", c.name, c.RunID, c.err)
+			w.violate(TrueRefusals, "%s is refused, although the job can have the run %q: %v", c.name, c.RunID, c.err)
 		}
 	}
 }
@@ -120,11 +120,11 @@ func (w *world) judgeRunBesideMark(c *command, r *run) {
 
 	switch {
 	case r.askedAt > c.life.to:
-		w.violateUnless(append(w.markedLimits(c, r.grantedAt), withoutMainStore), MarksHold,
+		w.violateUnless(append(w.markedLimits(c, r.grantedAt), withoutMainStore), DoneOnce,
 			"%s starts %q, which %s has marked as done", r.name, r.RunID, c.name)
 	case r.job.ran.has(c.life.to) && !c.foundDone:
 		limits := slices.Concat(w.leaseLimits(r, c.life.to), w.markedLimits(c, c.life.to), []limit{withoutMainStore})
-		w.violateUnless(limits, MarksHold, "%s marks %q as done, while %s runs it", c.name, c.RunID, r.name)
+		w.violateUnless(limits, DoneOnce, "%s marks %q as done, while %s runs it", c.name, c.RunID, r.name)
 	}
 }
 
@@ -145,7 +145,7 @@ func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 	case len(records) > 1, len(records) == 1 && changedNothing && !c.troubled():
 		w.violate(TrueHistory, "%s has %d records; it has changed nothing: %t", c.name, len(records), changedNothing)
 	case len(records) == 0 && c.succeeded() && !changedNothing && onlyStore:
-		limits := []limit{w.forgot(c.Key, "", since), w.pruned(since), w.lostData(since, never),
+		limits := []limit{w.forgot(c.Key, "", since), w.pruned(since), w.lostWrites(c.process, never), w.lostCopies(since, ofPages),
 			limitIf(w.plan.Keep > 0 || now()-c.life.from > historyAge-time.Hour, retention)}
 		w.violateUnless(limits, TrueHistory, "%s has marked %q, but has no record of that", c.name, c.RunID)
 	}
@@ -155,7 +155,7 @@ func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 func (t *timetable) judgeMarkedTick(tick time.Duration) {
 	for _, c := range t.w.commands {
 		if c.Verb == Done && c.Key == t.key && c.RunID == nameOf(tick) && c.succeeded() {
-			limits := []limit{t.w.forgot(c.Key, c.RunID, span{c.life.from, never}), t.lostData()}
+			limits := []limit{t.w.forgot(c.Key, c.RunID, span{c.life.from, never}), t.lostData(tick), t.w.lostWrites(c.process, never)}
 			t.w.violateUnless(limits, OneFate, "the tick %s of %q is missed, but %s has marked it as done", c.RunID, t.key, c.name)
 		}
 	}

@@ -21,7 +21,6 @@ const (
 	Notices          Rule = "a job whose lease is gone is stopped at the next heartbeat"
 	Delays           Rule = "a key stays held for the lock delay"
 	DoneOnce         Rule = "a done run is not repeated"
-	MarksHold        Rule = "an operator's mark keeps a run from starting, but none that runs is marked"
 	Reports          Rule = "the end of a job is reported if the store can take it"
 	StaysFinished    Rule = "a job that has ended with 0 is not started again"
 	NoPileUp         Rule = "lockruns do not pile up in an outage"

@@ -35,7 +35,7 @@ func TestStoriesOfMarks(t *testing.T) {
 
 func TestTheJudgeMissesNoLostMark(t *testing.T) {
 	result := Play(t, Plan{Steps: []Step{Command{Verb: Done, RunID: "r"}, amnesia{At: s}, Run{At: 2 * s, RunID: "r"}}})
-	if !result.Breaks(MarksHold) {
+	if !result.Breaks(DoneOnce) {
 		t.Error(result.Trace)
 	}
 }

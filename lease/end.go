@@ -78,7 +78,7 @@ func (c *reportCall) decideGone(ctx context.Context, d *state.Document, at state
 	}
 
 	report.Known, err = archive.FindRecord(ctx, c.b.store, d, c.slot.Token, c.slot.At)
-	c.receipt.Repeated = d.RepeatedAfter(&c.slot)
+	c.receipt.Repeated = c.end.Outcome != backends.NotStarted && d.RepeatedAfter(&c.slot)
 
 	switch known := report.Known; {
 	case err != nil:

@@ -114,7 +114,7 @@ func (f *function) errorOf(e run.Ending) (err error) {
 	switch {
 	case errors.Is(e.ReleaseErr, ErrLost):
 		return e.ReleaseErr
-	case e.Outcome == backends.Lost:
+	case e.Outcome == backends.Lost, e.Exit == run.Lost:
 		return lossOf(f.run.Lease.Cause())
 	case e.Outcome == backends.Stopped:
 		err = f.stop.Load().err

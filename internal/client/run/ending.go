@@ -55,20 +55,21 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 //
 // The job's own account decides. If it was stopped for the lease's sake, it is lost, even with exit code 0. If it reached its
 // end in any other way, that counts, whatever has become of the lease meanwhile: to call it lost would have it run again.
+// A job that was never started costs no attempt, whatever has kept it from starting.
 func (r *Run) judge(job Result) Ending {
+	if job.RanOn {
+		job.Cause, job.Detail = NotStopped, ""
+	}
+
 	e := Ending{Job: job}
 	noun := r.Spec.Noun
-
 	fate := noun + " was stopped"
-	if job.RanOn {
-		fate = noun + " ran on to its end, and could not be stopped"
-	}
 
 	leaseLost := r.Lease != nil && r.Lease.StopRenewing() == holder.Lost
 
 	switch {
 	case job.Tries == 0 && job.Cause == LeaseLost:
-		return e.as(backends.Lost, Lost, r.about("the lease ran out before "+noun+" could start"))
+		return e.as(backends.NotStarted, Lost, r.about("the lease ran out before "+noun+" could start"))
 	case job.Tries == 0:
 		return e.as(backends.NotStarted, job.Exit, job.Detail)
 	case job.Survivors:

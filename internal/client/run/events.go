@@ -90,7 +90,10 @@ func (r *Run) tellOutcome(e Ending) {
 // eventsOf returns the events that follow from an ending.
 func eventsOf(e Ending) []Event {
 	event := Event(e.Outcome)
-	if e.Outcome == backends.NotStarted {
+	switch {
+	case e.Exit == Lost: // also if the lease came too late to start the job
+		event = EventLost
+	case e.Outcome == backends.NotStarted:
 		event = EventFailed
 	}
 

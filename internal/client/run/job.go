@@ -61,7 +61,7 @@ type Result struct {
 	// Exit, unless it is empty, takes the place of a failed job's own exit code.
 	Exit Exit
 
-	RanOn     bool // it could not be stopped, and has ended by itself
+	RanOn     bool // it could not be stopped, and has ended by itself, so Cause and Detail do not count
 	Survivors bool // a part of it could not be killed, so the lease must not be released
 
 	KeepsOutput bool

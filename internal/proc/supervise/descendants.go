@@ -89,8 +89,8 @@ func (t *Tree) watchesGroup() bool { return !t.seesProcesses || !adopts() || pro
 // command is reaped and the group is empty, so members are then signalled one by one if all can be found.
 func (t *Tree) signalsWholeGroup() bool { return !t.ended || (!t.groupEnded && t.watchesGroup()) }
 
-// signalGroup signals the command's group, or what is left of it.
-func (t *Tree) signalGroup(sig syscall.Signal) {
+// signalGroup signals the command's group, or what is left of it. It reports whether any process has got the signal.
+func (t *Tree) signalGroup(sig syscall.Signal) (reached bool) {
 	if asksStop(sig) && t.seesProcesses && !adopts() {
 		t.family.Scan(t.isRoot) // a dead parent would no longer lead to its children
 	}
@@ -98,30 +98,34 @@ func (t *Tree) signalGroup(sig syscall.Signal) {
 	if t.signalsWholeGroup() {
 		err := unix.Kill(-t.pid, sig)
 		if err == unix.ESRCH && !t.ended { // the command has joined another group
-			unix.Kill(t.pid, sig)
+			err = unix.Kill(t.pid, sig)
 		}
-		return
+		return err == nil
 	}
 
 	for _, p := range t.descendants() {
 		if p.Group == t.pid {
-			p.Signal(sig)
+			err := p.Signal(sig)
+			reached = reached || err == nil
 		}
 	}
+	return reached
 }
 
-// signalTree signals the group, and then the processes that have left it.
-func (t *Tree) signalTree(sig syscall.Signal) {
+// signalTree is signalGroup for the group, and then for the processes that have left it.
+func (t *Tree) signalTree(sig syscall.Signal) (reached bool) {
 	whole := t.signalsWholeGroup()
 	if whole {
-		t.signalGroup(sig)
+		reached = t.signalGroup(sig)
 	}
 
 	for _, p := range t.descendants() {
 		if !whole || p.Group != t.pid {
-			p.Signal(sig)
+			err := p.Signal(sig)
+			reached = reached || err == nil
 		}
 	}
+	return reached
 }
 
 // countForbidden counts the living processes of the tree, and those that lockrun may not signal.

@@ -68,7 +68,7 @@ func (t *Tree) stop(now time.Duration) {
 		return
 	}
 	t.stopping, t.stopAt = true, now
-	t.signalTree(unix.SIGTERM)
+	t.untouched = !t.signalTree(unix.SIGTERM)
 	t.signalTree(unix.SIGCONT) // a stopped process cannot act on TERM
 	t.stopped = false
 }
@@ -128,8 +128,11 @@ func (t *Tree) stopsDescendants() bool {
 
 // reportsKill reports whether the exit code is that of a shell whose command somebody killed.
 func reportsKill(status syscall.WaitStatus) bool {
-	reported := syscall.Signal(status.ExitStatus() - 128)
-	return asksStop(reported) || reported == unix.SIGKILL
+	switch syscall.Signal(status.ExitStatus() - 128) {
+	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGKILL:
+		return true
+	}
+	return false
 }
 
 func (t *Tree) leaveDescendants() {
@@ -169,11 +172,20 @@ func (t *Tree) checkPermission() {
 	}
 
 	t.forbidden = true
-	t.warnf("not allowed to kill the job, so the lock is kept until it exits; run lockrun as the job's user")
+
+	effect := "the lock is kept until it exits"
+	if t.cause == CauseLost || t.cause == CauseDeadline {
+		effect = "it goes on without its lock"
+	}
+	t.warnf("not allowed to kill the job, so %s; run lockrun as the job's user", effect)
 }
 
+// runsOn reports whether the whole job is out of lockrun's reach, and so works as if nobody had tried to stop it.
+func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
+
 // givesUp reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting
-// for as long as the lease can be kept.
+// for as long as the lease can be kept. A job that runs on as a whole is worth it even after that, unless lockrun is asked to
+// exit: its success keeps other hosts from repeating it.
 func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+unkillable {
 		return false
@@ -185,7 +197,10 @@ func (t *Tree) givesUp(now time.Duration) bool {
 	}
 
 	term, _ := t.deadline.get()
-	if forbidden > 0 && now < term && !t.lost.Load() {
+	keepsLease := now < term && !t.lost.Load()
+	endCounts := t.runsOn() && t.signal == 0
+
+	if forbidden > 0 && (keepsLease || endCounts) {
 		t.nextRound = now + time.Second
 		return false
 	}

@@ -198,23 +198,31 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	}
 }
 
-// The job ends within the grace, and may be the command or what the command leaves.
+// The job ends within the grace. It has run on only if lockrun has reached no part of it, and nobody else has killed it.
 func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
 	t.Parallel()
 	needsLinux(t)
 	needs(t, "setpriv")
 	needsRoot(t)
 
-	const work = "setpriv --reuid 65534 sh -c 'echo $$; exec sleep 600' >worker"
-	for _, script := range []string{"exec " + work, work + "; true"} {
-		s := beginVia(t, "exec setpriv --bounding-set -kill", plan{Script: script, Stop: true, Cause: CauseStopped})
-		s.awaitSleep("worker")
+	const work = `setpriv --reuid 65534 sh -c 'trap "exit 0" USR1; echo $$; while :; do sleep 0.05; done' >worker`
+	for _, c := range []struct {
+		script string
+		end    unix.Signal
+		ranOn  bool
+	}{
+		{"exec " + work, unix.SIGUSR1, true},
+		{"exec " + work, unix.SIGKILL, false},
+		{"trap 'exit 0' TERM; " + work + " & wait", unix.SIGUSR1, false},
+	} {
+		s := beginVia(t, "exec setpriv --bounding-set -kill", plan{Script: c.script, Stop: true, Cause: CauseStopped})
+		s.awaitFile("worker", "\n")
 		s.cue()
 		s.awaitFile("warning", "not allowed to kill the job")
 
-		s.signal("worker", unix.SIGKILL)
-		if rep := s.report(); !rep.RanOn || !rep.Gone || rep.Cause != CauseStopped {
-			t.Errorf("%s: %+v", script, rep)
+		s.signal("worker", c.end)
+		if rep := s.report(); rep.RanOn != c.ranOn || !rep.Gone || rep.Cause != CauseStopped {
+			t.Errorf("%s, %v: %+v", c.script, c.end, rep)
 		}
 	}
 }

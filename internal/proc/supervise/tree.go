@@ -66,6 +66,7 @@ type Tree struct {
 	signal    syscall.Signal // the first forwarded signal that asks for a stop
 	stopping  bool
 	stopAt    time.Duration // when TERM was sent
+	untouched bool          // that TERM has reached no process
 	killing   bool
 	forbidden bool          // no remaining process may be signalled, and a warning has said so
 	killAt    time.Duration // when KILL was first sent
@@ -162,7 +163,8 @@ func (t *Tree) finish() Result {
 	}
 	t.detach()
 
-	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal, RanOn: t.forbidden && t.gone}
+	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal}
+	r.RanOn = t.runsOn() && t.gone && t.status.Exited()
 	if t.ended {
 		r.Code = exitCode(t.status)
 	}

@@ -16,6 +16,8 @@ type job struct {
 	deadlines holder.Deadlines
 	grace     time.Duration
 
+	outOfReach bool // it belongs to another user, so neither lockrun nor its guard can stop it
+
 	cause    backends.Outcome // why it was told to stop
 	signal   string
 	outcome  backends.Outcome
@@ -48,7 +50,7 @@ func (j *job) begin() {
 func (j *job) neverBegins() {
 	if j.outcome == "" {
 		j.r.w.reach("a lease is too old to start the job")
-		j.outcome = backends.Lost
+		j.outcome = backends.NotStarted
 		close(j.ended)
 	}
 }
@@ -79,7 +81,7 @@ func (j *job) setDeadlines(d holder.Deadlines) {
 	j.after(d.Kill-now(), func() {
 		if j.deadlines == d && j.running() {
 			j.cause = backends.Lost
-			j.end(false)
+			j.kill()
 		}
 	})
 }
@@ -111,9 +113,15 @@ func (j *job) forward() {
 func (j *job) terminate() {
 	switch {
 	case !j.r.Stubborn:
-		j.after(10*time.Millisecond, func() { j.end(false) })
+		j.after(10*time.Millisecond, j.kill)
 	case j.cause != "":
-		j.after(j.grace, func() { j.end(false) })
+		j.after(j.grace, j.kill)
+	}
+}
+
+func (j *job) kill() {
+	if !j.outOfReach {
+		j.end(false)
 	}
 }
 
@@ -124,7 +132,7 @@ func (j *job) end(finished bool) {
 	}
 
 	switch {
-	case j.cause != "":
+	case j.cause != "" && !j.outOfReach:
 		j.outcome = j.cause
 	case finished && !j.r.Fails:
 		j.outcome = backends.Succeeded
@@ -166,10 +174,14 @@ func (j *job) exitCode() int {
 // result is what the supervisor would say of a job that has ended.
 func (j *job) result() product.Result {
 	causes := map[backends.Outcome]product.Cause{backends.Lost: product.LeaseLost, backends.Stopped: product.StopAsked}
+	causes[backends.NotStarted] = product.LeaseLost
 
 	result := product.Result{Cause: causes[j.outcome], Signal: j.signal, Signalled: j.signal != ""}
 	if !j.r.started() {
 		return result
+	}
+	if j.outOfReach && j.cause != "" {
+		result.Cause, result.RanOn = causes[j.cause], true
 	}
 
 	result.Tries, result.StartedAt, result.Duration = 1, j.ran.from, j.ran.length()

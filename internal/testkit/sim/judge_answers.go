@@ -12,11 +12,11 @@ import (
 // exitsOfTheManual has the name of the exit code for each outcome. With any other, the job's own code is passed on.
 var exitsOfTheManual = map[backends.Outcome]string{
 	"skipped": "skipped", drained: "skipped", "done": "done", "unavailable": "unavailable", "lost": "lost", "stopped": "stopped",
-	interrupted: "interrupted",
+	interrupted: "interrupted", "not-started": "lost", // here, only a lease that comes too late keeps a job from starting
 }
 
 // problemsOfTheManual are the outcomes that the hook problem hears of.
-var problemsOfTheManual = []backends.Outcome{"failed", "lost", "unavailable"}
+var problemsOfTheManual = []backends.Outcome{"failed", "lost", "unavailable", "not-started"}
 
 // judgeAnswer checks a run that has lived to its end.
 func (w *world) judgeAnswer(r *run, rivals []*run) {

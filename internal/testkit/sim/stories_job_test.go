@@ -1,0 +1,38 @@
+package sim
+
+import "testing"
+
+// underSudo is a run whose job lockrun may not signal.
+type underSudo struct{ Run }
+
+func (u underSudo) play(w *world) { w.startRun(u.Run).job.outOfReach = true }
+
+func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
+	payment := Run{RunID: "1", Attempts: 1, TTL: 4 * s, Grace: 2500 * ms}
+
+	late, retry := payment, payment
+	late.Mishap = Mishap{Harm: Freeze, Request: 2, For: 2 * s}
+	retry.At = 20 * s
+
+	held := late
+	held.Hold, held.Delay = 60*s, 60*s
+
+	tell(t, []story{
+		{"it costs no attempt", "not-started succeeded", Plan{Steps: []Step{late, retry}}},
+		{"it leaves neither a minimum hold nor a lock delay", "not-started succeeded", Plan{Steps: []Step{held, retry}}},
+	})
+}
+
+func TestStoriesOfAJobThatCannotBeStopped(t *testing.T) {
+	job := Run{RunID: "1", Job: 20 * s, Mishap: Mishap{Harm: Cut, After: 1 * s, For: 15 * s}}
+	failing := job
+	failing.Fails = true
+
+	tell(t, []story{
+		{"its success counts, although the lease was lost", "succeeded done",
+			Plan{Steps: []Step{underSudo{job}, Run{At: 30 * s, RunID: "1"}}}},
+
+		{"a standby does not repeat its failure", "failed skipped",
+			Plan{Steps: []Step{underSudo{failing}, Run{At: 30 * s, RunID: "1", Standby: 60 * s}}}},
+	})
+}

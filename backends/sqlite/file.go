@@ -15,17 +15,21 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/home"
 )
 
 // DefaultPath returns the database to use if none is named: a host-wide one for root, and the user's own otherwise.
+// A HOME that belongs to another user does not count.
 func DefaultPath(getenv func(string) string, uid int) (string, error) {
-	dir, home := getenv("XDG_STATE_HOME"), getenv("HOME")
+	getenv = home.Own(getenv, uid)
+
+	dir, homeDir := getenv("XDG_STATE_HOME"), getenv("HOME")
 	switch {
 	case uid == 0:
 		dir = "/var/lib"
 	case filepath.IsAbs(dir):
-	case filepath.IsAbs(home):
-		dir = filepath.Join(home, ".local", "state")
+	case filepath.IsAbs(homeDir):
+		dir = filepath.Join(homeDir, ".local", "state")
 	default:
 		return "", &backends.UsageError{What: "default backend", Why: "neither XDG_STATE_HOME nor HOME is set to an absolute path",
 			Remedy: "set one of them, or name a database with --backend sqlite:///path"}

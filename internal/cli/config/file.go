@@ -14,6 +14,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/lockrun/lockrun/internal/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -39,19 +40,43 @@ type namedBackend struct {
 // SystemFile is the configuration of the host.
 var SystemFile = "/etc/lockrun/config.toml"
 
+// userFile returns the path of the user's own config file, or "". It warns if that passes over one which somebody may rely on.
+func (s *resolver) userFile() string {
+	given := func(name string) string { return Variable(s.env, name) }
+
+	own, named := configIn(home.Own(given, os.Geteuid())), configIn(given)
+	if named == own || named == s.written("config") {
+		return own
+	}
+
+	if _, err := os.Stat(named); err == nil {
+		s.caution("%s is not read, because that home belongs to another user; name the file with --config, or correct the environment", named)
+	}
+	return own
+}
+
+func configIn(getenv func(string) string) string {
+	folder := getenv("XDG_CONFIG_HOME")
+	if !filepath.IsAbs(folder) {
+		folder = filepath.Join(getenv("HOME"), ".config")
+	}
+
+	if !filepath.IsAbs(folder) {
+		return ""
+	}
+	return filepath.Join(folder, "lockrun", "config.toml")
+}
+
 // readConfig reads a config file, which may be missing unless the user named it. Problems never show values, which may be secrets.
 func readConfig(path string, named bool) *configFile {
 	text, err := readBounded(path)
-	hint := readHint(err)
 	switch {
 	case err == nil:
 		return parseConfig(path, text)
 	case !named && (errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)):
 		return &configFile{path: path}
-	case !named && path != SystemFile && errors.Is(err, os.ErrPermission): // common under sudo, su and cron
-		hint = "; does HOME or XDG_CONFIG_HOME point to another user's folder?"
 	}
-	return &configFile{problems: []Problem{{exitConfig, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), hint)}}}
+	return &configFile{problems: []Problem{{exitConfig, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), readHint(err))}}}
 }
 
 // readBounded limits the size, in case the path is a huge or endless file.

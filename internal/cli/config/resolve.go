@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -76,12 +75,8 @@ func (s *resolver) readFiles() {
 	if path := s.written("config"); path != "" {
 		s.files = append(s.files, readConfig(path, true))
 	}
-	folder := Variable(s.env, "XDG_CONFIG_HOME")
-	if home := Variable(s.env, "HOME"); !filepath.IsAbs(folder) && filepath.IsAbs(home) {
-		folder = filepath.Join(home, ".config")
-	}
-	if filepath.IsAbs(folder) {
-		s.files = append(s.files, readConfig(filepath.Join(folder, "lockrun", "config.toml"), false))
+	if path := s.userFile(); path != "" {
+		s.files = append(s.files, readConfig(path, false))
 	}
 	s.files = append(s.files, readConfig(SystemFile, false))
 	for _, f := range s.files {

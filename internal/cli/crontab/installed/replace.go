@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -126,9 +127,11 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 func stateFolder(env []string) (string, error) {
 	const noCopy = "cannot keep a copy of the old crontab: %v; " + untouched
 
-	state := config.Variable(env, "XDG_STATE_HOME")
+	getenv := home.Own(func(name string) string { return config.Variable(env, name) }, os.Geteuid())
+
+	state := getenv("XDG_STATE_HOME")
 	if !filepath.IsAbs(state) {
-		state = filepath.Join(cmp.Or(config.Variable(env, "HOME"), thisAccount(env).home), ".local", "state")
+		state = filepath.Join(cmp.Or(getenv("HOME"), thisAccount(env).home), ".local", "state")
 	}
 	if !filepath.IsAbs(state) {
 		return "", fmt.Errorf(noCopy, "HOME is not set")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/call"
@@ -20,6 +19,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/proc/input"
 	"github.com/lockrun/lockrun/internal/proc/output"
 	"github.com/lockrun/lockrun/internal/proc/shellline"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
@@ -39,6 +39,7 @@ type command struct {
 	path          string // of the program
 	starter       supervise.Starter
 	instructGuard func()
+	input         input.Mark // zero without --retries
 	output        output.Tail
 }
 
@@ -80,10 +81,22 @@ func (c *command) Expect() { c.starter.Prepare() }
 // Prepare starts the guard while the store writes, and tells it how to end the lease if lockrun is killed.
 func (c *command) Prepare() { c.instructGuard() }
 
+// filterTime is how long a filter like tee may take to print the last words of a command that has failed. Nothing tells it
+// apart from a process that was left on purpose, and the lease must not wait for that.
+const filterTime = 500 * time.Millisecond
+
 // Work runs the command, again if --retries says so.
 func (c *command) Work(started func(), ended func(run.Result)) {
 	began := boottime.Now()
 	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
+
+	if shellline.LeavesAtOnce(c.path, c.Cfg.Command) {
+		c.UI.Alarm("setsid exits at once here, so the lock is freed while the job runs; write setsid -w, or leave it out")
+	}
+	if c.Cfg.Retries > 0 {
+		c.input = input.NewMark(c.In)
+		defer c.input.Close()
+	}
 
 	var last try
 	for n := 1; ; n++ {
@@ -91,6 +104,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		tree, err := c.starter.Start(c.job(n, timeLeft(c.Cfg.Timeout, began)), c.signals.Signals, &c.deadline)
 		c.output.Started()
 		if err != nil {
+			c.output.Collect()
 			ended(c.notStarted(last, err))
 			return
 		}
@@ -99,7 +113,10 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		}
 
 		last = try{number: n, startedAt: startedAt, Result: c.wait(tree)}
-		c.output.Drain()
+		if c.Cfg.KeepOutput > 0 && last.Code != 0 && last.Gone {
+			tree.AwaitGroup(filterTime)
+		}
+		c.output.Collect()
 
 		if !c.awaitRetry(&last, delays.Next(), timeLeft(c.Cfg.Timeout, began)) {
 			c.awaitShutdown(&last)
@@ -123,7 +140,7 @@ func (c *command) resultOf(t try) run.Result {
 	result := run.Result{
 		Tries: t.number, StartedAt: t.startedAt, Duration: boottime.Now() - t.startedAt,
 		Failed: t.Code != 0, Cause: stopCauses[t.Cause], RanOn: t.RanOn, Survivors: !t.Gone,
-		Signal: strings.TrimPrefix(unix.SignalName(t.Signal), "SIG"), Signalled: t.Cause == supervise.CauseSignal,
+		Signal: supervise.SignalName(t.Signal), Signalled: t.Cause == supervise.CauseSignal,
 		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(),
 	}
 
@@ -132,6 +149,9 @@ func (c *command) resultOf(t try) run.Result {
 	}
 	if result.KeepsOutput {
 		result.OutputFile = crontab.OutputFile(c.Cfg.ShellLine())
+	}
+	if c.output.MetFullDisk() {
+		result.OutputFile = cmp.Or(result.OutputFile, "a full disk")
 	}
 	return result
 }
@@ -146,19 +166,25 @@ func (c *command) exited(last try) run.Result {
 	switch err := c.output.Err(); {
 	case result.Cause == run.TimeIsUp:
 		result.Detail = "--timeout " + ui.Duration(c.Cfg.Timeout)
-	case err != nil && !result.Failed && result.Cause == run.NotStopped: // without lockrun, the command would have failed
-		result.Failed, result.Exit, result.Detail = true, run.No, "cannot write what the command printed: "+err.Error()
+	case err != nil && !result.Failed && result.Cause == run.NotStopped: // it may have been a dump, which would have failed
+		result.Failed, result.Exit = true, run.No
+		result.Detail = "cannot write what the command printed: " + err.Error() + "; the command itself ran to its end, and exited with 0"
 	}
 	return result
 }
 
 // notStarted returns the result if a try cannot start. After an earlier try the command has run, so that is a failure.
 func (c *command) notStarted(earlier try, err error) run.Result {
+	tooLate := errors.Is(err, supervise.ErrTooLate) || c.run.Overdue()
+
 	switch {
-	case errors.Is(err, supervise.ErrTooLate), c.run.Overdue():
+	case tooLate && earlier.number == 0:
 		return run.Result{Cause: run.LeaseLost}
 	case earlier.number == 0:
 		return startError(err).Result()
+	case tooLate:
+		earlier.Cause = supervise.CauseLost
+		return c.resultOf(earlier)
 	}
 
 	result := c.resultOf(earlier)
@@ -256,6 +282,10 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 	}
 	if timeLeft > 0 && timeLeft <= delay {
 		c.UI.Notice("the command exited with %d, and --timeout leaves no time for another try", last.Code)
+		return false
+	}
+	if err := c.input.Rewind(); err != nil {
+		c.UI.Warn("the command exited with %d, and is not tried again: %v", last.Code, err)
 		return false
 	}
 

@@ -40,6 +40,7 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
+	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
 )
 
@@ -57,6 +58,7 @@ func main() {
 	case script.RenewerName:
 		err = script.RenewerMain(c)
 	default:
+		supervise.ExitOnFatalSignals()
 		os.Exit(dispatch(os.Args[1:], c.IO, drivers.Open))
 	}
 	if err != nil { // the parent of this helper process has died, so nobody is there to be told

@@ -3,7 +3,6 @@ package verbs
 import (
 	"context"
 	"os"
-	"os/signal"
 	"syscall"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -56,12 +56,7 @@ func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *con
 	defer from.Close()
 
 	stops := make(chan os.Signal, 2)
-	for _, sig := range []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT} {
-		if !signal.Ignored(sig) {
-			signal.Notify(stops, sig)
-		}
-	}
-	defer signal.Stop(stops)
+	defer supervise.NotifyEnd(stops)()
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

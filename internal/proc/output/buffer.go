@@ -50,6 +50,15 @@ func (b *buffer) add(from stream, text string) {
 	}
 }
 
+// addFirst is add for text that counts as the oldest.
+func (b *buffer) addFirst(from stream, text string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	b.chunks = slices.Insert(b.chunks, 0, chunk{from: from, text: text})
+	b.held[from] += len(text)
+}
+
 func (b *buffer) excess() int { return b.held[stdoutStream] + b.held[stderrStream] - b.size }
 
 // trim drops the oldest bytes that are not in their stream's share.
@@ -81,4 +90,11 @@ func (b *buffer) fail(err error) {
 	defer b.mu.Unlock()
 
 	b.err = err
+}
+
+func (b *buffer) failure() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return b.err
 }

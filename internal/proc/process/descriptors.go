@@ -44,6 +44,14 @@ func hideFiles(list string) {
 	}
 }
 
+// Inherited returns the descriptors above 2 that a child would inherit. Go opens none such, so they are from our parent.
+func Inherited() []int {
+	return slices.DeleteFunc(descriptors("/dev/fd"), func(fd int) bool {
+		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+		return fd <= 2 || err != nil || flags&unix.FD_CLOEXEC != 0
+	})
+}
+
 // descriptors returns those that may be open. Linux has no list without /proc, and FreeBSD's ends at 2 unless fdescfs
 // is mounted. A true list has the descriptor that it is read with.
 func descriptors(list string) (fds []int) {

@@ -52,10 +52,15 @@ func (h *Helper) HangUp() { _ = h.stdin.Close() }
 // Kill kills the helper, but not its children.
 func (h *Helper) Kill() { _ = h.cmd.Process.Kill() }
 
-// Orders is what a helper calls first. It also names the process after its first argument, because top would show "exe".
+// Orders is what a helper calls first.
 func Orders() *json.Decoder {
-	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) // prctl(2) would name only one thread
+	ShowName()
 	return json.NewDecoder(os.Stdin)
+}
+
+// ShowName names this process after its first argument, because top would show "exe".
+func ShowName() {
+	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) // prctl(2) would name only one thread
 }
 
 // Answer sends a helper's answer. The helper survives it if the parent is dead.

@@ -4,9 +4,11 @@ package supervise
 
 import (
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
@@ -22,6 +24,15 @@ func groupLives(group int) bool {
 		return false
 	}
 	return adopts() || !onlyZombies(group)
+}
+
+// AwaitGroup waits for so long at most until the processes that were left in the command's group are gone. Call it after Wait.
+func (t *Tree) AwaitGroup(limit time.Duration) {
+	until := boottime.Now() + limit
+
+	for t.left > 0 && groupLives(t.pid) && boottime.Now() < until {
+		time.Sleep(groupPoll)
+	}
 }
 
 // onlyZombies is for a container whose init does not reap. Two scans must agree, because one alone could miss a process

@@ -14,18 +14,10 @@ import (
 )
 
 // forwarded lists the signals that lockrun passes on. It must not have URG, which Go's runtime sends to its own threads.
-var forwarded = [...]syscall.Signal{
-	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT,
-}
+var forwarded = append([]syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT}, ending...)
 
 // asksStop reports whether the signal asks for the end of the tree.
-func asksStop(sig syscall.Signal) bool {
-	switch sig {
-	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM:
-		return true
-	}
-	return false
-}
+func asksStop(sig syscall.Signal) bool { return slices.Contains(ending, sig) }
 
 // queueSize is how many signals may wait to be dealt with. More are dropped.
 const queueSize = 256
@@ -46,14 +38,9 @@ func Listen() *Signals {
 	idle := make(chan syscall.Signal, queueSize)
 	s := &Signals{caught: make(chan os.Signal, queueSize), idle: idle, to: idle}
 
-	for _, sig := range forwarded {
-		if inherited.ignored.Has(sig) {
-			signal.Ignore(sig) // Go's runtime has replaced that
-		} else {
-			s.catch(sig)
-		}
-	}
+	notify(s.caught, forwarded)
 	s.catch(unix.SIGCHLD)
+	listeners.Add(1)
 
 	go func() {
 		for sig := range s.caught {
@@ -156,7 +143,7 @@ func (s *Signals) redirect(to chan syscall.Signal) {
 	}
 }
 
-func isForwarded(sig syscall.Signal) bool { return slices.Contains(forwarded[:], sig) }
+func isForwarded(sig syscall.Signal) bool { return slices.Contains(forwarded, sig) }
 
 // receive deals with one signal that lockrun got.
 func (t *Tree) receive(sig syscall.Signal, now time.Duration) {

@@ -2,6 +2,7 @@ package supervise
 
 import (
 	"os"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -25,7 +26,7 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 				target = -target
 			}
 			s.awaitFile("log", want)
-			for _, sig := range append(forwarded[:], unix.SIGINT, unix.SIGINT) {
+			for _, sig := range append(slices.Clone(forwarded), unix.SIGINT, unix.SIGINT) {
 				syscall.Kill(target, sig)
 				want += unix.SignalName(sig) + "\n"
 				s.awaitFile("log", want) // the next signal might otherwise overtake

@@ -65,7 +65,7 @@ type Cause int
 
 const (
 	CauseNone     Cause = iota // the command ended by itself
-	CauseSignal                // lockrun forwarded TERM, INT, QUIT or HUP; any later cause replaces it
+	CauseSignal                // lockrun forwarded a signal like TERM; any later cause replaces it
 	CauseDeadline              // the Deadline came
 	CauseTimeout               // Job.Timeout
 	CauseLost                  // a Stop: the lease was lost
@@ -82,8 +82,8 @@ type Result struct {
 	Ended bool  // the command itself was reaped
 	Cause Cause // why it was stopped, if it was
 
-	Signal syscall.Signal // the first TERM, INT, QUIT or HUP that lockrun forwarded; 0: none
-	RanOn  bool           // lockrun was not allowed to stop the job, which then ended by itself
+	Signal syscall.Signal // the first signal like TERM that lockrun forwarded; 0: none
+	RanOn  bool           // lockrun was not allowed to signal any process of the job, which then exited by itself
 
 	// Gone means that every descendant is dead, or was left running on purpose. Do not release the lease without it: a process
 	// that survived SIGKILL may still be working.

@@ -77,7 +77,7 @@ func runHook(ctx context.Context, command string, env []string, stdin []byte, st
 // HookMain is the main function of the process called HookHelper.
 func HookMain() error {
 	// A signal to lockrun's group must not kill us before the hook. If we ignored it, the hook would inherit that.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGPIPE)
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGPIPE)
 	var o hookOrders
 	orders := process.Orders()
 	if err := orders.Decode(&o); err != nil {

@@ -5,15 +5,15 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/mattn/go-isatty"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/proc/output"
 	"github.com/lockrun/lockrun/internal/proc/process"
+	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -41,9 +41,9 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 
 		mayPage := stream == &cmd.Stdout && isatty.IsTerminal(uintptr(ui.FdOf(to)))
 		if j.Account.isOther() || mayPage {
-			pipe, finish, err := relay(to)
+			pipe, finish, err := output.Relay(to)
 			if err != nil {
-				return 0, err
+				return 0, fmt.Errorf("cannot make a pipe: %w", err)
 			}
 			defer finish()
 			*stream = pipe
@@ -51,12 +51,7 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 	}
 
 	signals := make(chan os.Signal, 4)
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
-		if !signal.Ignored(sig) {
-			signal.Notify(signals, sig)
-		}
-	}
-	defer signal.Stop(signals)
+	defer supervise.NotifyEnd(signals)()
 
 	process.HideFiles()
 	mask := syscall.Umask(j.Umask)
@@ -95,37 +90,6 @@ func (j Job) folder() string {
 		return "/"
 	}
 	return home
-}
-
-// relay returns a pipe whose text goes to a file. finish passes on what has been written so far, and closes it. It does
-// not wait for a process that the job has left behind.
-func relay(to *os.File) (pipe *os.File, finish func(), _ error) {
-	const largestPipe = 1 << 20
-
-	from, pipe, err := os.Pipe()
-	if err != nil {
-		return nil, nil, fmt.Errorf("cannot make a pipe: %w", err)
-	}
-
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		if _, err := io.Copy(struct{ io.Writer }{to}, struct{ io.Reader }{from}); !os.IsTimeout(err) {
-			_ = from.Close() // or the job would block
-		}
-	}()
-
-	return pipe, func() {
-		defer from.Close()
-
-		_, _ = pipe.Close(), from.SetReadDeadline(time.Now())
-		<-stopped
-
-		rest := make([]byte, largestPipe)
-		_ = from.SetReadDeadline(time.Now().Add(time.Second))
-		n, _ := from.Read(rest)
-		_, _ = to.Write(rest[:n])
-	}, nil
 }
 
 func await(cmd *exec.Cmd, signals <-chan os.Signal) (code int, _ error) {

@@ -1,0 +1,77 @@
+package output
+
+import (
+	"github.com/mattn/go-isatty"
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// outlet is where lockrun's own stdout or stderr leads.
+type outlet struct {
+	fd   int
+	stat unix.Stat_t // zero if the descriptor is not open
+}
+
+func outletOf(fd int) outlet {
+	o := outlet{fd: fd}
+	_ = unix.Fstat(fd, &o.stat)
+	return o
+}
+
+func (o outlet) is(kind uint32) bool { return uint32(o.stat.Mode)&unix.S_IFMT == kind }
+
+// hasReader reports whether a write can fail only because another process has left.
+func (o outlet) hasReader() bool { return o.is(unix.S_IFIFO) || o.is(unix.S_IFSOCK) }
+
+// departure asks poll(2) whether the reader has left. That is reported without being asked for, and a negative descriptor never is.
+func (o outlet) departure() unix.PollFd {
+	if !o.hasReader() {
+		return unix.PollFd{Fd: -1}
+	}
+	return unix.PollFd{Fd: int32(o.fd)}
+}
+
+// refuses reports whether each write fails already, as to /dev/full or to a pipe that nobody reads.
+func (o outlet) refuses() bool {
+	if o.is(unix.S_IFCHR) && !isatty.IsTerminal(uintptr(o.fd)) {
+		_, err := unix.Write(o.fd, nil)
+		return err == unix.ENOSPC || err == unix.EBADF || err == unix.EIO // not EINVAL, which may mean only the length
+	}
+
+	n, _ := unix.Poll([]unix.PollFd{o.departure()}, 0)
+	return n > 0
+}
+
+// lendRights lets the same users open a pipe that may open the outlet. A job that changes its user needs that for /dev/stdout.
+func (o outlet) lendRights(pipe int) {
+	if o.is(unix.S_IFSOCK) { // nobody can open that
+		return
+	}
+
+	const owner = 0o600 // we may stay the owner
+	_ = unix.Fchmod(pipe, uint32(o.stat.Mode)&0o022|owner)
+	_ = unix.Fchown(pipe, int(o.stat.Uid), int(o.stat.Gid))
+}
+
+// await waits until a pipe can be read, or wake is closed. It returns false as soon as the outlet's reader has left. The pipe
+// has to be closed then, so that the next write to it gets SIGPIPE, and not the one after that. wake may be negative.
+func (o outlet) await(pipe, wake int) (hasReader bool) {
+	fds := []unix.PollFd{o.departure(), {Fd: int32(pipe), Events: unix.POLLIN}, {Fd: int32(wake), Events: unix.POLLIN}}
+
+	for {
+		if _, err := unix.Poll(fds, -1); err != unix.EINTR {
+			return fds[0].Revents == 0
+		}
+	}
+}
+
+// write reports whether to go on. A reader that has left misses nothing, so that is no error. After any other failure the
+// writer must be able to go on too, as it could without the pipe.
+func (o outlet) write(text string) (hasReader bool, _ error) {
+	err := ui.WriteRaw(o.fd, text)
+	if err != nil && o.hasReader() {
+		return false, nil
+	}
+	return true, err
+}

@@ -1,0 +1,168 @@
+package output
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func needLinux(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs /proc")
+	}
+}
+
+func open(t *testing.T, path string, flags int) *os.File {
+	f := must(os.OpenFile(path, flags, 0o600))
+	t.Cleanup(func() { f.Close() })
+	return f
+}
+
+func await(t *testing.T, what string, happened func() bool) {
+	t.Helper()
+
+	for began := time.Now(); !happened(); time.Sleep(5 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			t.Fatal("not within a minute:", what)
+		}
+	}
+}
+
+func TestWhatIsReadBackFromAFile(t *testing.T) {
+	needLinux(t)
+	const appends = os.O_WRONLY | os.O_APPEND
+
+	// In the steps, 1 and 2 write to the job's streams, + is another writer that appends, and > is one that truncates.
+	for name, c := range map[string]struct {
+		flags       int
+		steps, want string
+	}{
+		"a log":                            {appends, "1one 2two", "onetwo"},
+		"only the end":                     {appends, "1abcdefghij 2klmnop", "efghijklmnop"},
+		"a log that others go on with":     {appends, "1one 2two +theirs", "onetwo"},
+		"a log that only others write":     {appends, "+theirs", ""},
+		"a log that is rotated":            {appends, "1one > 2two", "two"},
+		"a file that is overwritten":       {os.O_WRONLY, "1one", "one"},
+		"a file that is open for reading":  {os.O_RDWR | os.O_TRUNC, "1one", "one"},
+		"a write to /dev/stderr":           {os.O_RDWR | os.O_TRUNC, "1first >oops", "oops"},
+		"only a write to /dev/stderr":      {os.O_RDWR | os.O_TRUNC, ">oops", "oops"},
+		"a file that the job leaves alone": {os.O_WRONLY, "", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			path := filepath.Join(t.TempDir(), "log")
+			must(open(t, path, appends|os.O_CREATE).WriteString("the runs before this one\n"))
+			out, errs := open(t, path, c.flags), open(t, path, c.flags)
+
+			var tail Tail
+			if stdout, stderr := tail.Capture(12, out, errs, ui.New(nil, ui.Options{})); stdout != out || stderr != errs {
+				t.Fatal("the job does not get the file itself")
+			}
+
+			for step := range strings.FieldsSeq(c.steps) {
+				writer := map[byte]*os.File{'1': out, '2': errs, '+': open(t, path, appends)}[step[0]]
+				if writer == nil {
+					writer = open(t, path, os.O_WRONLY|os.O_TRUNC)
+				}
+				must(writer.WriteString(step[1:]))
+			}
+
+			tail.Collect()
+			if got := tail.String(); got != c.want {
+				t.Errorf("kept %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+// relayed returns a relay into a pipe, the reader of that, and a process's copy of the relay's end.
+func relayed(t *testing.T) (reader, writer *os.File, finish func()) {
+	reader, to, _ := os.Pipe()
+	t.Cleanup(func() { reader.Close() })
+
+	w, end, err := Relay(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	writer = open(t, "/proc/self/fd/"+strconv.Itoa(ui.FdOf(w)), os.O_WRONLY)
+	return reader, writer, func() {
+		end()
+		to.Close()
+	}
+}
+
+// A job that prints rarely must get its SIGPIPE at the first write after the reader has left, not at the second.
+func TestAReaderThatLeavesIsNoticedWithoutAWrite(t *testing.T) {
+	needLinux(t)
+	reader, writer, finish := relayed(t)
+	defer finish()
+
+	reader.Close()
+	await(t, "the pipe is closed", outletOf(ui.FdOf(writer)).refuses)
+
+	if _, err := writer.WriteString("x"); !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("the write ends with %v", err)
+	}
+}
+
+func copiers() []int {
+	return slices.DeleteFunc(proctable.Children(os.Getpid()), func(pid int) bool {
+		p, found := proctable.Read(pid)
+		return !found || p.Name() != copierName
+	})
+}
+
+func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
+	needLinux(t)
+
+	_, writer, finish := relayed(t)
+	writer.Close()
+	finish()
+	if len(copiers()) > 0 {
+		t.Fatal("a job that leaves nothing has a copier")
+	}
+
+	dir := t.TempDir()
+	inherited := must(syscall.Open(dir, syscall.O_RDONLY, 0)) // like the caller's lock file
+	defer syscall.Close(inherited)
+
+	reader, writer, finish := relayed(t)
+	finish()
+
+	pid := copiers()[0]
+	folder := "/proc/" + strconv.Itoa(pid)
+	await(t, "it lets go of the caller's files", func() bool {
+		held, _ := os.Readlink(folder + "/fd/" + strconv.Itoa(inherited))
+		return held != dir && must(os.Readlink(folder+"/cwd")) == "/"
+	})
+
+	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
+		syscall.Kill(pid, sig)
+	}
+
+	must(writer.WriteString("still here\n"))
+	if line, err := bufio.NewReader(reader).ReadString('\n'); line != "still here\n" {
+		t.Errorf("read %q, %v", line, err)
+	}
+
+	writer.Close()
+	await(t, "it ends", func() bool { return len(copiers()) == 0 })
+}

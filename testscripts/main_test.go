@@ -22,6 +22,10 @@ func TestMain(m *testing.M) {
 		adopt(os.Args[1], os.Args[2:])
 		return
 	}
+	if os.Args[0] == callerName {
+		callJob(os.Args[1:])
+		return
+	}
 
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {

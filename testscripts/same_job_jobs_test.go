@@ -1,0 +1,127 @@
+package testscripts
+
+import (
+	"slices"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+)
+
+// realJob is a job as people write them. It must do the same each time that it runs in the same place.
+type realJob struct {
+	name   string
+	shell  string   // "": sh
+	script string   // what lives on calls later, and then writes into the folder later
+	argv   []string // instead of a script
+	around string   // what the caller does first
+
+	rowsFile, rowsPipe string // its input
+
+	needs      []string
+	only       *place // nil: all of them
+	everywhere bool   // it is tried in all places, also without -cross
+	differs    difference
+}
+
+// difference is what lockrun changes about a job.
+type difference struct {
+	row  string // of the table in docs/options.md; "" if nothing differs
+	in   []aspect
+	when func(*place, wrapping) bool // nil: always
+}
+
+const (
+	rowMessages = "Messages"
+	rowSignals  = "Signals"
+	rowPipe     = "Output with `--keep-output`"
+	rows        = "1,ann\n2,bob\n3,cy\n4,dee\n5,eve\n"
+)
+
+var realJobs = slices.Concat(printingJobs, readingJobs, lingeringJobs, inheritingJobs, differingJobs)
+
+var printingJobs = []realJob{
+	{name: "chats", everywhere: true, script: `echo starting; sleep 0.05; echo halfway >&2; echo finishing; touch finished`},
+	{name: "fails", everywhere: true, script: `echo connecting; echo "no route to host" >&2; exit 3`},
+	{name: "dumps", everywhere: true, script: `seq 200000 && touch dumped`},
+	{name: "says nothing", script: `seq 1000 | gzip -n >backup.gz`},
+	{name: "stops at the first error", shell: "bash", script: `set -euxo pipefail; echo one; ls missing; touch unreached`},
+	{name: "mixes its streams", script: `for i in 1 2 3 4 5 6 7 8 9; do echo out $i; echo err $i >&2; done`},
+	{name: "prints bytes without a newline", script: `printf '\0\377\033[2J10%%\r100%%'`},
+	{name: "prints to its streams by name", script: `echo first; echo oops >/dev/stderr; exit 1`,
+		differs: difference{rowPipe, []aspect{ofStdout}, func(p *place, w wrapping) bool { return w.keepsOutput() && p == inJournal }}},
+	{name: "mails its own log", only: inLog, script: `echo "ERROR: no rows"; echo note >>../job.log; echo more; cp ../job.log mail`},
+	{name: "redirects itself", script: `echo before; exec >>own.log 2>&1; echo after; ls missing`},
+	{name: "runs steps side by side", script: `for i in 1 2 3; do (echo $i >part$i; echo step) & done; wait; cat part*`},
+	{name: "cuts a pipeline short", shell: "bash", script: `yes | head -n 2; echo "${PIPESTATUS[@]}" >codes`},
+	{name: "prints until its reader leaves", only: inHead, script: `while sleep 0.01; do (echo tick) || exit; done`},
+	{name: "floods a reader that leaves", only: inHead, script: `yes; echo $? >code`},
+	{name: "buffers its output", argv: []string{"perl", "-e", `print "row $_\n" for 1..3; warn "late\n"; close STDOUT or exit 9`},
+		differs: difference{rowPipe, []aspect{ofStdout}, keptFromTerminal}},
+	{name: "changes its user", needs: []string{"root", "setpriv"}, everywhere: true,
+		script: `chmod 777 .; setpriv --reuid 65534 sh -c 'id -u; touch theirs; (: >>/dev/stdout) 2>/dev/null; echo $? >reopened'`},
+}
+
+var readingJobs = []realJob{
+	{name: "loads a file", rowsFile: rows, script: `while IFS=, read -r id name; do echo "$name" >>loaded; done; echo ok`},
+	{name: "loads a pipe", rowsPipe: rows, argv: []string{"sort", "-r", "-o", "sorted"}},
+	{name: "reads one line of a file", rowsFile: rows, script: `read -r header; echo "$header"`},
+	{name: "reads one line of a pipe", rowsPipe: rows, script: `read -r header; echo "$header"; exit 4`},
+	{name: "leaves its input to the next command", rowsPipe: rows, argv: []string{"true"}},
+	{name: "has another descriptor", around: `seq 3 >ids; exec 7<ids 8>audit`, script: `cat <&7 >&8; ls /proc/self/fd >open`},
+}
+
+var lingeringJobs = []realJob{
+	{name: "uploads in the background", everywhere: true, script: `(later; echo uploading; echo slowly >&2; touch later/uploaded) &`},
+	{name: "fails and leaves an upload", script: `echo broken; (later; seq 30000; touch later/uploaded) & exit 2`},
+	{name: "logs through tee", shell: "bash", script: `exec > >(tee -a tee.log) 2>&1; seq 31`},
+	{name: "logs through a slow filter", shell: "bash",
+		script: `exec > >(later; sed 's/^/stamp /' | tee -a later/log) 2>&1; seq 31; echo failed >&2; exit 1`},
+	{name: "starts a daemon", script: `setsid sh -c 'read -r _ <&3; echo serving; touch later/served' &`},
+	{name: "starts a daemon that lets go", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
+	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`},
+	{name: "cleans up at its exit", script: `trap 'kill $!; rm scratch; echo cleaned' EXIT; touch scratch; sleep 60 & exit 5`},
+}
+
+var inheritingJobs = []realJob{
+	{name: "makes private files", around: `umask 077`, script: `echo secret >dump; umask`},
+	{name: "has limits and a priority", around: `ulimit -Sn 200; ulimit -c 0; set -- nice -n 5 "$@"`, script: `ulimit -a >limits; nice`},
+	{name: "runs under nohup", around: `trap '' HUP`, script: `kill -HUP $$; echo survived`},
+	{name: "reads its variables", around: `export EMPTY= ODD='a b
+c' TZ=Asia/Tokyo`, script: `env | grep -v '^LOCKRUN_\|^TRACEPARENT=\|PWD=' | sort >variables`},
+	{name: "has odd arguments", argv: []string{"printf", "<%s>", "", "--", "--key", "a b", "\xff", "$HOME"}},
+	{name: "limits a step", script: `timeout 0.05 sleep 60; echo "step: $?"; exit 75`},
+	{name: "takes a lock of its own", needs: []string{"flock"}, script: `exec 9>lock; flock -n 9 && echo mine`},
+	{name: "asks its terminal", only: onTerminal, script: `stty -echo </dev/tty; echo "Password:" >/dev/tty; stty echo </dev/tty`},
+}
+
+// differingJobs show the rows of the manual's table.
+var differingJobs = []realJob{
+	{name: "looks for lockrun's variables", script: `env | grep -c ^LOCKRUN_ >count`,
+		differs: difference{row: "Variables", in: []aspect{ofFiles}}},
+	{name: "looks at its parent", script: `cat /proc/$PPID/comm >parent`,
+		differs: difference{row: "Parent and group", in: []aspect{ofFiles}}},
+	{name: "starts a session", argv: []string{"perl", "-MPOSIX", "-e", `exit(setsid() < 0)`},
+		differs: difference{row: "Parent and group", in: []aspect{ofExit}}},
+	{name: "leaves a process on a terminal", only: onTerminal, script: `later &`,
+		differs: difference{row: rowMessages, in: []aspect{ofStdout}}},
+	{name: "is killed", script: `echo dying >last; kill -KILL $$`,
+		differs: difference{row: rowSignals, in: []aspect{ofExit}}},
+	{name: "exits like a killed shell", script: `(later; touch later/worked) & exit 143`,
+		differs: difference{row: "Leftover processes", in: []aspect{ofLater}}},
+	{name: "closes its output early", only: inPipes,
+		script:  `exec >&-; for i in $(seq 20); do test -e ../end-of-output && exit; sleep 0.1; done; exit 1`,
+		differs: difference{row: "Closed streams", in: []aspect{ofExit}}},
+	{name: "has colours on a terminal", script: `if test -t 1; then touch colours; fi`,
+		differs: difference{rowPipe, []aspect{ofFiles}, keptFromTerminal}},
+	{name: "has no first line", around: `echo 'touch ran' >job; chmod +x job; exec 2>/dev/null`, argv: []string{"./job"},
+		differs: difference{row: "A script without `#!`", in: []aspect{ofExit, ofFiles}}},
+	{name: "has little address space", only: inDevNull, around: `ulimit -v 200000`, argv: []string{"true"},
+		differs: difference{row: "Limits", in: []aspect{ofExit}}},
+	{name: "ignores a broken pipe", only: inDevNull, around: `trap '' PIPE`, script: `yes | true; grep SigIgn /proc/self/status >ignored`,
+		differs: difference{"Other builds", []aspect{ofFiles}, withoutC}},
+	{name: "has no stdin", only: inDevNull, around: `exec <&-`, argv: []string{"cat"},
+		differs: difference{"Other builds", []aspect{ofExit}, withoutC}},
+}
+
+func keptFromTerminal(p *place, w wrapping) bool { return p == onTerminal && w.keepsOutput() }
+
+func withoutC(*place, wrapping) bool { return !sandbox.WithC }

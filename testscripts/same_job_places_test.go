@@ -1,0 +1,179 @@
+package testscripts
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"strconv"
+	"testing"
+
+	"github.com/creack/pty"
+	"golang.org/x/sys/unix"
+)
+
+// place is where the output of a job goes.
+type place struct {
+	name  string
+	usual bool // each job is tried there, also without -cross
+	open  func(t *testing.T, dir string) outlet
+}
+
+// outlet is a place that is open.
+type outlet struct {
+	stdout, stderr *os.File
+	printed        func() (stdout, stderr string) // call it when all writers are gone
+}
+
+var places = []*place{inCronsFile, inPipes, onTerminal, inLog, onFullDisk, inTwoFiles, inOnePipe, inJournal, inDevNull, inDevFull, inDeadPipe}
+
+var (
+	// Debian's cron has a temporary file without a name.
+	inCronsFile = &place{name: "cron's file", usual: true, open: func(t *testing.T, dir string) outlet {
+		f := openFile(t, dir+"/mail", os.O_RDWR|os.O_CREATE)
+		defer os.Remove(f.Name())
+
+		return oneStream(f, contentOf(openFile(t, f.Name(), os.O_RDONLY)))
+	}}
+
+	inLog = &place{name: "a log", open: func(t *testing.T, dir string) outlet {
+		write(t, dir+"/job.log", []byte("yesterday's run\n"), 0o644)
+
+		f := openFile(t, dir+"/job.log", os.O_WRONLY|os.O_APPEND)
+		return oneStream(f, contentOf(openFile(t, f.Name(), os.O_RDONLY)))
+	}}
+
+	inTwoFiles = &place{name: "two files", open: func(t *testing.T, dir string) outlet {
+		out, errs := openFile(t, dir+"/out", os.O_WRONLY|os.O_CREATE), openFile(t, dir+"/err", os.O_WRONLY|os.O_CREATE)
+		return twoStreams(out, errs, contentOf(openFile(t, out.Name(), os.O_RDONLY)), contentOf(openFile(t, errs.Name(), os.O_RDONLY)))
+	}}
+
+	onFullDisk = &place{name: "a full disk", open: func(t *testing.T, _ string) outlet {
+		disk := tinyDisk(t)
+		_, err := openFile(t, disk+"/filler", os.O_WRONLY|os.O_CREATE).Write(make([]byte, os.Getpagesize()))
+		check(t, err)
+
+		return oneStream(openFile(t, disk+"/mail", os.O_RDWR|os.O_CREATE), nothing)
+	}}
+
+	inPipes = &place{name: "pipes", usual: true, open: func(t *testing.T, dir string) outlet {
+		fromOut, out := newPipe(t)
+		fromErrs, errs := newPipe(t)
+
+		stdout := inBackground(func() string {
+			defer os.WriteFile(dir+"/end-of-output", nil, 0o644)
+			return contentOf(fromOut)()
+		})
+		return twoStreams(out, errs, stdout, inBackground(contentOf(fromErrs)))
+	}}
+
+	// cronie has this.
+	inOnePipe = &place{name: "one pipe", open: func(t *testing.T, _ string) outlet {
+		r, w := newPipe(t)
+		return oneStream(w, inBackground(contentOf(r)))
+	}}
+
+	inDeadPipe = &place{name: "a pipe without a reader", open: func(t *testing.T, _ string) outlet {
+		r, w := newPipe(t)
+		r.Close()
+
+		holdsWithin(patience, func() bool { // a child of another test has the reader's end until its exec
+			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(w.Fd())}}, 0)
+			return n == 1
+		})
+		return oneStream(w, nothing)
+	}}
+
+	// inHead is only for jobs that print for ever. For any other it would be a race.
+	inHead = &place{name: "a reader that leaves", open: func(t *testing.T, _ string) outlet {
+		r, w := newPipe(t)
+
+		return oneStream(w, inBackground(func() string {
+			defer r.Close()
+
+			line, _ := bufio.NewReader(r).ReadString('\n')
+			return line
+		}))
+	}}
+
+	inJournal = &place{name: "the journal's socket", open: func(t *testing.T, _ string) outlet {
+		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+		check(t, err)
+
+		journal := os.NewFile(uintptr(pair[0]), "journal")
+		t.Cleanup(func() { journal.Close() })
+		return oneStream(os.NewFile(uintptr(pair[1]), "socket"), inBackground(contentOf(journal)))
+	}}
+
+	onTerminal = &place{name: "a terminal", usual: true, open: func(t *testing.T, _ string) outlet {
+		screen, tty, err := pty.Open()
+		check(t, err)
+		t.Cleanup(func() { screen.Close() })
+
+		return oneStream(tty, inBackground(contentOf(screen)))
+	}}
+
+	inDevNull, inDevFull = inDevice("null"), inDevice("full")
+)
+
+func inDevice(name string) *place {
+	return &place{name: "the " + name + " device", open: func(t *testing.T, _ string) outlet {
+		return oneStream(openFile(t, "/dev/"+name, os.O_WRONLY), nothing)
+	}}
+}
+
+// oneStream returns an outlet that takes both streams. All counts as stdout.
+func oneStream(f *os.File, printed func() string) outlet { return twoStreams(f, f, printed, nothing) }
+
+func twoStreams(out, errs *os.File, stdout, stderr func() string) outlet {
+	return outlet{stdout: out, stderr: errs, printed: func() (string, string) { return stdout(), stderr() }}
+}
+
+func nothing() string { return "" }
+
+func contentOf(r io.Reader) func() string {
+	return func() string {
+		text, _ := io.ReadAll(r) // a terminal ends with an error
+		return string(text)
+	}
+}
+
+// inBackground starts read, and returns a function that waits for its result.
+func inBackground(read func() string) func() string {
+	result := make(chan string, 1)
+	go func() { result <- read() }()
+
+	return func() string { return <-result }
+}
+
+func openFile(t *testing.T, name string, flags int) *os.File {
+	f, err := os.OpenFile(name, flags, 0o644)
+	check(t, err)
+	t.Cleanup(func() { f.Close() })
+
+	return f
+}
+
+func newPipe(t *testing.T) (r, w *os.File) {
+	r, w, err := os.Pipe()
+	check(t, err)
+	t.Cleanup(func() { r.Close() })
+
+	return r, w
+}
+
+// tinyDisk returns the path of a file system with room for one page. It is mounted nowhere, and ends with the test.
+func tinyDisk(t *testing.T) string {
+	context, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
+	if err != nil {
+		t.Skip("cannot make a file system:", err)
+	}
+	defer unix.Close(context)
+
+	check(t, unix.FsconfigSetString(context, "nr_blocks", "1"))
+	check(t, unix.FsconfigCreate(context))
+	root, err := unix.Fsmount(context, unix.FSMOUNT_CLOEXEC, 0)
+	check(t, err)
+	t.Cleanup(func() { unix.Close(root) })
+
+	return "/proc/self/fd/" + strconv.Itoa(root)
+}

@@ -1,0 +1,302 @@
+package testscripts
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+)
+
+// These tests run a job without lockrun and with it, and compare. The run without lockrun says what is right. The only
+// differences that they allow are the rows of one table in the manual.
+
+var wholeCross = flag.Bool("cross", false, "TestSameJob runs every job in every place with every option, which takes minutes")
+
+// aspect is one thing that is compared.
+type aspect string
+
+const (
+	ofExit   aspect = "the exit"
+	ofStdout aspect = "stdout"
+	ofStderr aspect = "stderr"
+	ofInput  aspect = "the input that is left"
+	ofFiles  aspect = "the files"
+	ofLater  aspect = "what lives on" // the files that are written after the exit
+)
+
+// effects are all that a job has done.
+type effects map[aspect]string
+
+// wrapping is one way to start lockrun.
+type wrapping struct {
+	name    string
+	options string // SERVER is the URL of a server that accepts everything
+}
+
+func (w wrapping) keepsOutput() bool { return strings.Contains(w.options, "--keep-output") }
+
+// readmeRecipe has the options that lockrun crontab gives a line, but for the store and the key.
+var readmeRecipe = wrapping{"the recipe", "--schedule @hourly " + recipeDefaults[strings.Index(recipeDefaults, "--ttl"):]}
+
+var wrappings = []wrapping{
+	readmeRecipe,
+	{"no option", ""},
+	{"--keep-output", "--keep-output 1KB"},
+	{"--hook", "--hook started=wc>../started --hook succeeded=wc>../ended --hook problem=wc>../ended"},
+	{"--ping", "--ping SERVER"},
+	{"--trace", "--trace SERVER"},
+	{"metrics", "--metrics-file ../run.prom --pushgateway SERVER"},
+	{"--result-file", "--result-file ../result.json"},
+}
+
+func TestSameJob(t *testing.T) {
+	need(t, "bash", "perl")
+
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(server.Close)
+
+	for n, j := range realJobs {
+		t.Run(j.name, func(t *testing.T) {
+			t.Parallel()
+			need(t, j.needs...)
+
+			for p, ways := range j.trials(n) {
+				t.Run(p.name, func(t *testing.T) {
+					plain := j.run(t, p, nil)
+
+					for _, w := range ways {
+						line := "lockrun --key job " + strings.ReplaceAll(w.options, "SERVER", server.URL) + " --"
+						j.compare(t, p, w, plain, j.run(t, p, strings.Fields(line)))
+					}
+				})
+			}
+		})
+	}
+}
+
+// trials returns where and how the nth job is run. Without -cross that is the recipe in the usual places, and a part of the rest
+// that differs from job to job.
+func (j realJob) trials(n int) map[*place][]wrapping {
+	where := places
+	if j.only != nil {
+		where = []*place{j.only}
+	}
+
+	trials := map[*place][]wrapping{}
+	for i, p := range where {
+		itsTurn := i == n%len(where)
+
+		switch {
+		case *wholeCross:
+			trials[p] = wrappings
+		case itsTurn:
+			trials[p] = []wrapping{readmeRecipe, wrappings[1+n%(len(wrappings)-1)]}
+		case p.usual || j.everywhere:
+			trials[p] = []wrapping{readmeRecipe}
+		}
+	}
+	return trials
+}
+
+// message matches a line of lockrun's own.
+var message = regexp.MustCompile(`lockrun: .*\n`)
+
+// compare fails for each difference that the manual does not list, and for a listed one that is not there.
+func (j realJob) compare(t *testing.T, p *place, w wrapping, plain, wrapped effects) {
+	t.Helper()
+
+	// Two rows apply to any job: a person at a terminal gets notices, and a death by a signal becomes an exit code.
+	if p == onTerminal && j.differs.row != rowMessages {
+		wrapped[ofStdout] = message.ReplaceAllString(wrapped[ofStdout], "")
+	}
+	if plain[ofExit] == wrapped[ofExit]+bySignal && j.differs.row != rowSignals {
+		wrapped[ofExit] += bySignal
+	}
+
+	excused := j.differs.row != "" && (j.differs.when == nil || j.differs.when(p, w))
+	shown := false
+
+	for _, a := range slices.Sorted(maps.Keys(plain)) {
+		switch {
+		case plain[a] == wrapped[a]:
+		case excused && slices.Contains(j.differs.in, a):
+			shown = true
+		default:
+			t.Errorf("with %s, %s: %s, but without lockrun: %s", w.name, a, brief(wrapped[a]), brief(plain[a]))
+		}
+	}
+
+	if excused && !shown {
+		t.Errorf("with %s, nothing differs, although the manual has the row %q", w.name, j.differs.row)
+	}
+}
+
+func brief(text string) string {
+	if len(text) < 2000 {
+		return fmt.Sprintf("%q", text)
+	}
+	return fmt.Sprintf("%d bytes that end in %q", len(text), text[len(text)-200:])
+}
+
+// Each row of the table needs a job that shows it, and each excuse of a job needs a row.
+func TestSameJobDiffersOnlyAsTheManualSays(t *testing.T) {
+	_, section, _ := strings.Cut(readRepo(t, "docs/options.md"), "\n## What a job can notice\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+
+	var listed, shown []string
+	for _, row := range regexp.MustCompile(`(?m)^\| \*\*(.+?)\*\* \|`).FindAllStringSubmatch(section, -1) {
+		listed = append(listed, row[1])
+	}
+	for _, j := range realJobs {
+		if j.differs.row != "" && !slices.Contains(shown, j.differs.row) {
+			shown = append(shown, j.differs.row)
+		}
+	}
+
+	slices.Sort(listed)
+	slices.Sort(shown)
+	if rows := strings.Count(section, "\n| ") - 1; !slices.Equal(listed, shown) || rows != len(listed) {
+		t.Errorf("the %d rows of the manual are %q, but the jobs show %q", rows, listed, shown)
+	}
+}
+
+// prelude gives each job the function later, which returns once lockrun, or else the job, has exited.
+const prelude = "later() { read -r _ <&3 || :; }\n"
+
+// run runs the job behind these words, and returns when all its processes are gone.
+func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
+	t.Helper()
+
+	dir := t.TempDir()
+	work := filepath.Join(dir, "work")
+	check(t, os.MkdirAll(filepath.Join(work, "later"), 0o755))
+	defer killAllIn(dir)
+
+	argv := j.argv
+	if argv == nil {
+		argv = []string{cmp.Or(j.shell, "sh"), "-c", prelude + j.script}
+	}
+	argv = slices.Concat([]string{callerName, "sh", "-c", j.around + "\n" + `exec "$@"`, "sh"}, wrapper, argv)
+
+	in, out := j.input(t, dir), p.open(t, dir)
+	defer in.Close()
+
+	caller := &exec.Cmd{Path: "/proc/self/exe", Args: argv, Dir: work, Stdin: in, Stdout: out.stdout, Stderr: out.stderr}
+	caller.Env = []string{"PATH=" + binDir + ":" + sandbox.Path(), "HOME=/nonexistent", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
+		"LOCKRUN_BACKEND=sqlite://" + dir + "/lockrun.db"}
+	caller.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: p == onTerminal, Ctty: 1}
+
+	started, err := startProc(caller)
+	check(t, err)
+	out.stdout.Close()
+	out.stderr.Close()
+
+	if !holdsWithin(patience, started.over) {
+		t.Fatalf("%q is not over after %v:\n%s", wrapper, patience, started.processes())
+	}
+
+	exit, err := os.ReadFile(filepath.Join(dir, "exit"))
+	check(t, err)
+	unread, err := io.ReadAll(in)
+	check(t, err)
+
+	got := effects{ofExit: string(exit), ofInput: string(unread), ofFiles: filesIn(t, work), ofLater: filesIn(t, work+"/later")}
+	got[ofStdout], got[ofStderr] = out.printed()
+	return got
+}
+
+// input returns the job's stdin. Without rows that is an empty pipe, as under cron.
+func (j realJob) input(t *testing.T, dir string) *os.File {
+	if j.rowsFile != "" {
+		write(t, dir+"/rows", []byte(j.rowsFile), 0o644)
+		return openFile(t, dir+"/rows", os.O_RDONLY)
+	}
+
+	r, w := newPipe(t)
+	defer w.Close()
+
+	_, err := w.WriteString(j.rowsPipe)
+	check(t, err)
+	return r
+}
+
+// filesIn describes the regular files of a folder.
+func filesIn(t *testing.T, dir string) string {
+	entries, err := os.ReadDir(dir)
+	check(t, err)
+
+	var all strings.Builder
+	for _, entry := range entries {
+		if !entry.Type().IsRegular() {
+			continue
+		}
+
+		info, err := entry.Info()
+		check(t, err)
+		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
+		check(t, err)
+
+		if len(text) > 1000 {
+			text = fmt.Appendf(nil, "%x", sha256.Sum256(text))
+		}
+		fmt.Fprintf(&all, "%s %v %d: %s; ", entry.Name(), info.Mode(), info.Sys().(*syscall.Stat_t).Uid, text)
+	}
+	return all.String()
+}
+
+// callerName makes the test program stand in for cron, or for a person's shell.
+const callerName = "caller"
+
+// bySignal follows the exit code of a program that was killed.
+const bySignal = ", by a signal"
+
+// callJob runs a program, and writes how it has ended to the file ../exit. It then closes the pipe that the program has as
+// descriptor 3, and returns when all descendants are gone.
+func callJob(argv []string) {
+	must := func(err error) {
+		if err != nil {
+			panic(err)
+		}
+	}
+	must(unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+
+	later, running, err := os.Pipe()
+	must(err)
+
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = os.Stdin, os.Stdout, os.Stderr, []*os.File{later}
+	must(cmd.Start())
+
+	os.Stdout.Close()
+	os.Stderr.Close()
+
+	_ = cmd.Wait()
+	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
+
+	exit := fmt.Sprint(shellCode(status))
+	if status.Signaled() {
+		exit += bySignal
+	}
+	must(os.WriteFile("../exit", []byte(exit), 0o644))
+	running.Close()
+
+	for err != syscall.ECHILD {
+		_, err = syscall.Wait4(-1, nil, 0, nil)
+	}
+}

@@ -50,13 +50,18 @@ func (l *held) Files() []*os.File {
 
 // change changes the key's document for the holder, and puts back the terms that an older release has dropped.
 func (l *held) change(ctx context.Context, decide storage.Decision) error {
-	err := l.b.store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
+	return l.b.store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
 			own.Terms = l.slot.Terms
 		}
 		return decide(d, at)
 	})
+}
 
+// changeOrDisown is change for a request after which a lost lease needs nothing more. A report is none: its holder has to
+// show that it lives until the store has taken it, or a waiter would repeat the job.
+func (l *held) changeOrDisown(ctx context.Context, decide storage.Decision) error {
+	err := l.change(ctx, decide)
 	if errors.Is(err, backends.ErrLost) {
 		l.disown()
 	}
@@ -71,7 +76,7 @@ func (l *held) disown() {
 }
 
 func (l *held) Renew(ctx context.Context, ttl time.Duration) error {
-	return l.b.store.Explain("renew the lease", l.change(ctx, func(d *state.Document, at state.Moment) error {
+	return l.b.store.Explain("renew the lease", l.changeOrDisown(ctx, func(d *state.Document, at state.Moment) error {
 		return d.Renew(l.slot.Owner, l.slot.Token, ttl, at)
 	}))
 }
@@ -79,7 +84,7 @@ func (l *held) Renew(ctx context.Context, ttl time.Duration) error {
 func (l *held) Release(ctx context.Context, end backends.End) error {
 	var d *state.Document
 	var at state.Moment
-	err := l.change(ctx, func(current *state.Document, now state.Moment) error {
+	err := l.changeOrDisown(ctx, func(current *state.Document, now state.Moment) error {
 		d, at = current, now
 		return d.Release(l.slot.Owner, l.slot.Token, end, l.b.store.Settings, at, storage.OutputName)
 	})

@@ -1,6 +1,9 @@
 package sim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestStoriesOfLateReports(t *testing.T) {
 	tell(t, []story{
@@ -21,4 +24,16 @@ func TestStoriesOfLateReports(t *testing.T) {
 				Outage{At: 60 * s, For: 14211 * ms, Silent: true},
 			}}},
 	})
+}
+
+// The disk is full when the job ends. Once there is room, the report and the waiter race, so the story tries several moments.
+func TestTheEmbeddedStoreTakesNoHostForDeadThatStillReports(t *testing.T) {
+	for full := 10 * s; full < 14*s; full += 370 * ms {
+		tell(t, []story{{fmt.Sprint(full), "succeeded done",
+			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{
+				Run{RunID: "x", Job: 2 * s},
+				Outage{At: 1 * s, For: full, ReadOnly: true},
+				Run{At: 3 * s, RunID: "x", Wait: 60 * s},
+			}}}})
+	}
 }

@@ -9,6 +9,17 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
+// TickTime implements full.TickKeeper.
+//
+// Hosts agree on a tick because they share the store's clock. But the embedded store has only one host, and its clock does not
+// follow a correction while any job runs. The scheduler does, so there the host's clock decides.
+func (b *backend) TickTime(shown time.Time) time.Time {
+	if b.store.Can.Witness != nil {
+		return state.Micros(time.Now())
+	}
+	return shown
+}
+
 // EndedTicks implements full.TickKeeper.
 func (b *backend) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
 	return b.reports.EndedTicks(ctx, key, within)

@@ -14,7 +14,7 @@ import (
 // from this document, also those in containers.
 //
 // If the wall clock is set, the store follows as soon as nobody holds a lease that a process keeps alive. A paused virtual machine
-// needs that, and a host that learns the time only after its start.
+// needs that, and a host that learns the time only after its start. Ticks do not wait for that; see TickTime in package lease.
 const clockName = "clock"
 
 // uptime reads the boot clock as it is outside of time namespaces, which shift it and keep the boot id. The id is "" if

@@ -7,8 +7,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// TickKeeper lets the stores of a job tell each other what has become of its ticks.
+// TickKeeper names the ticks of a job, and lets its stores tell each other what has become of them.
 type TickKeeper interface {
+	// TickTime returns the time by which a run finds its tick, if the store's clock has just shown this one.
+	TickTime(shown time.Time) time.Time
+
 	// EndedTicks returns the ticks in some stretches that are done or have failed for good, in order.
 	EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error)
 

@@ -205,6 +205,7 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	case first && c.Outage != nil:
 		s.current, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, ago, c.Options)
 	case first:
+		timeOf := func(e *backends.Entry) time.Time { return c.Store.TickTime(e.At) }
 		s.current, key, err = holder.FindTickWith(ctx, reader(c), timeOf, c.Request.Schedule, ago, c.Options)
 	case c.Outage == nil:
 		key, err = holder.Read(ctx, c.Options, reader(c))
@@ -234,5 +235,3 @@ func reader(c *storeset.Acquisition) func(context.Context) (*backends.Entry, err
 		return entries[0], nil
 	}
 }
-
-func timeOf(e *backends.Entry) time.Time { return e.At }

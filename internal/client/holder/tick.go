@@ -26,7 +26,7 @@ func (t Tick) BetweenTicks() bool {
 
 // FindTick returns the tick of a run that was started so long ago. The store's clock decides, so that hosts agree.
 func FindTick(ctx context.Context, store full.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
-	tick, _, err := FindTickWith(ctx, store.Now, func(now time.Time) time.Time { return now }, expr, ago, o)
+	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, ago, o)
 	return tick, err
 }
 

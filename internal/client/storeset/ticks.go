@@ -61,6 +61,8 @@ func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Ent
 	return ended
 }
 
+func (f *fallback) TickTime(shown time.Time) time.Time { return f.store.TickTime(shown) }
+
 func (f *fallback) EndedTicks(ctx context.Context, key string, within []backends.Stretch) (ticks []time.Time, err error) {
 	err = f.with(ctx, key, func(name string) (err error) {
 		ticks, err = f.store.EndedTicks(ctx, name, within)

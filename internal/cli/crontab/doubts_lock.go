@@ -192,7 +192,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 func passwordInLine(p *plan, _ *others) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
 		remedy := "move the URL to the config file"
-		if among("backend record fallback", name) { // a waiting run reads only that file again, after a change of the password
+		if among("backend record fallback", name) { // a run reads that file again when the password changes
 			remedy = "name the store in the config file, with a password_file"
 		}
 

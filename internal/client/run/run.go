@@ -71,6 +71,9 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
+	// Once hold has begun, a late lease tells the job to stop. A quick renewal must not hide that, and let the job start.
+	cameLate := r.Overdue()
+
 	hold := r.hold(job)
 	defer hold.cancel()
 
@@ -81,7 +84,7 @@ func (r *Run) Do(job Job) (e Ending) {
 		e = r.conclude(r.release(r.judge(result)))
 	}
 
-	if r.Overdue() {
+	if cameLate || r.Overdue() {
 		ended(Result{Cause: LeaseLost})
 	} else {
 		job.Work(r.started, ended)

@@ -1,6 +1,7 @@
 package backends
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -43,7 +44,10 @@ func (a *Answer) hasCode(parts []string) bool {
 }
 
 func (a *Answer) refusesLogin() bool {
-	return a.Status == http.StatusUnauthorized || a.hasCode(loginCodes)
+	// Kubernetes takes a client for anonymous if it has no certificate of an authority that the server asks for.
+	anonymous := a.Status == http.StatusForbidden && bytes.Contains(a.Body, []byte("system:anonymous"))
+
+	return a.Status == http.StatusUnauthorized || a.hasCode(loginCodes) || anonymous
 }
 
 func (a *Answer) refusesWrites() bool {
@@ -88,9 +92,12 @@ func (c *HTTP) Fail(a *Answer) error {
 	outage := a.busy() || a.refusesWrites()
 	e := &Error{Err: InWords(said, kind), Permanent: !outage}
 
-	if strings.Contains(text, "HTTP request to an HTTPS server") {
+	switch {
+	case strings.Contains(text, "HTTP request to an HTTPS server"):
 		e.Remedy = "use TLS, or correct the port"
-	} else if c.Help != nil {
+	case a.refusesWrites() && !a.busy(): // Help would take its status for a missing right
+		e.Remedy = "raise the quota, or lift the policy or lock that refuses the write"
+	case c.Help != nil:
 		e.Remedy = c.Help(a.Status, code)
 	}
 	return e

@@ -67,6 +67,11 @@ func (s *Store) connect(u *backends.URL) error {
 		return err
 	}
 
+	s.TLS, err = u.TLS() // it follows SSL_CERT_FILE
+	if err != nil {
+		return err
+	}
+
 	s.url = strings.TrimSuffix(endpoint, "/") + "/v1/"
 	s.Help = func(status int, code string) string { return s.help(emulator, status, code) }
 

@@ -8,9 +8,11 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
@@ -70,6 +72,18 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
 	backendtest.Acquire(t, driver.Open(t, "kubernetes://default"), "k")
 
+	renewed := testserver.NewCerts(t)
+	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, renewed.File, renewed.KeyFile)))
+	s := driver.Open(t, "kubernetes://default")
+	backendtest.Refuses(t, s, backendtest.Permanent, "anonymous.*"+renewed.File+".*get a new token or certificate")
+
+	renewed.ReplaceWith(t, server.Certs)
+	for ctx := backendtest.Within(t, time.Minute); s.Delete(ctx, "k/none") != nil; { // a login is fetched once a second
+		if !backends.Sleep(ctx, 100*time.Millisecond) {
+			t.Fatal("the new certificate is not used")
+		}
+	}
+
 	stranger := server.Admin() + "-stranger"
 	text, err := os.ReadFile(server.Admin())
 	if err == nil {
@@ -124,6 +138,19 @@ func TestARefusedPodMentionsKubeconfig(t *testing.T) {
 
 		backendtest.Fails(t, s.Fail(&backends.Answer{Status: 403}), backendtest.Permanent, pattern)
 	}
+}
+
+func TestAKubeconfigThatComesLate(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	outside(t, file)
+	s := driver.Open(t, "kubernetes://a")
+	backendtest.Refuses(t, s, backendtest.Permanent, "no such file")
+
+	const config = `{current-context: c, contexts: [{name: c, context: {cluster: c}}], clusters: [{name: c, cluster: {server: "127.0.0.1:1"}}]}`
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	backendtest.Refuses(t, s, backendtest.Temporary, "connection refused")
 }
 
 func TestWrongURLs(t *testing.T) {

@@ -254,6 +254,8 @@ func (s *Store) ask(ctx context.Context, method, path string, body, into any, ex
 		known.Remedy = "correct server or certificate-authority in " + s.cluster.From
 	case ok && strings.Contains(known.Err.Error(), "exceeded quota"): // only its text tells it from a missing right
 		known.Remedy = makeRoom
+	case ok && strings.Contains(known.Err.Error(), "system:anonymous"):
+		known.Remedy = s.help(401, "")
 	}
 
 	return a, err

@@ -3,6 +3,7 @@ package logins
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/secret"
@@ -28,7 +29,7 @@ func From(file string, refusal error) error {
 
 	known, explained := errors.AsType[*backends.Error](refusal)
 	if !explained {
-		return backends.InWords(refusal.Error()+from, refusal)
+		return backends.InWords(strings.TrimSuffix(refusal.Error(), ".")+from, refusal)
 	}
 
 	named := *known

@@ -183,6 +183,10 @@ func azureFailure(err error, skipped string) error {
 	_ = json.Unmarshal(body, &said) // else the status is all that is known
 
 	cause := "the Azure login failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
+	if file := cmp.Or(os.Getenv("AZURE_CLIENT_CERTIFICATE_PATH"), os.Getenv("AZURE_FEDERATED_TOKEN_FILE")); file != "" {
+		cause += " (the login is from " + file + ")"
+	}
+
 	return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(failed.RawResponse.StatusCode))
 }
 

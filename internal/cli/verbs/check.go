@@ -49,6 +49,11 @@ func doCheck(c *Call) error {
 			c.UI.Warn("nothing was checked: no job has run on %s; if yours use another store, name it with --backend", from.Name())
 		}
 
+		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == "" // then a job looks fine on each host, and runs on all
+		if unshared && found.Jobs > 0 && len(cfg.Keys) == 0 {
+			noteLocalStore(c)
+		}
+
 		if len(found.SilentHosts) > 0 { // the other hosts do their work, so no job needs a look
 			c.UI.Warn("%s", goneSilent(found.SilentHosts))
 		}

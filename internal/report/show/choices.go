@@ -47,7 +47,11 @@ type Job struct {
 func (a Adviser) Choices(j Job) (all []Choice) {
 	switch {
 	case j.Overdue != nil && !j.Health.Good():
-		return []Choice{choose(IfDead, "", a.Unlock(j.Key, j.Overdue.Token))}
+		unlock := choose(IfDead, "", a.Unlock(j.Key, j.Overdue.Token))
+		if len(j.Overdue.Queue) > 0 {
+			unlock.Caution = "another run is waiting, and may start the job from the beginning once the lock is free"
+		}
+		return []Choice{unlock}
 
 	case j.Health == health.Failed:
 		if j.PausedItself {

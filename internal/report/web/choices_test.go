@@ -59,11 +59,12 @@ func TestAMarkIsNoRun(t *testing.T) {
 }
 
 func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
-	lease := backends.State{Holder: "app-3", Token: 7, Stoppable: true, Overdue: true,
+	lease := backends.State{Holder: "app-3", Token: 7, Stoppable: true, Overdue: true, Queue: []backends.Queued{{Holder: "app-1"}},
 		RenewedAt: new(morning.Add(-44 * time.Minute)), ExpiresAt: new(morning.Add(time.Minute))}
 	j := holding(ago(backends.Succeeded, 3*hour), lease, 44*time.Minute)
 
-	wants(t, "the pages", pagesOf(t, j), "k needs a look", "May be dead, on app-3", "Its lease ends at 08:15", "lockrun unlock k --token 7")
+	wants(t, "the pages", pagesOf(t, j), "k needs a look", "May be dead, on app-3", "Its lease ends at 08:15",
+		"may start the job from the beginning", "lockrun unlock k --token 7")
 	if strings.Contains(offered(j), "lockrun stop") {
 		t.Error("a dead host cannot obey a stop")
 	}

@@ -314,10 +314,15 @@ func (d *drawing) storeFault() {
 	case 3:
 		o.ReadOnly, o.For = true, pick(d.Rand, o.For, 90*time.Second)
 	case 4:
-		o.Login = true
+		o.For = pick(d.Rand, o.For, o.For, 3*time.Minute)
+		o = d.complaining(o)
+	case 5:
+		o.Silent = d.either()
+		d.restart(o)
+		return
 	default:
 		o.Silent = d.either()
-		if d.either() {
+		if d.IntN(4) > 0 {
 			o.Loses = pick(d.Rand, d.upTo(2*time.Second), o.At)
 		}
 	}

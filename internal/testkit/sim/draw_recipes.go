@@ -73,7 +73,16 @@ func (d *drawing) recipe() {
 
 	second := c.first + 2*c.every
 	outage := d.outageAround(second+line.Job, down)
-	d.add(outage)
+	switch d.IntN(4) {
+	case 0:
+		d.restart(outage)
+	case 1:
+		down = min(down, 5*time.Minute) // such a store is asked each second, which is slow to simulate
+		outage.For = down
+		d.add(d.complaining(outage))
+	default:
+		d.add(outage)
+	}
 	d.from, d.busy = second, line.Job+down
 
 	for tick := second - c.every; tick < outage.At+down+2*c.every; tick += c.every {

@@ -69,20 +69,13 @@ func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 // awaitsStore reports whether the run is to wait for a store that is down.
 func (w *world) awaitsStore(r *run) bool { return (r.Wait > 0 || r.Standby > 0) && !w.mayGoOn(r) }
 
-// awaitsLogin reports whether the run is to try a login again that is refused at its start.
-func (w *world) awaitsLogin(r *run) bool { return (r.Standby > 0 || r.CatchUp > 0) && !w.mayGoOn(r) }
-
-// judgeLoginWait checks a run that has given up because its login was refused.
-func (w *world) judgeLoginWait(r *run) {
-	end := r.life.from + 2*time.Minute - faultLasts
-	if c := cadenceOf(r.Schedule); c.every > 0 {
-		start := cmp.Or(r.beganAt, r.life.from)
-		end = min(end, c.tickOfStart(start)+c.every)
+// nextTick returns when the tick after that of the run's start comes, or never.
+func (r *run) nextTick() time.Duration {
+	c := cadenceOf(r.Schedule)
+	if c.every == 0 {
+		return never
 	}
-
-	if w.awaitsLogin(r) && r.waitingAt == never && r.refusedAt < end {
-		w.violate(AwaitsStore, "%s gives up its login at %v, and not at %v", r.name, r.refusedAt, end)
-	}
+	return c.tickOfStart(cmp.Or(r.beganAt, r.life.from)) + c.every
 }
 
 // storeWaitEnds returns until when the run waits for its store.
@@ -94,12 +87,26 @@ func (w *world) storeWaitEnds(r *run) time.Duration {
 	return end
 }
 
+// outageWaitEnds returns until when a run must have waited that gives up because its store is down.
+func (w *world) outageWaitEnds(r *run) time.Duration {
+	switch {
+	case !w.awaitsStore(r):
+		return r.life.from
+	case r.waitingAt == never && (r.storeDownAt != never || r.answers == 0):
+		return w.storeWaitEnds(r)
+	}
+	return min(w.storeWaitEnds(r), r.life.from+r.Wait) // a run that was refused once waits as long as that refusal allows
+}
+
 // judgeStoreWait checks how long a run has waited for its store.
 func (w *world) judgeStoreWait(r *run) {
 	if r.storeDownAt != never && r.started() {
 		w.reach("a run outwaits an outage at its start")
 	}
-	if r.storeDownAt != never && !w.awaitsStore(r) && !w.awaitsLogin(r) {
+	if r.wrong.from < r.grantedAt && r.started() && !r.outage {
+		w.reach("a run outwaits a wrong answer")
+	}
+	if r.storeDownAt != never && !w.awaitsStore(r) && !w.awaitsError(r) {
 		w.violate(AwaitsStore, "%s waits for the store, although it may not", r.name)
 	}
 
@@ -107,27 +114,28 @@ func (w *world) judgeStoreWait(r *run) {
 	if r.outcome != backends.Unavailable || !harmless {
 		return
 	}
-	if errors.Is(r.refusal, backends.ErrLogin) {
-		w.judgeLoginWait(r)
-		return
+
+	// If its last requests have failed in both ways, either limit may have ended the run.
+	lastRequests := span{r.refusedAt - 2*faultLasts, r.refusedAt + 1}
+	metError := r.wrong.meets(lastRequests)
+	metOutage := !metError || lastRequests.has(r.downAt) || slices.ContainsFunc(r.mishaps, lastRequests.meets)
+
+	earliest := never
+	if metOutage {
+		earliest = w.outageWaitEnds(r)
 	}
-	if !w.awaitsStore(r) {
-		return
+	if metError {
+		earliest = min(earliest, w.errorWaitEnds(r, w.outageWaitEnds(r)))
 	}
 
 	end := w.storeWaitEnds(r)
+	const lastTimeouts = 2*requestTimeout + 2*time.Second // for the clock and for the lease
+	tooLate := w.awaitsStore(r) && r.waitingAt == never && r.wrong.from == never && r.refusedAt > end+lastTimeouts
 
-	// A run that was refused once waits as long as that refusal allows.
-	earliest := min(end, r.life.from+r.Wait)
-	if r.waitingAt == never && (r.storeDownAt != never || r.answers == 0) {
-		earliest = end
-	}
-
-	const lastRequests = 2*requestTimeout + 2*time.Second // for the clock and for the lease
 	switch {
 	case r.refusedAt < earliest:
 		w.violate(AwaitsStore, "%s gives up at %v, and not at %v: %v", r.name, r.refusedAt, earliest, r.refusal)
-	case r.waitingAt == never && r.refusedAt > end+lastRequests && !w.metPartialLease(r):
+	case tooLate && !w.metPartialLease(r):
 		w.violate(AwaitsStore, "%s waits for the store until %v, and not %v", r.name, r.refusedAt, end)
 	}
 }

@@ -14,7 +14,7 @@ func (w *world) outageAtStart(r *run) (_ Outage, found bool) {
 			noticedBy += faultLasts
 		}
 
-		if !o.Login && o.At < r.life.from && noticedBy < o.At+o.For {
+		if !o.soundsPermanent() && o.At < r.life.from && noticedBy < o.At+o.For {
 			return o, true
 		}
 	}

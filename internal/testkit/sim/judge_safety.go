@@ -40,6 +40,7 @@ func (w *world) judgeRuns() {
 		w.judgeSecondStart(r, rivals)
 		w.judgeAttempts(r, rivals)
 		w.judgeStoreWait(r)
+		w.judgeLastingError(r)
 		w.judgeTickOfStart(r)
 		w.judgeDrains(r)
 		w.judgeOutage(r)

@@ -21,7 +21,6 @@ var (
 	errRefused = error(syscall.ECONNREFUSED)
 	errReset   = errors.New("connection reset")
 	errFull    = errors.New("the disk is full")
-	errLogin   = error(&backends.Error{Err: backends.ErrLogin, Permanent: true})
 	errDead    = backends.Permanent("the process is dead", "")
 )
 
@@ -140,12 +139,13 @@ func (x *exchange[T]) arrive() {
 			x.p.w.reach("a request arrives after its sender gave up")
 		}
 		x.serve(x.reply)
+	case outage.Says != "":
+		x.reply(none, outage.Says.answer(x.p.random))
 	case outage.ReadOnly:
 		x.reply(none, errFull)
-	case outage.Login:
-		x.reply(none, errLogin)
 	case outage.Silent:
 		x.trouble("it is silent")
+		x.p.downAt = now()
 		x.hang()
 	default:
 		x.reply(none, errRefused)
@@ -161,8 +161,14 @@ func (x *exchange[T]) reply(value T, err error) {
 	if x.finished {
 		return
 	}
-	if slices.Contains([]error{errRefused, errReset, errFull, errLogin}, err) {
+
+	switch {
+	case slices.Contains(wrongAnswers, err):
 		x.trouble(err.Error())
+		x.p.noteWrongAnswer()
+	case slices.Contains([]error{errRefused, errReset, errFull, errQuota}, err):
+		x.trouble(err.Error())
+		x.p.downAt = now()
 	}
 
 	switch x.fate {

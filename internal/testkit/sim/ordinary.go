@@ -37,15 +37,21 @@ func (d *drawing) ordinaryEvent() {
 	at := pick(d.Rand, tick-d.upTo(3*time.Second), tick+d.upTo(time.Second), tick+d.upTo(job), tick+job-d.upTo(2*time.Second))
 
 	var harm Harm
-	switch store := d.IntN(len(d.plan.Stores)); d.IntN(5) {
+	switch store := d.IntN(len(d.plan.Stores)); d.IntN(7) {
 	case 0:
 		d.add(Outage{At: at, Store: store, For: long, Silent: d.either()})
 	case 1:
 		d.add(Outage{At: at, Store: store, For: long, ReadOnly: true})
 	case 2:
 		d.comingAndGoing(at, store, long)
-	case 3:
-		d.add(Outage{At: at, Store: store, For: time.Minute, Login: true})
+	case 3, 4:
+		o := d.complaining(Outage{At: at, Store: store, For: pick(d.Rand, time.Minute, 110*time.Second)})
+		if o.Says == Quota {
+			o.For = long
+		}
+		d.add(o)
+	case 5:
+		d.restart(Outage{At: at, Store: store, For: d.upTo(pick(d.Rand, 3*time.Second, long)), Silent: d.either()})
 	default:
 		harm = pick(d.Rand, Kill, Term)
 	}

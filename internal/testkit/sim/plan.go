@@ -159,7 +159,7 @@ type Outage struct {
 	For      time.Duration
 	Silent   bool          // requests get no answer, instead of an error
 	ReadOnly bool          // it still answers reads, as if its disk were full
-	Login    bool          // it refuses every request for its login, as if its password had changed
+	Says     Complaint     // it is up, but answers with this error
 	Loses    time.Duration // the writes of so long before are undone
 }
 

@@ -42,6 +42,8 @@ type process struct {
 	troubledAt time.Duration // when a fault first touched it
 	faults     []span        // each bad request, and its harm
 	mishaps    []span        // those of them that are not due to an outage; a request lasts until it has ended
+	wrong      span          // its latest answers that sounded permanent
+	downAt     time.Duration // when it has last met an outage
 	harmedAt   time.Duration
 	copiedAt   time.Duration    // the record store has its record
 	missed     map[*server]bool // the servers with which it had trouble
@@ -69,6 +71,8 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 		life:       span{now(), never},
 		frozen:     span{never, never},
 		troubledAt: never,
+		wrong:      span{never, never},
+		downAt:     never,
 		harmedAt:   never,
 		copiedAt:   never,
 		missed:     map[*server]bool{},

@@ -1,0 +1,37 @@
+package sim
+
+import "testing"
+
+func TestStoriesOfWrongAnswers(t *testing.T) {
+	tell(t, []story{
+		{"a run that waits for a store outlasts its start, and one that comes during the start needs a standby", "succeeded unavailable succeeded",
+			Plan{Steps: []Step{
+				Outage{For: 10 * s},
+				Outage{At: 10 * s, For: 10 * s, Says: Starting},
+				Run{At: 1 * s, Wait: 60 * s},
+				Run{At: 12 * s, Wait: 60 * s},
+				Run{At: 13 * s, RunID: "x", Standby: 60 * s},
+			}}},
+
+		{"an error that lasts ends a wait after two minutes", "succeeded unavailable unavailable",
+			Plan{Steps: []Step{
+				Run{TTL: 1200 * s, Job: 200 * s},
+				Run{At: 1 * s, Wait: 3600 * s},
+				Outage{At: 2 * s, For: 180 * s, Says: Certificate},
+				Run{At: 3 * s, RunID: "x", Standby: 3600 * s},
+			}}},
+
+		{"a quota is an outage, however long it lasts", "succeeded",
+			Plan{Steps: []Step{
+				Outage{For: 150 * s, Says: Quota},
+				Run{At: 1 * s, Wait: 3600 * s},
+			}}},
+
+		{"a job that ends without the right to write is not repeated", "succeeded done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Standby: 3600 * s, Job: 2 * s},
+				Run{At: 500 * ms, RunID: "x", Standby: 3600 * s},
+				Outage{At: 1 * s, For: 20 * s, Says: Rights, ReadOnly: true},
+			}}},
+	})
+}

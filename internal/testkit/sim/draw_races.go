@@ -53,11 +53,14 @@ func (d *drawing) overtakenByArchive() {
 	}
 }
 
-// outageAtTheEnd takes the store away while a job ends, and brings it back within the lease.
+// outageAtTheEnd takes the store away while a job ends, and brings it back within the lease. Another job has to renew its own.
 func (d *drawing) outageAtTheEnd() {
 	line := Run{RunID: d.runID(0), TTL: time.Minute, Standby: pick(d.Rand, 0, time.Hour), Job: 5 * time.Second, Fails: d.uses("fails")}
 	d.add(line)
-	d.add(Outage{At: 4 * time.Second, For: 7*time.Second + d.upTo(15*time.Second), Silent: d.either()})
+	d.add(Run{Key: "web", TTL: 45 * time.Second, Job: time.Minute})
+
+	outage := Outage{At: 4 * time.Second, For: 7*time.Second + d.upTo(15*time.Second), Silent: d.either()}
+	d.add(pick(d.Rand, outage, d.complaining(outage)))
 
 	line.At, line.Host, line.Wait = d.upTo(time.Minute), "b", time.Hour
 	d.add(line)

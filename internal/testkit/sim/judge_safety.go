@@ -229,6 +229,11 @@ func (w *world) disturbed(during span) bool {
 // judgeEnd checks why a job was stopped.
 func (w *world) judgeEnd(r *run) {
 	lastLease := span{r.job.ran.to - r.TTL - longestDelay, r.life.to}
+	if r.job.outcome == backends.Lost { // one good renewal would have saved it, so the last try must have failed too
+		lastTry := r.job.ran.to - r.grace() - requestTimeout - renewalPause - w.reaction()
+		lastLease.from = max(lastLease.from, lastTry)
+	}
+
 	if r.outcome == backends.Lost && !r.troubledDuring(lastLease) {
 		w.violateUnless(w.leaseLimits(r, r.life.to), UndisturbedRun, "%s loses its lease without a fault", r.name)
 	}

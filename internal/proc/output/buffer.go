@@ -38,11 +38,17 @@ func (b *buffer) share(s stream) int {
 	return b.size / 8
 }
 
-func (b *buffer) add(from stream, text string) {
+// add copies as much of the text as can be kept.
+func (b *buffer) add(from stream, text []byte) {
+	text = text[max(len(text)-b.size, 0):]
+	if len(text) == 0 {
+		return
+	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	b.chunks = append(b.chunks, chunk{from: from, text: text})
+	b.chunks = append(b.chunks, chunk{from: from, text: string(text)})
 	b.held[from] += len(text)
 
 	if b.excess() > b.size { // trimming at each write would cost too much
@@ -51,11 +57,11 @@ func (b *buffer) add(from stream, text string) {
 }
 
 // addFirst is add for text that counts as the oldest.
-func (b *buffer) addFirst(from stream, text string) {
+func (b *buffer) addFirst(from stream, text []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	b.chunks = slices.Insert(b.chunks, 0, chunk{from: from, text: text})
+	b.chunks = slices.Insert(b.chunks, 0, chunk{from: from, text: string(text)})
 	b.held[from] += len(text)
 }
 

@@ -73,7 +73,7 @@ func runCopier() {
 			return
 		}
 
-		if hasReader, _ := to.write(string(buf[:max(n, 0)])); !hasReader {
+		if hasReader, _ := to.write(buf[:max(n, 0)]); !hasReader {
 			return
 		}
 	}

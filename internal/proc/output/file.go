@@ -23,7 +23,7 @@ type file struct {
 
 // ending is the end of the output in a file.
 type ending struct {
-	text     string
+	text     []byte
 	fullDisk bool
 }
 
@@ -88,5 +88,5 @@ func (f *file) readEnd(limit int) ending {
 
 	var disk unix.Statfs_t
 	err = unix.Fstatfs(ui.FdOf(f.reader), &disk)
-	return ending{text: string(text[:n]), fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
+	return ending{text: text[:n], fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
 }

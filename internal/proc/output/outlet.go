@@ -68,8 +68,14 @@ func (o outlet) await(pipe, wake int) (hasReader bool) {
 
 // write reports whether to go on. A reader that has left misses nothing, so that is no error. After any other failure the
 // writer must be able to go on too, as it could without the pipe.
-func (o outlet) write(text string) (hasReader bool, _ error) {
-	err := ui.WriteRaw(o.fd, text)
+func (o outlet) write(text []byte) (hasReader bool, _ error) {
+	if len(text) == 0 {
+		return true, nil
+	}
+
+	// One call takes it all as a rule, and needs no copy.
+	n, _ := unix.Write(o.fd, text)
+	err := ui.WriteRaw(o.fd, string(text[max(n, 0):]))
 	if err != nil && o.hasReader() {
 		return false, nil
 	}

@@ -2,6 +2,7 @@ package output
 
 import (
 	"os"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -27,7 +28,7 @@ type pipe struct {
 
 	reading  sync.Mutex // held from a read until its bytes are kept
 	finished bool
-	rest     string // what finish has found
+	rest     []byte // what finish has found
 }
 
 // warner prints a warning, and does not block.
@@ -104,7 +105,7 @@ func (p *pipe) copy() (hasReader bool) {
 }
 
 // read keeps and returns the next bytes, which may be none.
-func (p *pipe) read(r int, buf []byte) (text string, more bool) {
+func (p *pipe) read(r int, buf []byte) (text []byte, more bool) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
 
@@ -113,7 +114,7 @@ func (p *pipe) read(r int, buf []byte) (text string, more bool) {
 	}
 
 	n, err := unix.Read(r, buf)
-	text = string(buf[:max(n, 0)])
+	text = buf[:max(n, 0)]
 	p.keep.add(p.stream, text)
 
 	return text, n > 0 || err == unix.EAGAIN
@@ -131,7 +132,7 @@ func (p *pipe) finish() {
 	// Read only once, because a process that outlives the command may print for ever.
 	buf := make([]byte, largestPipeSize)
 	n, _ := unix.Read(ui.FdOf(p.r), buf)
-	p.rest = string(buf[:max(n, 0)])
+	p.rest = slices.Clone(buf[:max(n, 0)])
 	p.keep.add(p.stream, p.rest)
 
 	p.finished = true
@@ -147,6 +148,6 @@ func (p *pipe) hasWriter() bool {
 		return err == unix.EAGAIN
 	}
 
-	hasReader, _ := p.to.write(string(buf[:n]))
+	hasReader, _ := p.to.write(buf[:n])
 	return hasReader
 }

@@ -81,10 +81,6 @@ func (c *command) Expect() { c.starter.Prepare() }
 // Prepare starts the guard while the store writes, and tells it how to end the lease if lockrun is killed.
 func (c *command) Prepare() { c.instructGuard() }
 
-// filterTime is how long a filter like tee may take to print the last words of a command that has failed. Nothing tells it
-// apart from a process that was left on purpose, and the lease must not wait for that.
-const filterTime = 500 * time.Millisecond
-
 // Work runs the command, again if --retries says so.
 func (c *command) Work(started func(), ended func(run.Result)) {
 	began := boottime.Now()
@@ -113,8 +109,8 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		}
 
 		last = try{number: n, startedAt: startedAt, Result: c.wait(tree)}
-		if c.Cfg.KeepOutput > 0 && last.Code != 0 && last.Gone {
-			tree.AwaitGroup(filterTime)
+		if c.Cfg.KeepOutput > 0 && last.Code != 0 { // nothing is kept of a success
+			tree.AwaitFilters()
 		}
 		c.output.Collect()
 

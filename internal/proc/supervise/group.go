@@ -26,11 +26,9 @@ func groupLives(group int) bool {
 	return adopts() || !onlyZombies(group)
 }
 
-// AwaitGroup waits for so long at most until the processes that were left in the command's group are gone. Call it after Wait.
-func (t *Tree) AwaitGroup(limit time.Duration) {
-	until := boottime.Now() + limit
-
-	for t.left > 0 && groupLives(t.pid) && boottime.Now() < until {
+// AwaitFilters gives the processes that were left in the command's group a moment to finish. Call it after Wait.
+func (t *Tree) AwaitFilters() {
+	for t.left > 0 && groupLives(t.pid) && boottime.Now() < t.endedAt+filterTime {
 		time.Sleep(groupPoll)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
@@ -41,7 +42,7 @@ func (t *Tree) reapCommand() {
 		case childContinued:
 			t.stopped = false
 		case childEnded:
-			t.ended, t.status = true, st
+			t.ended, t.endedAt, t.status = true, boottime.Now(), st
 			if t.cause == CauseNone && t.tty.interrupted(exitCode(st)) {
 				t.cause = CauseSignal
 			}

@@ -99,6 +99,9 @@ func (t *Tree) over(now time.Duration) bool {
 		if unix.Kill(-t.pid, 0) == unix.ESRCH {
 			t.tty.giveBack() // or Ctrl-C would reach nobody
 		}
+		if t.sparesFilters(now) {
+			return false
+		}
 		if t.stopsDescendants() {
 			t.stop(now)
 		}
@@ -113,6 +116,18 @@ func (t *Tree) over(now time.Duration) bool {
 		return true
 	}
 	return false
+}
+
+// sparesFilters reports whether what a failed try has left gets another moment before it is stopped for the next try's sake.
+// Its log would otherwise lose the lines that say what went wrong.
+func (t *Tree) sparesFilters(now time.Duration) bool {
+	term, _ := t.deadline.get()
+
+	failedByItself := t.status.Exited() && t.status != 0 && !reportsKill(t.status)
+	undisturbed := t.cause == CauseNone && t.due(now, term) == CauseNone && !t.stopping
+	onlyForRetry := t.job.Retried && t.job.Descendants == Leave
+
+	return failedByItself && undisturbed && onlyForRetry && !t.groupEnded && now < t.endedAt+filterTime
 }
 
 // stopsDescendants reports whether the processes that have outlived the command must be stopped.

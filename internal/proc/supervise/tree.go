@@ -26,6 +26,10 @@ const (
 
 	// scanPoll takes its place if each look is a scan of /proc.
 	scanPoll = 200 * time.Millisecond
+
+	// filterTime is how long a filter like tee may take to print the last words of a command that has failed. Nothing tells it
+	// apart from a process that was left on purpose, and the lease must not wait for that.
+	filterTime = 500 * time.Millisecond
 )
 
 // Tree is a job that was started.
@@ -50,6 +54,7 @@ type Tree struct {
 	timeoutAt     time.Duration
 
 	ended   bool
+	endedAt time.Duration
 	stopped bool
 	status  syscall.WaitStatus
 	left    int
@@ -128,6 +133,10 @@ func (t *Tree) sleep() syscall.Signal {
 		until = min(until, now+groupPoll)
 	} else if t.ended && t.watchesGroup() {
 		until = min(until, now+scanPoll)
+	}
+
+	if t.ended && t.job.Retried && !t.stopping && t.job.Descendants == Leave { // see sparesFilters
+		until = min(until, now+groupPoll)
 	}
 
 	term, kill := t.deadline.get()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"time"
@@ -36,6 +37,8 @@ func cronCases(start cron) []testCase {
 		{"examples/jobs.cron runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
 		{"a converted crontab runs each tick once on two hosts", func(t *trial) { convertedCrontab(t, start) }},
 		{"after kill -9 of a line's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
+		{"the job is the same job with the recipe", func(t *trial) { sameJobs(t, start, "true") }},
+		{"the job is the same job with a full /tmp", func(t *trial) { sameJobs(t, start, fillTmp) }},
 	}
 }
 
@@ -108,4 +111,45 @@ func killedLine(t *trial, start cron) {
 
 	// The next tick may have the key by the time that anybody looks.
 	awaitWithin(3*time.Minute, "the key is free, long before its TTL", func() bool { return t.hasNewJob() || t.isFree(j.Key) })
+}
+
+// fillTmp leaves no room where Debian's cron keeps the output of a job.
+const fillTmp = "mount -t tmpfs -o size=4k none /tmp && head -c 4096 /dev/zero >/tmp/filler"
+
+// printingJobs are scripts for bash. Each puts its result into the file $1 as its last step, which may come after its exit.
+var printingJobs = map[string]string{
+	"chat":   `echo starting; sleep 1; echo finishing; echo finished >$1`,
+	"dump":   `seq 100000; echo $? >$1`,
+	"upload": `(sleep 2; echo uploading; echo uploaded >$1) &`,
+	"filter": `exec > >(sleep 1; sed 's/^/stamp /' | tee $1.log; wc -l <$1.log >$1); seq 31`,
+}
+
+// sameJobs runs each of those jobs in a plain line and with the README's recipe, and compares. prepare is a shell line.
+func sameJobs(t *trial, start cron, prepare string) {
+	h := t.newHost("a")
+
+	source := "PATH=/usr/local/bin:/usr/bin:/bin\n" + regexp.MustCompile(`(?m)^# lockrun: defaults .*\n`).FindString(example("jobs.cron"))
+	wantText(source, "--keep-output")
+
+	for name, script := range printingJobs {
+		h.put("/root/"+name, script+"\n")
+		source += fmt.Sprintf("# lockrun: skip\n* * * * * bash /root/%s /root/%[1]s.plain\n", name)
+		source += fmt.Sprintf("# lockrun: --key %s\n* * * * * bash /root/%[1]s /root/%[1]s.wrapped\n", name)
+	}
+
+	h.put("/root/source", source)
+	start(h, prepare+" && lockrun crontab /root/source")
+
+	for name := range printingJobs {
+		var results []string
+		awaitWithin(3*time.Minute, name+" finishes in both lines", func() bool {
+			results = strings.Fields(h.sh(fmt.Sprintf("cat /root/%s.plain /root/%[1]s.wrapped 2>/dev/null", name)).output)
+			return len(results) == 2
+		})
+		if results[0] != results[1] {
+			fail("%s has the result %s, but without lockrun %s", name, results[1], results[0])
+		}
+
+		await(name+" is recorded as a success", func() bool { return t.history("shop/"+name, "succeeded") != "" })
+	}
 }

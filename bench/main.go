@@ -54,7 +54,7 @@ var (
 
 // The tables, in the order in which they are printed. The slow ones run only on request.
 const (
-	usualParts = "goals,stores,trips,peers,faults,keys,fleet"
+	usualParts = "goals,stores,trips,peers,faults,keys,fleet,output"
 	slowParts  = "build,reads,disk,growth"
 )
 
@@ -66,6 +66,7 @@ var parts = map[string]func(*bench){
 	"faults": measureFaults,
 	"keys":   measureManyKeys,
 	"fleet":  measureFleet,
+	"output": measureOutput,
 	"build":  measureBuild,
 	"reads":  measureReads,
 	"disk":   measureDisk,

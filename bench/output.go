@@ -1,0 +1,88 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+)
+
+const (
+	gigabyte = 1_000_000_000
+
+	// copyingRelease is 1.2.0. Its --keep-output copied everything through a pipe, and did nothing for what a job leaves behind.
+	copyingRelease = "d342b91"
+)
+
+// measureOutput prints what --keep-output costs a job that prints much.
+func measureOutput(b *bench) {
+	b.header("with `--keep-output 16KB`", "lockrun", "the other", "ratio", "goal")
+
+	for _, to := range []struct{ name, line string }{
+		{"a file", `"$@" >"$0/out"`},
+		{"a pipe", `set -o pipefail; "$@" | cat >/dev/null`},
+		{"`/dev/null`", `"$@" >/dev/null`},
+	} {
+		b.row("1 GB into "+to.name+", against 1.2.0", func(t tb) string {
+			ours, theirs := newPrinter(t, b.lockrun, to.line, gigabyte), newPrinter(t, earlierProgram(t), to.line, gigabyte)
+			return race(b.handovers, ours.print, theirs.print, 1.2)
+		})
+	}
+
+	b.row("peak memory with 1 GB into a pipe, against 100 MB", func(t tb) string {
+		const line = `"$@" | cat >/dev/null`
+		much, little := newPrinter(t, b.lockrun, line, gigabyte).peak(), newPrinter(t, b.lockrun, line, gigabyte/10).peak()
+		return cells(megabytes(much), megabytes(little), atMost(much, little, 1.2))
+	})
+}
+
+func earlierProgram(t tb) string {
+	at := slices.IndexFunc(releases.All, func(r releases.Release) bool { return r.Commit == copyingRelease })
+	built, err := releases.All[at].Built()
+	must(t, err)
+
+	// Like today's program, it is measured as an installed copy.
+	program := filepath.Join(tempDir(t), "lockrun")
+	output(t, "install", built.Program, program)
+	return program
+}
+
+// printer is a job that prints zeros under lockrun, and then notes the state of that process.
+type printer struct {
+	t   tb
+	dir string
+	run sampler
+}
+
+// newPrinter takes a line of bash that runs "$@", and has a folder in $0.
+func newPrinter(t tb, program, line string, size int) printer {
+	dir := tempDir(t)
+	job := fmt.Sprintf(`head -c %d /dev/zero && cat /proc/$PPID/status >"$0/status"`, size)
+	wrapped := lockrunOn(t, program, storeURL(t, "SQLite"), "--keep-output", "16KB").around("/bin/sh", "-c", job, dir)
+
+	return printer{t: t, dir: dir, run: timed(t, wrapper{"bash", "-c", line, dir}.around(wrapped...), 1, 0)}
+}
+
+func (p printer) print() time.Duration {
+	defer os.Remove(p.dir + "/out") // or the disk would write it during the next sample
+
+	return p.run()
+}
+
+// peak runs the job, and returns the largest resident size of its lockrun, in megabytes.
+func (p printer) peak() float64 {
+	p.print()
+
+	status, err := os.ReadFile(p.dir + "/status")
+	must(p.t, err)
+
+	var kilobytes float64
+	_, value, _ := strings.Cut(string(status), "\nVmHWM:")
+	_, err = fmt.Sscan(value, &kilobytes)
+	must(p.t, err)
+	return kilobytes / 1024
+}

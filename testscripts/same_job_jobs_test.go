@@ -30,10 +30,11 @@ type difference struct {
 }
 
 const (
-	rowMessages = "Messages"
-	rowSignals  = "Signals"
-	rowPipe     = "Output with `--keep-output`"
-	rows        = "1,ann\n2,bob\n3,cy\n4,dee\n5,eve\n"
+	rowMessages  = "Messages"
+	rowLeftovers = "Leftover processes"
+	rowSignals   = "Signals"
+	rowPipe      = "Output with `--keep-output`"
+	rows         = "1,ann\n2,bob\n3,cy\n4,dee\n5,eve\n"
 )
 
 var realJobs = slices.Concat(printingJobs, readingJobs, lingeringJobs, inheritingJobs, differingJobs)
@@ -77,7 +78,8 @@ var lingeringJobs = []realJob{
 		script: `exec > >(later; sed 's/^/stamp /' | tee -a later/log) 2>&1; seq 31; echo failed >&2; exit 1`},
 	{name: "starts a daemon", script: `setsid sh -c 'read -r _ <&3; echo serving; touch later/served' &`},
 	{name: "starts a daemon that lets go", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
-	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`},
+	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`,
+		differs: difference{rowLeftovers, []aspect{ofFiles, ofLater}, func(p *place, _ wrapping) bool { return p == inDeadPipe }}},
 	{name: "cleans up at its exit", script: `trap 'kill $!; rm scratch; echo cleaned' EXIT; touch scratch; sleep 60 & exit 5`},
 }
 
@@ -106,7 +108,7 @@ var differingJobs = []realJob{
 	{name: "is killed", script: `echo dying >last; kill -KILL $$`,
 		differs: difference{row: rowSignals, in: []aspect{ofExit}}},
 	{name: "exits like a killed shell", script: `(later; touch later/worked) & exit 143`,
-		differs: difference{row: "Leftover processes", in: []aspect{ofLater}}},
+		differs: difference{row: rowLeftovers, in: []aspect{ofLater}}},
 	{name: "closes its output early", only: inPipes,
 		script:  `exec >&-; for i in $(seq 20); do test -e ../end-of-output && exit; sleep 0.1; done; exit 1`,
 		differs: difference{row: "Closed streams", in: []aspect{ofExit}}},

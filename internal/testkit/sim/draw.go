@@ -60,6 +60,8 @@ func Draw(seed uint64) Plan {
 		}
 	}
 
+	d.marks()
+
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
 	return d.plan
 }

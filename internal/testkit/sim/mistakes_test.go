@@ -29,6 +29,7 @@ var mistakes = []mistake{
 	{"a lock delay follows every job", TrueRefusals, inState, `return «finished && !askedToEnd && !killed»`, `finished && askedToEnd && killed`},
 
 	{"a later attempt clears the done-mark", DoneOnce, inState, "«mark.Done.IsZero()» {\n\t\tmark.Done = done", `true`},
+	{"an operator's mark leaves no done-mark", DoneOnce, inState, `d.countAttempts(id, 0, «at.Now», at)`, `time.Time{}`},
 	{"a conflict does not lead to the archive", DoneOnce, inStorage, `conflict && «runID == ""»`, `true`},
 	{"a run without a lock asks no other store", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},

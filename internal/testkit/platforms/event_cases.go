@@ -112,7 +112,7 @@ func eventCaseName(e event, when moment, store eventStore) string {
 // results has a cell of the table for the name of each case.
 var results sync.Map
 
-// eventTable is the table of docs/tested.md.
+// eventTable has the minutes from the tick to the last start of a job, and the number of mails from all hosts.
 func eventTable() string {
 	table := "| event | when | PostgreSQL | Redis |\n|---|---|---|---|\n"
 

@@ -54,23 +54,24 @@ var (
 
 // The tables, in the order in which they are printed. The slow ones run only on request.
 const (
-	usualParts = "goals,stores,trips,peers,faults,keys,fleet,output"
+	usualParts = "goals,previous,stores,trips,peers,faults,keys,fleet,output"
 	slowParts  = "build,reads,disk,growth"
 )
 
 var parts = map[string]func(*bench){
-	"goals":  measureGoals,
-	"stores": measureStores,
-	"trips":  measureTrips,
-	"peers":  comparePeers,
-	"faults": measureFaults,
-	"keys":   measureManyKeys,
-	"fleet":  measureFleet,
-	"output": measureOutput,
-	"build":  measureBuild,
-	"reads":  measureReads,
-	"disk":   measureDisk,
-	"growth": measureGrowth,
+	"goals":    measureGoals,
+	"previous": comparePrevious,
+	"stores":   measureStores,
+	"trips":    measureTrips,
+	"peers":    comparePeers,
+	"faults":   measureFaults,
+	"keys":     measureManyKeys,
+	"fleet":    measureFleet,
+	"output":   measureOutput,
+	"build":    measureBuild,
+	"reads":    measureReads,
+	"disk":     measureDisk,
+	"growth":   measureGrowth,
 }
 
 func newBench() *bench {

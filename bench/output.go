@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -42,13 +41,7 @@ func measureOutput(b *bench) {
 
 func earlierProgram(t tb) string {
 	at := slices.IndexFunc(releases.All, func(r releases.Release) bool { return r.Commit == copyingRelease })
-	built, err := releases.All[at].Built()
-	must(t, err)
-
-	// Like today's program, it is measured as an installed copy.
-	program := filepath.Join(tempDir(t), "lockrun")
-	output(t, "install", built.Program, program)
-	return program
+	return programOf(t, releases.All[at])
 }
 
 // printer is a job that prints zeros under lockrun, and then notes the state of that process.

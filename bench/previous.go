@@ -1,0 +1,66 @@
+package main
+
+import (
+	"path/filepath"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+)
+
+// worse is how much more than the previous release today's lockrun may cost.
+const worse = 1.05
+
+// comparePrevious lets today's lockrun and the newest release take turns. Unlike a figure from an earlier run, that does not
+// depend on the machine.
+func comparePrevious(b *bench) {
+	b.header("case", "today", "release "+releases.Latest().Commit, "ratio", "goal")
+
+	for _, store := range []string{"SQLite", "Redis", "PostgreSQL", "etcd"} {
+		b.againstPrevious("a run on "+store, b.runs, func(t tb, program string) sampler {
+			return wholeRun(t, lockrunOn(t, program, storeURL(t, store)))
+		})
+	}
+
+	b.againstPrevious("a skip on Redis", b.runs, func(t tb, program string) sampler {
+		wrap := lockrunOn(t, program, storeURL(t, "Redis"))
+		hold(t, wrap)
+
+		return timed(t, wrap.around("/bin/true"), 1, skipped)
+	})
+
+	// With this delay, one more round trip would show.
+	const far = 20 * time.Millisecond
+
+	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
+		b.againstPrevious("a run on "+store+" "+over(far), b.handovers, func(t tb, program string) sampler {
+			return wholeRun(t, lockrunOn(t, program, distantStore(t, store, far)))
+		})
+		b.againstPrevious("a handover on "+store+" "+over(far), b.handovers, func(t tb, program string) sampler {
+			return relay(t, waitingOn(t, program, distantStore(t, store, far)), far)
+		})
+	}
+
+	b.row("memory beside a job", func(t tb) string {
+		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
+		ours, theirs := memory(b.lockrun), memory(programOf(t, releases.Latest()))
+
+		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, worse))
+	})
+}
+
+// againstPrevious prints a row. prepare gives each program a store of its own.
+func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, program string) sampler) {
+	b.row(name, func(t tb) string {
+		return race(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), worse)
+	})
+}
+
+// programOf returns the program of a release. Like today's, it is measured as an installed copy.
+func programOf(t tb, r releases.Release) string {
+	built, err := r.Built()
+	must(t, err)
+
+	program := filepath.Join(tempDir(t), "lockrun")
+	output(t, "install", built.Program, program)
+	return program
+}

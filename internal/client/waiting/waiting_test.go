@@ -39,14 +39,14 @@ type from struct {
 // timeline is a store. Its entries are in the order of their times.
 type timeline []from
 
-func (t timeline) at(now time.Duration) (answer error, until time.Duration) {
+func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
 	for _, next := range t {
 		if next.at > now {
-			return answer, next.at
+			return next.at, answer
 		}
 		answer = next.answer
 	}
-	return answer, Forever
+	return Forever, answer
 }
 
 // play carries out the steps of a run, for at most a day. An outage takes all the time that a request has. Other answers come
@@ -60,7 +60,7 @@ func play(run Run, store timeline) (now time.Duration, result error) {
 			return now, step.Err
 		}
 
-		state, changes := store.at(now)
+		changes, state := store.at(now)
 		answer = Answer{LastSeen: seen.Refusal}
 
 		switch step.Do {
@@ -68,7 +68,7 @@ func play(run Run, store timeline) (now time.Duration, result error) {
 			for KindOf(state) == Unanswered && isOutage(state) && now < step.Until {
 				seen.Store.Tried(state, now)
 				now = min(changes, step.Until)
-				state, changes = store.at(now)
+				changes, state = store.at(now)
 			}
 			seen.Store.Tried(state, now)
 			answer.Err, answer.Caution = state, Caution(run, seen, now)

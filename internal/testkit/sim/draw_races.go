@@ -64,6 +64,19 @@ func (d *drawing) outageAtTheEnd() {
 
 	line.At, line.Host, line.Wait = d.upTo(time.Minute), "b", time.Hour
 	d.add(line)
+
+	d.longOutageAtTheEnd(5 * time.Minute)
+}
+
+// longOutageAtTheEnd lets a job end in an outage of more than two minutes. Only --wait keeps its host reporting for as long as
+// the other waits.
+func (d *drawing) longOutageAtTheEnd(at time.Duration) {
+	line := Run{At: at, Key: "import", RunID: d.runID(0), TTL: time.Minute, Wait: time.Hour, Job: 5 * time.Second}
+	d.add(line)
+	d.add(Outage{At: at + 4*time.Second, For: 150 * time.Second, Silent: true})
+
+	line.At, line.Host = at+time.Second, "b"
+	d.add(line)
 }
 
 // goingOnWithoutStore starts runs with --on-unavailable around the beginning of an outage.

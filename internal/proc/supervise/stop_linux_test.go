@@ -116,7 +116,7 @@ func TestUnkillable(t *testing.T) {
 		t.Skipf("no freezer: %v", err)
 	}
 	t.Cleanup(func() { os.Remove(cg) })
-	s := begin(t, plan{Script: "echo $$ >" + cg + "/cgroup.procs; exec sleep 600", Stop: true, Grace: soon, Keep: true})
+	s := beginVia(t, reaper, plan{Script: "echo $$ >" + cg + "/cgroup.procs; exec sleep 600", Stop: true, Grace: soon, Keep: true})
 	s.awaitSleep("command")
 	state := filepath.Join(cg, "freezer.state")
 	if err := os.WriteFile(state, []byte("FROZEN"), 0o644); err != nil {
@@ -130,7 +130,7 @@ func TestUnkillable(t *testing.T) {
 		t.Errorf("%+v", rep)
 	}
 
-	s.Wait()
+	s.awaitDead("lockrun")
 	time.Sleep(soon)
 	if s.unlocked() {
 		t.Error("the holder seems dead, although its job lives")

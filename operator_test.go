@@ -160,6 +160,14 @@ func TestStatusNamesALocalStore(t *testing.T) {
 	invoke(t, open, nil, "status").want(t, 0)
 }
 
+// A job that every host runs under its own lock looks fine on each. So a person is told which store that is.
+func TestCheckNamesTheDefaultStore(t *testing.T) {
+	_, open := inMemory()
+
+	invoke(t, open, nil, "--key", "k", "--", "true").want(t, 0)
+	invoke(t, open, nil, "check", "-v").want(t, 0, "this host and user only")
+}
+
 // All runs of this test have one host and one pid, as those in a container do.
 func TestARunHasOneIdentityInAllStores(t *testing.T) {
 	a, b := "sqlite://"+t.TempDir()+"/a.db", "sqlite://"+t.TempDir()+"/b.db"

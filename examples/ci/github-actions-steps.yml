@@ -13,7 +13,8 @@ jobs:
       - uses: actions/checkout@v4
       - name: Wait for one of three staging environments
         id: lock
-        uses: OWNER/lockrun@v1 # replace OWNER with the account that you have lockrun from
+        # Replace OWNER with the account that you have lockrun from.
+        uses: OWNER/lockrun@v1
         with:
           key: staging
           backend: ${{ secrets.LOCKRUN_BACKEND }}

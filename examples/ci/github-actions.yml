@@ -21,7 +21,8 @@ jobs:
       - name: Keep an outdated commit out of the queue
         run: ./newest.sh main
       - name: Deploy, one at a time
-        uses: OWNER/lockrun@v1 # replace OWNER with the account that you have lockrun from
+        # Replace OWNER with the account that you have lockrun from.
+        uses: OWNER/lockrun@v1
         with:
           key: deploy-production
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379

@@ -88,7 +88,6 @@ var mistakes = []mistake{
 	{"no job ever recovers", TrueEvents, inRun, `if «r.recovered(e)» {`, `false`},
 
 	{"each run is recorded as a success", TrueHistory, inState, `= «end.Outcome», end.Reason`, `backends.Succeeded`},
-	{"a lease in only one store hides a missed tick", EachTick, inState, `i]; «!l.Provisional»`, `true`},
 	{"a late report hides a missed tick", EachTick, inState, `«s.entry != skipped» || from`, `true`},
 	{"a run waits for the store past its next tick", NoPileUp, inHolder, `o.Now(), «nextTick(expr, ago, o.Now())»`, `Forever`},
 	{"ticks without a start are not entered", OneFate, inState, `cron, «past.entryAt(to)», from+1`, `absent`},

@@ -120,6 +120,12 @@ func TestFatesOfTicks(t *testing.T) {
 			r.TTL = 5 * hour
 			y.start(r, 7*hour)
 		}},
+		{"a lease in only one store", "missed 8×2", func(y *diary) {
+			y.ran(7)
+			r := request("")
+			r.Provisional = 5 * time.Second
+			y.start(r, 8*hour-time.Second)
+		}},
 		{"a long run that leaves a slot free", "missed 8×1", func(y *diary) {
 			r := y.request(7 * hour)
 			r.Slots = 2

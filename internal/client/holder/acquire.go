@@ -77,6 +77,7 @@ func (a *asker) acquire(ctx context.Context) (Answer, error) {
 // unanswered request has taken.
 func (a *asker) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Last, a.req.Waited = step.Last, max(a.req.Waited, step.Waited)
+	a.req.Caution = a.caution() // also for an answer that a veto gives in the store's place
 
 	if vetoed, refusal := a.consult(ctx); refusal != nil {
 		neverLifts := errors.As(refusal, new(*backends.DoneError)) || backends.IsDrained(refusal)

@@ -3,6 +3,8 @@ package holder
 import (
 	"context"
 	"errors"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -126,6 +128,38 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 		pass(2 * time.Minute)
 		if b.State() != Lost || b.Cause() != errDenied {
 			t.Errorf("state %d, because of: %v", b.State(), b.Cause())
+		}
+	})
+}
+
+// countsProbes is a store that counts how often it is looked at. Each look takes a millisecond.
+type countsProbes struct {
+	full.Backend
+	probes *atomic.Int32
+}
+
+func (c countsProbes) Probe(ctx context.Context, r full.Request) error {
+	c.probes.Add(1)
+	time.Sleep(time.Millisecond)
+	return c.Backend.Probe(ctx, r)
+}
+
+func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		main, other := newStore().Open(), countsProbes{newStore().Open(), new(atomic.Int32)}
+		for _, store := range []full.Backend{main, other} {
+			if err := store.Pause(t.Context(), "k", backends.Pause{By: "ann"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		a := askFor(main, time.Minute, time.Minute)
+		a.Options = a.AwaitingStore("", 0, func(error) {})
+		a.Others = []full.Backend{other}
+		a.contact.tried(syscall.ECONNREFUSED, 0)
+
+		if _, err := a.Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) || other.probes.Load() > 120 {
+			t.Errorf("%v after %d looks in a minute", err, other.probes.Load())
 		}
 	})
 }

@@ -53,12 +53,21 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.Now() - sent}, nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, o.timeout())
-	defer cancel()
+	if !o.AwaitsStore() { // such a run has one deadline
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, o.timeout())
+		defer cancel()
+	}
 
 	// A slow answer may show the clock at any moment of the wait, and so lead to the next tick.
 	r, err := Read(ctx, o, read)
-	if err == nil && r.took > time.Second {
+	earliest := r.started.Add(-r.took)
+
+	switch {
+	case err != nil || r.took <= time.Second:
+	case s.Tick(earliest).Equal(s.Tick(r.started)):
+		r.started = earliest
+	default:
 		r, err = Read(ctx, o, read)
 	}
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -49,7 +50,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 	}{
 		"a plain run": {Spec{}, func(time.Duration) error { return errHang }},
 		"--ttl auto":  {Spec{AutoTTL: readHistory}, func(time.Duration) error { return errHang }},
-		"--schedule":  {Spec{Schedule: "@daily"}, oneLateAnswer},
+		"--schedule":  {Spec{Schedule: "CRON_TZ=UTC @daily"}, oneLateAnswer},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			store := newUnsteady(slowToClose{memory.New(nil)}, c.fault)
@@ -65,4 +66,36 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 			time.Sleep(time.Minute) // the store closes
 		})
 	}
+}
+
+func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec Spec
+		at   time.Duration // after a tick
+	}{
+		"a plain run":                        {Spec{Schedule: "CRON_TZ=UTC @daily"}, 0},
+		"a standby":                          {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 0},
+		"a standby between two ticks' names": {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 24*time.Hour - 61*time.Second},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			time.Sleep(c.at)
+
+			r := newRun(t, memory.New(nil), c.spec)
+			r.Stores = storeset.New(storeset.Opened(storeset.Backend, slowClock{connect(memory.New(nil))}))
+
+			if e := r.Do(ending(Result{})); e.Outcome != backends.Succeeded {
+				t.Errorf("%+v", e)
+			}
+		})
+	}
+}
+
+// slowClock is a store that needs more than half of the timeout to tell the time.
+type slowClock struct{ full.Backend }
+
+func (s slowClock) Now(ctx context.Context) (time.Time, error) {
+	if !backends.Sleep(ctx, 2600*time.Millisecond) {
+		return time.Time{}, ctx.Err()
+	}
+	return s.Backend.Now(ctx)
 }

@@ -14,7 +14,7 @@
 // These count from its start. Then it is skipped.
 //
 //	another run, or a pause       --wait
-//	a run of its own tick or id   the longer of --wait and --standby
+//	a run of its own tick or id   the longer of --wait and --standby, and then also for whatever follows that run
 //	a holder that --replace asks  --wait; without that, until the holder has stopped, unless it cannot obey
 //	a dead waiter, or a lease     a minute more, also without any option, since nobody may run the job otherwise
 //	that is only provisional
@@ -24,15 +24,15 @@
 // Down means no answer, throttling, or any refusal of writes. The run then exits 69, or does what --on-unavailable says.
 //
 //	without --wait or --standby   not at all
-//	naming or arriving            the longer of --wait and --standby, from its start. But it waits only until its next
-//	                              tick, so that the runs of one job do not pile up
-//	in a later phase              as above, or as long as it would wait for its key, whichever is longer
-//	with --on-unavailable skip    only in a later phase, and as long as it would wait for its key
-//	with run or fallback          the same, but only beside a run of its own tick, or until the lease or pause that it saw
-//	                              last must be over. Otherwise it would start the job beside one that still runs
+//	with either                   the longer of the two, from its start. But it waits only until its next tick, so that the
+//	                              runs of one job do not pile up
+//	in line                       at least as long as it would wait for its key, even past its next tick
 //
-// So --wait 30s gives up 30 seconds after its start, and --standby 2h after two hours. Either gives up sooner if its next
-// tick comes first, unless it was already in line behind a run that it would wait for so long.
+// So --wait 30s gives up 30 seconds after its start, and --standby 2h after two hours, or each at its next tick if that comes
+// first. The next tick does not count for the first once it is in line, or for the second once it has seen its own tick run.
+//
+// With --on-unavailable, only a run that is in line waits, and no longer than for its key. With run or fallback, it stops
+// waiting as soon as the lease or pause that it saw last must be over. A standby beside its own tick waits on even then.
 //
 // # How long it waits for a store with any other error
 //
@@ -48,7 +48,7 @@
 // # How long a request may take
 //
 // All requests between two pauses share one --backend-timeout. So a run that may not wait has one deadline, and any other
-// ends within one timeout of its limit. To give up takes less than a second more.
+// ends within one timeout of its limit. To give up on a store takes less than a second more.
 package waiting
 
 import (

@@ -53,7 +53,7 @@ var mistakes = []mistake{
 	{"a wrong answer ends a report", StaysFinished, inHolder, `if «!isUnanswered(err)» || panics.Is(err) || ctx`, `backends.IsPermanent(err) || !isUnanswered(err)`},
 	{"a wrong answer ends the renewals", UndisturbedRun, inHolder, `case «l.State() >= Lost»:`, `l.State() >= Lost || backends.IsPermanent(err)`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
-	{"a wait for the store changes the tick", TrueTick, inHolder, `s.Tick(«r.started»)`, `timeOf(r.answer)`},
+	{"a wait for the store changes the tick", TrueTick, inHolder, `at := s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},
 	{"a waiter runs past the lease that it saw", Remembers, inStoreset, `errors.Is(err, waiting.ErrLastSeen)`, `false`},
 	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, m.born)`, `false`},

@@ -194,6 +194,12 @@ func TestStoriesOfReplacers(t *testing.T) {
 				Run{At: 18 * s, Replace: true, Job: 20 * s},
 			}}},
 
+		{"a replacer that has given its lease back during an outage does not overtake itself", "succeeded",
+			Plan{Stores: twoStores, Steps: []Step{
+				Outage{Store: 1, For: 12 * s},
+				Run{At: 100 * ms, Replace: true, Wait: 600 * s},
+			}}},
+
 		{"a replacer of a run id leaves the other slots alone", "succeeded stopped succeeded",
 			Plan{Steps: []Step{
 				Run{Slots: 3, Job: 20 * s},

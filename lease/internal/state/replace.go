@@ -29,7 +29,11 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 }
 
 // ReplacerTicket ranks a replacer by its start. One that has waited in another store may be older than those that are here.
+// One that has had its lease here, and gave it back because another store was down, keeps its rank.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
+	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
+		return d.Queue.Replacer
+	}
 	if r.Waited > 0 {
 		return Ticket(at.Now.Add(-r.Waited).UnixMicro(), r.Owner)
 	}

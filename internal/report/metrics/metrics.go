@@ -38,6 +38,7 @@ type gauges struct {
 	held, waiters                     uint32
 	hosts, missed                     uint32
 	expiresAt                         float64
+	markedAt                          float64 // of lockrun done, which forget can undo
 	read, unhealthy, paused, hasHosts bool
 }
 
@@ -114,10 +115,13 @@ func (job *series) remember(r *backends.Record) {
 	if r.ExitCode != nil && ended > job.exitedAt {
 		job.exitCode, job.exitedAt = *r.ExitCode, ended
 	}
-	if r.Outcome == backends.Succeeded {
+	if r.Outcome == backends.Succeeded && !health.IsMark(r) {
 		job.succeededAt = max(job.succeededAt, ended)
 	}
 }
+
+// lastSuccess returns when the job has last succeeded or was marked as done, or 0.
+func (job *series) lastSuccess() float64 { return max(job.succeededAt, job.markedAt) }
 
 // takeovers returns how many crashes of a key a higher token has followed since the last call.
 func (s *Set) takeovers(e *backends.Entry) uint32 {
@@ -139,6 +143,10 @@ func (g *gauges) add(e *backends.Entry, good bool) {
 	g.unhealthy = g.unhealthy || !good
 	g.paused = g.paused || health.PauseOf(e) != nil
 	g.waiters += uint32(len(e.States[0].Queue))
+
+	if last := e.LastSuccess(); last != nil && health.IsMark(last) {
+		g.markedAt = max(g.markedAt, seconds(last.EndedAt))
+	}
 
 	for _, s := range e.Ticks {
 		if s.Fate == backends.TickMissed {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -57,6 +58,27 @@ func TestBuckets(t *testing.T) {
 			t.Errorf("no %s in\n%s", want, text)
 		}
 	}
+}
+
+func TestAnUndoneMarkIsNoLongerTheLastSuccess(t *testing.T) {
+	run := backends.Record{Key: "k", Outcome: backends.Succeeded, Token: 1, EndedAt: time.Unix(1000, 0)}
+	mark := backends.Record{Key: "k", Outcome: backends.Succeeded, Reason: reason.Marked(""), EndedAt: time.Unix(2000, 0)}
+
+	s := &Set{}
+	expect := func(want string, recent ...backends.Record) {
+		t.Helper()
+
+		e := &backends.Entry{Key: "k", States: []backends.State{{}}, Recent: recent, Records: []backends.Record{mark, run}}
+		s.Begin()
+		s.Add(e.Key, e, survey.AllNew(e), true, nil)
+
+		if text := written(s); !strings.Contains(text, `lockrun_last_success_timestamp_seconds{key="k"} `+want+"\n") {
+			t.Errorf("the last success is not at %s:\n%s", want, text)
+		}
+	}
+
+	expect("2000", mark, run)
+	expect("1000", run)
 }
 
 func TestTheLatestRunSetsTheExitCode(t *testing.T) {

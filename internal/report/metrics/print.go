@@ -19,7 +19,7 @@ var ofStore = map[*Family]func(*printer, *series){
 	paused:       func(p *printer, s *series) { p.value(oneIf(s.paused)) },
 	jobHosts:     func(p *printer, s *series) { p.value(float64(s.hosts)) },
 	missedTicks:  func(p *printer, s *series) { p.value(float64(s.missed)) },
-	lastSuccess:  func(p *printer, s *series) { p.valueIf(s.succeededAt > 0, s.succeededAt) },
+	lastSuccess:  func(p *printer, s *series) { p.valueIf(s.lastSuccess() > 0, s.lastSuccess()) },
 	lastRun:      (*printer).lastRuns,
 	lastExitCode: func(p *printer, s *series) { p.valueIf(s.exitedAt > 0, float64(s.exitCode)) },
 	held:         func(p *printer, s *series) { p.value(float64(s.held)) },

@@ -9,6 +9,8 @@ import (
 
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
 // place is where the output of a job goes.
@@ -165,7 +167,7 @@ func newPipe(t *testing.T) (r, w *os.File) {
 func tinyDisk(t *testing.T) string {
 	context, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
 	if err != nil {
-		t.Skip("cannot make a file system:", err)
+		testserver.Missing(t, "cannot make a file system: "+err.Error())
 	}
 	defer unix.Close(context)
 

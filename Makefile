@@ -43,6 +43,8 @@ endif
 
 # Extra flags for go test: make test TESTFLAGS=-v
 TESTFLAGS ?=
+# Packages that make test leaves out, as regular expressions: make test LEAVE_OUT='backends/kafka'
+LEAVE_OUT ?=
 # Extra flags for the attacks: make torture TORTUREFLAGS='-on redis -seed 7'
 TORTUREFLAGS ?=
 # Extra flags for the platforms: make platforms PLATFORMSFLAGS='-on kubernetes -run killed'
@@ -105,7 +107,7 @@ SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/r
 
 test: needs ## the command, and every store against its real server; installs those servers
 	$(TEST) -count=1 -p 3 -timeout 20m -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
-		$(call packages,./testscripts $(SLOWEST) ./...,$(WITH_RELEASES))
+		$(call packages,./testscripts $(SLOWEST) ./...,$(WITH_RELEASES) $(LEAVE_OUT))
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 	$(TEST) -count=1 $(TESTFLAGS) ./backends/$*/...

@@ -133,7 +133,7 @@ checksum:
   algorithm: sha256
 
 snapshot:
-  version_template: "1.2.0" # as in main.go, so that make dist needs no tag
+  version_template: "1.3.0" # as in main.go, so that make dist needs no tag
 
 changelog:
   disable: true # CHANGELOG.md is written by hand

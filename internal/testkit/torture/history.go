@@ -31,9 +31,15 @@ func (r *run) confirmed() backends.Outcome {
 	return map[int]backends.Outcome{0: backends.Succeeded, jobFailure: backends.Failed, 80: backends.Stopped, 124: backends.TimedOut}[r.code]
 }
 
-// reportedLate reports whether a run has said that its lease was over before the store heard of its end.
+// reportedLate reports whether a run's lease may have been over before the store heard of its end.
+//
+// A job that ends in time has more than a quarter of its lease left. If the release then takes longer than that, but arrives
+// within the timeout, lockrun has nothing to say.
 func (r *run) reportedLate() bool {
-	return strings.Contains(r.stderr, "its lease was gone by then") || strings.Contains(r.stderr, "goes on reporting")
+	saidSo := strings.Contains(r.stderr, "its lease was gone by then") || strings.Contains(r.stderr, "goes on reporting")
+	slowRelease := r.job != nil && r.ended-r.job.seen > r.ttl/4
+
+	return saidSo || slowRelease
 }
 
 // compareHistory holds what lockrun history has said against what the jobs really did.
@@ -62,7 +68,7 @@ func (k *checker) compareRecords(r *run, records []shown) {
 			k.wrong(ruleHistory, "it is recorded as a success, which the job was not", r)
 		case awaitsReport:
 		case outcome != "" && record.Token == r.job.token && record.Outcome != outcome && !k.lostSince(r, false):
-			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s", outcome, record.Outcome), r)
+			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s at %v, and lockrun ended at %v", outcome, record.Outcome, record.askedAt, r.ended), r)
 		}
 	}
 

@@ -119,6 +119,20 @@ func TestACrashMayBeShownOnlyUntilTheLateReport(t *testing.T) {
 	}
 }
 
+func TestASlowReleaseMayShowACrashThoughItSaysNothing(t *testing.T) {
+	crash := shown{backends.Record{Token: 5, Outcome: backends.Crashed}, 50 * ms}
+
+	for ended, want := range map[time.Duration]int{900 * ms: 0, 100 * ms: 1} {
+		r := run{plan: plan{ttl: time.Second}, n: 1, ended: ended, job: &life{token: 5, wrote: 1, seen: 10 * ms}}
+		k := &checker{}
+		k.compareRecords(&r, []shown{crash})
+
+		if len(k.found) != want {
+			t.Errorf("ended at %v: %v", ended, k.found)
+		}
+	}
+}
+
 func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
 	c := config{seed: 1, ttls: []time.Duration{time.Second}, older: []release{{program: "basic", basic: true}, {program: "fleet"}}}
 	asked := map[[2]string]bool{}

@@ -25,6 +25,11 @@ func connect(c *connection) backends.Store {
 	p, s := c.p, c.server
 
 	switch {
+	case p.old && s.Witnesses:
+		return struct {
+			oldConnection
+			witness
+		}{oldConnection{c}, witness{c}}
 	case p.old:
 		return oldConnection{c}
 	case s.Witnesses:

@@ -13,7 +13,7 @@ import (
 )
 
 // oldConnection makes today's code treat the store as release 388f6f7 does. It sees and writes only the fields of a key
-// that this release knows, and does not see the later kinds of documents. It has none of the optional interfaces.
+// that this release knows, and does not see the later kinds of documents. Of the optional interfaces, it gets only the witness.
 type oldConnection struct{ *connection }
 
 // oldFields are the members that 388f6f7 knows, by the name of their object or list. Others within it are kept whole.

@@ -23,6 +23,9 @@ func TestStoriesOfGuards(t *testing.T) {
 		{"a host of 388f6f7 finds the key free", "succeeded",
 			Plan{Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
 
+		{"and so it does where the store knows who lives, and the guard writes nothing", "succeeded",
+			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
+
 		{"a standby takes over", "succeeded",
 			Plan{Steps: []Step{named, Run{At: 1 * s, RunID: "1", Standby: 5 * s}}}},
 

@@ -22,7 +22,7 @@ type Series struct {
 	window time.Duration
 
 	current holder.Tick // of the start; zero until a store has told the time
-	open    bool        // the current tick had not ended then
+	open    bool        // the current tick had not failed then
 	passed  time.Time   // no tick up to this one is asked for again
 	owed    time.Time   // the tick of the run that is under way; zero if it has the current one
 	unseen  bool        // the key had never run then

@@ -117,13 +117,19 @@ func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b book
 			return tick
 		}
 
-		probe := s.requestFor(tick, c.Request)
-		probe.Owner = ""                // the store would not refuse an owner that has a lease
-		if !over(c.Probe(ctx, probe)) { // only the marks know about attempts, and about the other stores
+		if !over(s.probe(ctx, c, tick)) { // only the marks know about attempts, and about the other stores
 			return tick
 		}
 		after = tick
 	}
+}
+
+// probe returns the refusal that a run would get which makes up for this tick.
+func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.Time) error {
+	r := s.requestFor(tick, c.Request)
+	r.Owner = "" // the store would not refuse an owner that has a lease
+
+	return c.Probe(ctx, r)
 }
 
 // requestFor returns r for an owed tick. Like a standby, it repeats no failure.
@@ -219,9 +225,20 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 
 	b := newBook(c.Request.Schedule, s.current.Zone, key)
 	if first {
-		s.open, s.unseen = b.open(s.current.At), b.neverRan()
+		s.open, s.unseen = key != nil && !s.hasFailed(ctx, c, b), b.neverRan()
 	}
 	return b, nil
+}
+
+// hasFailed reports whether the current tick has ended without success. Only its mark knows that for sure: the stretches do
+// not have a tick from before the schedule's first run, nor one that runs a second time.
+func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b book) bool {
+	if !b.mayHaveFailed(s.current.At) {
+		return false
+	}
+
+	refusal := s.probe(ctx, c, s.current.At)
+	return over(refusal) && !errors.As(refusal, new(*backends.DoneError))
 }
 
 func reader(c *storeset.Acquisition) func(context.Context) (*backends.Entry, error) {

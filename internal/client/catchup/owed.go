@@ -68,26 +68,14 @@ func (b book) fateOf(tick time.Time) backends.Fate {
 	return ""
 }
 
-// open reports whether a tick is known not to have ended.
-func (b book) open(tick time.Time) bool {
-	return b.key != nil && (b.fateOf(tick) != "" || tick.After(b.key.At) || b.neverRan() || b.reopened(tick))
-}
+// mayHaveFailed reports whether a tick may have ended without success. If not, that spares a request.
+func (b book) mayHaveFailed(tick time.Time) bool {
+	open := b.fateOf(tick) != "" || tick.After(b.key.At) || b.neverRan()
 
-// reopened reports whether a tick is running again, or has no failure to repeat because its success or its mark was
-// forgotten. The stretches show neither, as they never take a tick back. A tick that is still done is refused anyway.
-func (b book) reopened(tick time.Time) bool {
-	id := holder.Tick{At: tick}.RunID()
-	if slices.ContainsFunc(b.key.Running(), func(s backends.State) bool { return s.RunID == id }) {
-		return true
-	}
+	last := b.key.LastSuccess()
+	succeeded := last != nil && last.RunID == holder.Tick{At: tick}.RunID()
 
-	ofTick := func(r backends.Record) bool { return r.RunID == id && r.Outcome.Started() && !health.IsMark(&r) }
-	if newest := slices.IndexFunc(b.key.Recent, ofTick); newest >= 0 {
-		return b.key.Recent[newest].Outcome == backends.Succeeded
-	}
-
-	// The tick has had no run, if the recent records reach back before it.
-	return slices.ContainsFunc(b.key.Recent, func(r backends.Record) bool { return r.EndedAt.Before(tick) })
+	return !open && !succeeded
 }
 
 // neverRan reports whether no job has started under the key, since it was new or forgotten.

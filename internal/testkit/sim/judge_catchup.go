@@ -41,12 +41,21 @@ func (w *world) reruns(r *run) bool {
 
 // mustLeave reports whether the run must not repeat a failure of another. A standby must not, and neither may a run that
 // makes up for a tick. Hosts that catch up together also run the current tick only once, unless --attempts allows more.
-func (w *world) mustLeave(r, failed *run) bool {
+func (w *world) mustLeave(r, failed *run, rivals []*run) bool {
 	if r.Standby > 0 || w.owed(r) {
 		return true
 	}
 
-	return r.series != nil && r.Attempts == 0 && !r.first.troubled() && failed.job.ran.to > r.beganAt+w.reaction()
+	together := r.series != nil && r.Attempts == 0 && !r.first.troubled() && failed.job.ran.to > r.beganAt+w.reaction()
+	return together && !w.foundFailed(r, failed, rivals)
+}
+
+// foundFailed reports whether a series may have found its tick failed at its start, with the next attempt yet to come. It then
+// runs the tick again, as the manual says, even if that attempt goes first.
+func (w *world) foundFailed(r, next *run, rivals []*run) bool {
+	return next.grantedAt > r.beganAt && slices.ContainsFunc(rivals, func(o *run) bool {
+		return o != next && r.sameRun(o) && o.job.conclusive() && o.job.ran.to < r.beganAt+w.reaction()
+	})
 }
 
 // judgeCatchUp checks the tick that a series has chosen for a run. judgeRepeat checks that it has not ended before.

@@ -162,7 +162,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		case len(told) == 0:
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
-		case w.mustLeave(r, o) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
+		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
 	}

@@ -53,6 +53,10 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 			Run{Schedule: everyTenSeconds, Fails: true},
 			Run{At: s, Schedule: everyTenSeconds, Job: s, Fails: true},
 			line(1500*ms, func(r *Run) { r.Wait = time.Minute })}},
+		{"nor if both have waited behind the key's first run", "0", nil, []Step{
+			Run{At: 2 * s, Hold: 4 * s},
+			Run{At: 2500 * ms, Schedule: everyTenSeconds, Wait: time.Minute, Fails: true},
+			line(3500*ms, func(r *Run) { r.Wait = time.Minute })}},
 		{"nor if the tick's success was forgotten", "0 20 10 20", nil, []Step{first,
 			Run{At: 20 * s, Schedule: everyTenSeconds},
 			Command{At: 21 * s, Verb: Forget, RunID: nameOf(20 * s)},
@@ -68,6 +72,11 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 			Command{At: s, Verb: Done, RunID: nameOf(0)},
 			Command{At: 2 * s, Verb: Forget, RunID: nameOf(0)},
 			line(3*s, nil)}},
+		{"and so is one from before the wait", "0 0 0", nil, []Step{
+			Run{Schedule: everyTenSeconds, Fails: true},
+			Command{At: s, Verb: Pause, For: 4 * s},
+			Run{At: 2 * s, Schedule: everyTenSeconds, Wait: time.Minute, Fails: true},
+			line(3*s, func(r *Run) { r.Wait = time.Minute })}},
 		{"with --attempts, that host repeats the current tick", "0 10 10", nil, []Step{first,
 			line(10*s, func(r *Run) { r.Job, r.Fails, r.Attempts = s, true, 2 }),
 			line(10*s+500*ms, func(r *Run) { r.Host, r.Wait, r.Attempts = "b", time.Minute, 2 })}},

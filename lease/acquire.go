@@ -234,12 +234,13 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	}
 
 	givesUp := isHeld && a.r.Last && !no.Transient
+	ends := state.IsFinal(err) || givesUp
 
 	switch {
 	case a.d == nil: // the store has not answered
-	case isHeld && no.Drained: // a drained host leaves no record
+	case isHeld && no.Drained, ends && a.r.Job != "": // a drained host leaves no record, and nor does a further key
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
-	case state.IsFinal(err), givesUp:
+	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 		a.d.AdoptRetention(a.b.store.Settings, a.at)
 		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now)) // failing to record it changes nothing

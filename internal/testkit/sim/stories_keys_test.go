@@ -65,6 +65,13 @@ func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
 
 func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 	tell(t, []story{
+		{"a run that is stopped before its start leaves no record at a further key", "skipped unavailable",
+			Plan{Seed: 9306214, Steps: []Step{
+				Run{At: 1092 * ms, Key: "job", With: "cdn web db", Wait: 60 * s, Replace: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 18 * s}},
+				Run{At: 2441 * ms, Replace: true},
+				Outage{At: 6502 * ms, For: 8 * s},
+			}}},
+
 		{"a replacer keeps its place when it moves to the queue of a further key", "stopped succeeded succeeded succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Key: "job", Job: 60 * s, Stubborn: true},

@@ -19,10 +19,12 @@ func (w *world) holding(r *run) span {
 		s.to = r.releasedAt
 	}
 
+	unreleased := r.Script && r.outcome == backends.Lost // the script may have had further keys or stores
+
 	switch ended := r.guard.endedBy(r); {
 	case ended != never:
 		s.to = max(ended+w.reaction(), r.grantedAt+r.Hold+w.tolerance())
-	case r.troubled() && r.bid:
+	case (r.troubled() && r.bid) || unreleased:
 		s = span{r.life.from, r.life.to + longestDelay + max(r.TTL, r.Hold, r.Delay) + w.tolerance()}
 	case r.granted() && r.Hold > 0:
 		s.to = max(s.to, r.grantedAt+r.Hold+w.tolerance())
@@ -118,7 +120,8 @@ func (w *world) inTheWay(r *run) bool {
 		if waits || glimpsed || w.holding(o).meets(last) || w.haunting(o).meets(last) {
 			count++
 			slots = min(slots, o.Slots)
-			if sameRun || count >= slots {
+			remembered := o.bid && w.lostData(r.asking(), last.to) != "" // such a lease stands for all slots
+			if sameRun || remembered || count >= slots {
 				return true
 			}
 		}

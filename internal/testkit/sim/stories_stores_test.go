@@ -24,6 +24,21 @@ func TestStoriesOfSeveralStores(t *testing.T) {
 				Run{At: 500 * ms, RunID: "r", Standby: 60 * s},
 			}}},
 
+		{"a script that gives up after an unlock keeps its other lease for the TTL", "lost skipped succeeded",
+			Plan{Stores: []Store{{}, {Local: true}}, Steps: []Step{
+				Run{Host: "b", Script: true, Job: 8 * s},
+				Command{At: 3800 * ms, Verb: Unlock},
+				Run{At: 5 * s, Host: "b"},
+				Run{At: 11 * s, Host: "b"},
+			}}},
+
+		{"a lease that the store has lost stands in the way of all slots", "succeeded skipped",
+			Plan{Seed: 9301020, Stores: []Store{{Latency: 30 * ms}}, Steps: []Step{
+				Run{At: 104 * ms, Slots: 2, Job: 129 * ms},
+				Run{At: 195 * ms, Slots: 3},
+				Outage{At: 221 * ms, Loses: 221 * ms},
+			}}},
+
 		{"a silent store leaves the last request time to ask the other", "unavailable succeeded succeeded",
 			Plan{Seed: 35249, Stores: []Store{{}, {Latency: 30 * ms}}, Steps: []Step{
 				Run{RunID: "id0"},

@@ -80,7 +80,7 @@ func (b book) mayHaveFailed(tick time.Time) bool {
 
 // neverRan reports whether no job has started under the key, since it was new or forgotten.
 func (b book) neverRan() bool {
-	started := func(r backends.Record) bool { return r.Outcome.Started() }
+	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
 }
 

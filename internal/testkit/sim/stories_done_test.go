@@ -27,6 +27,12 @@ func TestStoriesOfMarks(t *testing.T) {
 			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true}},
 				Steps: []Step{mark, Outage{At: 20 * s, For: 60 * s}, Run{At: 30 * s, RunID: "pay"}}}},
 
+		{"a mark is no run, so the first catch-up still runs its own tick", "succeeded",
+			Plan{Steps: []Step{
+				Command{At: 9601 * ms, Verb: Done, RunID: "pay"},
+				Run{At: 45310 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s},
+			}}},
+
 		{"the mark of a tick that never started outlasts its move into the ranges", "done",
 			Plan{Steps: append(ticks(30), Command{At: 1500 * ms, Verb: Done, RunID: tick(-5)},
 				Run{At: 60 * s, RunID: tick(-5), Schedule: everyMinute})}},

@@ -89,6 +89,10 @@ func (g *game) contend(p plan) {
 	harming.Go(func() { g.harm(r, cmd.Process, began, ended) })
 
 	longest := p.wait + 2*p.ttl + p.harm.length + p.harm.after + 3*g.timeout + g.slack + 30*time.Second
+	if slices.Contains(p.options, "--standby") {
+		longest += 2 * time.Minute // so long it goes on reporting its end
+	}
+
 	hung := time.AfterFunc(longest, func() {
 		said, _ := os.ReadFile(stderr.Name())
 		g.violated("lockrun comes to an end", fmt.Sprintf("%+v, said %q", r.plan, said))

@@ -129,7 +129,10 @@ func (w *world) judgeStoreWait(r *run) {
 	}
 
 	end := w.storeWaitEnds(r)
-	const lastTimeouts = 2*requestTimeout + 2*time.Second // for the clock and for the lease
+	lastTimeouts := 2*requestTimeout + 2*time.Second // for the clock and for the lease
+	if r.series != nil {
+		lastTimeouts += requestTimeout // to ask whether its tick has failed
+	}
 	tooLate := w.awaitsStore(r) && r.waitingAt == never && r.wrong.from == never && r.refusedAt > end+lastTimeouts
 
 	switch {

@@ -51,7 +51,15 @@ func (w *world) silenced(finished *run, granting span) limit {
 func (w *world) judgeLingering(r *run) {
 	const lastRequests = time.Minute // to each store, and for cleaning up
 
-	if end := r.job.ran.to + r.longestReport() + lastRequests; r.life.to > end && r.frozen.from == never {
+	reports := r.longestReport()
+	throttles := func(o Outage) bool {
+		return o.Says == Quota && span{o.At, o.At + o.For}.meets(span{r.job.ran.to, r.life.to})
+	}
+	if slices.ContainsFunc(w.outages, throttles) {
+		reports = r.reportLimit()
+	}
+
+	if end := r.job.ran.to + reports + lastRequests; r.life.to > end && r.frozen.from == never {
 		w.violate(NoPileUp, "%s is still there at %v, although its job has ended at %v", r.name, end, r.job.ran.to)
 	}
 }

@@ -29,6 +29,11 @@ func (r *run) longestReport() time.Duration {
 	if (r.RunID == "" && r.PauseAfter == 0) || r.Script {
 		return requestTimeout
 	}
+	return r.reportLimit()
+}
+
+// reportLimit is how long a run that has a reason to keep trying goes on reporting.
+func (r *run) reportLimit() time.Duration {
 	return min(max(r.Standby, r.CatchUp, r.Wait, 2*time.Minute), day)
 }
 

@@ -183,7 +183,8 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 	earliest := r.earliestGrant()
 
 	for _, o := range rivals {
-		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseLimits(r, r.job.ran.from)) == ""
+		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 looks only at its own slot
+		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseLimits(r, r.job.ran.from)) == ""
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
 			w.violateUnless([]limit{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
@@ -205,6 +206,9 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 			continue
 		}
 		if w.mayBeInReserve(o) { // it has no place
+			continue
+		}
+		if keptAKey := len(r.keyNames()) > 1 && len(r.mishaps) > 0; keptAKey && len(o.keyNames()) > 1 {
 			continue
 		}
 

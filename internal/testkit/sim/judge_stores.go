@@ -54,8 +54,9 @@ func (w *world) toldOf(earlier, r *run) []*server {
 			return earlier.copiedAt < looked && r.reached(s) && earlier.outcome == backends.Succeeded
 		}
 
-		// A report that had no fault came under the lease, and so before the next grant. Any other may have been late.
-		inTime := (earlier.released() && !earlier.troubled()) || w.reportedAt(earlier) < r.askedAt
+		// A report that came under the lease came before the next grant. Any other may have been late.
+		underLease := earlier.released() && !earlier.troubled() && firstOf(w.leaseLimits(earlier, earlier.releasedAt)) == ""
+		inTime := underLease || w.reportedAt(earlier) < r.askedAt
 		return inTime && earlier.consulted(s) && r.consulted(s)
 	}
 

@@ -133,8 +133,16 @@ func (t *timetable) surelyPaused(tick time.Duration) bool {
 	at := t.around(tick)
 	return slices.ContainsFunc(t.w.commands, func(c *command) bool {
 		paused := t.w.surelyPaused(c, t.key)
-		return paused.has(at.from) && paused.has(at.to)
+		return paused.has(at.from) && paused.has(at.to) && !t.metFirstRun(c)
 	})
+}
+
+// metFirstRun reports whether a pause of all keys came while the key's very first run was asking. It has not found the key.
+func (t *timetable) metFirstRun(pause *command) bool {
+	knownBefore := func(r *run) bool { return !r.outage && r.grantedAt < pause.life.from }
+	wasAsking := func(r *run) bool { return r.bid && r.asking().meets(pause.life) }
+
+	return pause.All && !slices.ContainsFunc(t.runs, knownBefore) && slices.ContainsFunc(t.runs, wasAsking)
 }
 
 // maybePaused includes the time in which the tick's own start may have met a pause.

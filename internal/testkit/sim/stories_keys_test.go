@@ -119,5 +119,18 @@ func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
 				Run{At: 12 * ms, Key: "cdn", With: "web db"},
 				Run{At: 15 * ms, Old: true},
 			}}},
+
+		{"a host of 0.2.0 starts late, with a token from beside a run that has two slots", "",
+			Plan{Seed: 9406142, Stores: []Store{{}, {Piecemeal: true}}, Steps: []Step{
+				Run{At: 4 * ms, Key: "web", Old: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 1754 * ms}},
+				Run{At: 6 * ms, Key: "cdn", With: "web=2 db"},
+			}}},
+
+		{"a run that could not give a key back passes a waiter", "succeeded succeeded succeeded",
+			Plan{Seed: 9404150, Steps: []Step{
+				Run{At: 2317 * ms, Job: 1845 * ms},
+				Run{At: 2416 * ms, With: "web", Wait: 60 * s},
+				Run{At: 4126 * ms, With: "web cdn", Wait: 3600 * s, Mishap: Mishap{Flaky: 20}},
+			}}},
 	})
 }

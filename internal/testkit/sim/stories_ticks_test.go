@@ -263,5 +263,27 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 				Run{At: 150495 * ms, Schedule: everyTenSeconds, Job: 30 * s, Mishap: Mishap{Harm: KillLockrun, After: 14889 * ms}},
 				Run{At: 160683 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s, Wait: 60 * s},
 			}}},
+
+		{"a key whose first run meets pause --all does not learn of that pause", "",
+			Plan{Seed: 9400443, Stores: []Store{{}, {Role: storeset.Fallback, Offset: 500 * day}}, Steps: []Step{
+				Run{At: 10003 * ms, Schedule: everyTenSeconds, CatchUp: 4 * s, Job: 5485 * ms, Mishap: Mishap{Flaky: 40}},
+				Command{At: 14027 * ms, Verb: Pause, All: true, For: 27605 * ms},
+				Run{At: 40227 * ms, Schedule: everyTenSeconds, CatchUp: 3600 * s,
+					Mishap: Mishap{Flaky: 40, Harm: Cut, After: 2462 * ms, For: 2382 * ms}},
+			}}},
+
+		{"the last requests of a catch-up outlast its wait", "unavailable",
+			Plan{Seed: 9405883, Stores: []Store{{Piecemeal: true, Offset: 3 * s}, {Role: storeset.Record}}, Steps: []Step{
+				Run{At: 57003 * ms, Schedule: everyTenSeconds},
+				Run{At: 77361 * ms, Schedule: everyTenSeconds, CatchUp: 25 * s, Wait: 4 * s,
+					Mishap: Mishap{Flaky: 20, Harm: Cut, Request: 5, For: 15439 * ms}},
+			}}},
+
+		{"a run id starts again after an unlock, before its first job has ended", "succeeded succeeded",
+			Plan{Seed: 9403208, Keep: 1, Steps: []Step{
+				Run{At: 1 * ms, RunID: tick(0), Job: 1062 * ms},
+				Run{At: 6 * ms, RunID: tick(0), Wait: 3600 * s},
+				Command{At: 10 * ms, Verb: Unlock},
+			}}},
 	})
 }

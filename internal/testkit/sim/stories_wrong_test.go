@@ -27,6 +27,19 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Run{At: 1 * s, Wait: 3600 * s},
 			}}},
 
+		{"a release outwaits a quota", "succeeded",
+			Plan{Steps: []Step{
+				Run{TTL: 180 * s, Job: 50 * s},
+				Outage{At: 17 * ms, For: 180 * s, Says: Quota},
+			}}},
+
+		{"a run whose first requests meet an outage and a refused login is not waiting yet", "unavailable",
+			Plan{Seed: 9407950, Stores: []Store{{Latency: 5 * ms}}, Steps: []Step{
+				Run{At: 11 * ms, Key: "cdn", With: "db", Wait: 3600 * s},
+				Outage{At: 11 * ms, For: 322 * ms},
+				Outage{At: 13 * ms, For: 180 * s, Says: Login},
+			}}},
+
 		{"a job that ends without the right to write is not repeated", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Standby: 3600 * s, Job: 2 * s},

@@ -84,7 +84,8 @@ func (w *world) awaitsError(r *run) bool { return (r.Standby > 0 || r.CatchUp > 
 // errorWaitEnds returns until when a run must have waited whose last requests have met such an error. outageEnds is the same for
 // a store that is down.
 func (w *world) errorWaitEnds(r *run, outageEnds time.Duration) time.Duration {
-	wasDown := len(w.plan.Stores) == 1 && len(r.mishaps) == 0 && r.troubledAt < r.wrong.from
+	sameTry := len(r.keyNames()) > 1 && r.wrong.from-r.troubledAt < w.reaction() // the requests for its keys go out together
+	wasDown := len(w.plan.Stores) == 1 && len(r.mishaps) == 0 && r.troubledAt < r.wrong.from && !sameTry
 	waitsAlready := wasDown || r.waitingAt != never || r.storeDownAt != never
 
 	end := r.life.from

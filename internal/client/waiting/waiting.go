@@ -265,8 +265,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 // awaitTurn follows a refusal while there is time.
 func (m *moment) awaitTurn() (step Step) {
 	// With several stores, a transient refusal may come from a run that waits for the one that is down.
-	stillArriving := m.phase == arriving && m.Refusal.Transient && m.IfDown == Awaits
-	if !stillArriving {
+	if stillArriving := m.phase != inLine && m.Refusal.Transient && m.IfDown == Awaits; stillArriving {
+		m.phase = arriving
+	} else {
 		m.phase = inLine
 	}
 	m.waits = true

@@ -147,6 +147,14 @@ func TestStoriesOfWaiters(t *testing.T) {
 	}
 
 	tell(t, []story{
+		{"a standby that meets a waiter in an outage does not wait past its next tick", "unavailable unavailable unavailable",
+			Plan{Seed: 9505781, Stores: []Store{{}, {}}, Strict: true, Steps: []Step{
+				Outage{At: 644858 * ms, Store: 1, For: 3600 * s},
+				Run{At: 3900016 * ms},
+				Run{At: 3900023 * ms, Schedule: "*/5 * * * *", Standby: 7200 * s},
+				Run{At: 3900639 * ms, Schedule: "*/5 * * * *"},
+			}}},
+
 		{"a standby that meets a waiter, and then its own tick, stands by", "succeeded succeeded succeeded",
 			Plan{Seed: 4308, Stores: []Store{{Watches: true, Blur: 1 * s}, {}}, Steps: []Step{
 				Run{At: 395 * ms, Schedule: everyTenSeconds, Hold: 4693 * ms, Script: true},

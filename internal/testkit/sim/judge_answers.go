@@ -99,7 +99,8 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 
 	// A run may have one of its keys, and not yet the others. If that one is unlocked, the history has a problem, and no run has.
 	mayBeHarmed := func(o *run) bool {
-		return o.troubled() || w.disturbed(o.life) || (o.bid && w.commandedAny(Unlock, o, o.life))
+		forgotten := w.lostData(o.life, r.life.to) != "" // without its release, it looks like a crash
+		return o.troubled() || w.disturbed(o.life) || forgotten || (o.bid && w.commandedAny(Unlock, o, o.life))
 	}
 	mayHaveGoneWrong := func(o *run) bool {
 		return o.life.from < r.life.to && (mayBeHarmed(o) || (o.granted() && o.outcome != backends.Succeeded))

@@ -74,9 +74,12 @@ func (w *world) judgeReport(r *run) {
 		w.violateUnless([]limit{w.broken(r, r.life.to)}, Reports, "%s is lost, although its job has ended by itself", r.name)
 	}
 
-	hasRecordStore := slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })
-	if hasRecordStore && r.released() && r.copiedAt == never && !r.troubledDuring(span{r.job.ran.to, r.life.to}) {
-		w.violate(Reports, "%s has not told the record store", r.name)
+	record := slices.IndexFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })
+	if record >= 0 && r.released() && r.copiedAt == never && !r.troubledDuring(span{r.job.ran.to, r.life.to}) {
+		looksOld := w.plan.Stores[record].Offset > historyAge
+		hasSuccessor := slices.ContainsFunc(w.runs, func(o *run) bool { return o.Key == r.Key && o.grant.Token > r.grant.Token })
+
+		w.violateUnless([]limit{limitIf(looksOld && hasSuccessor, retention)}, Reports, "%s has not told the record store", r.name)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 // longestDelay is how late a request or an answer can be. It is longer than the timeout, so a write can land after its
@@ -186,7 +187,14 @@ func (x *exchange[T]) hang() {
 	x.p.w.after(150*time.Second, func() { x.fail(errReset) })
 }
 
-func (x *exchange[T]) giveUp() { x.fail(x.ctx.Err()) }
+func (x *exchange[T]) giveUp() {
+	// A fault of the main store has used up the time, which the fallback shares.
+	if x.server.Role == storeset.Fallback && x.p.troubled() && !x.finished {
+		x.p.missed[x.server] = true
+	}
+
+	x.fail(x.ctx.Err())
+}
 
 func (x *exchange[T]) fail(err error) {
 	var none T

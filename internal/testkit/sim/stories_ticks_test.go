@@ -279,6 +279,28 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 					Mishap: Mishap{Flaky: 20, Harm: Cut, Request: 5, For: 15439 * ms}},
 			}}},
 
+		{"a slow main store leaves the fallback too little time", "succeeded succeeded",
+			Plan{Seed: 9500872, Stores: []Store{{}, {Role: storeset.Fallback, Piecemeal: true, Latency: 30 * ms}}, Steps: []Step{
+				Program{At: 2232 * ms},
+				Run{At: 2549 * ms, Mishap: Mishap{Harm: Cut, For: 8273 * ms}},
+				Run{At: 3193 * ms, Job: 7582 * ms, Mishap: Mishap{Harm: Cut, For: 1453 * ms}},
+			}}},
+
+		{"a lost release looks like a crash, from which the next run recovers", "succeeded succeeded",
+			Plan{Seed: 9504298, Stores: []Store{{Latency: 30 * ms}}, Steps: []Step{
+				Run{At: 585 * ms, Job: 2 * s},
+				Outage{At: 3583 * ms, Loses: 948 * ms},
+				Run{At: 9366 * ms, Hooks: true},
+			}}},
+
+		{"by the record store's clock, a late report is too old to keep", "lost succeeded",
+			Plan{Seed: 9507482, Stores: []Store{{}, {Role: storeset.Record, Offset: 500 * day}}, Steps: []Step{
+				Run{At: 19 * ms, Job: 8236 * ms},
+				Run{At: 200 * ms, Replace: true},
+				Command{At: 238 * ms, Verb: Unlock},
+				Command{At: 414 * ms, Verb: Forget, Mishap: Mishap{Harm: Freeze, After: 152 * ms, For: 19436 * ms}},
+			}}},
+
 		{"a run id starts again after an unlock, before its first job has ended", "succeeded succeeded",
 			Plan{Seed: 9403208, Keep: 1, Steps: []Step{
 				Run{At: 1 * ms, RunID: tick(0), Job: 1062 * ms},

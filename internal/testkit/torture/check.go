@@ -171,7 +171,8 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 	}
 
 	// A store that is split in two may serve both to the end. One that has only lost an entry must tell one of them.
-	unnoticed := older.confirmed() != "" && newer.confirmed() != "" && newer.job.start < until && k.spoiled[newer.n]
+	neitherTold := older.confirmed() != "" && !older.warnedOfLoss() && newer.confirmed() != ""
+	unnoticed := neitherTold && newer.job.start < until && k.spoiled[newer.n]
 	for _, w := range k.windows {
 		if w.key != "" && unnoticed {
 			continue

@@ -31,12 +31,15 @@ func (r *run) confirmed() backends.Outcome {
 	return map[int]backends.Outcome{0: backends.Succeeded, jobFailure: backends.Failed, 80: backends.Stopped, 124: backends.TimedOut}[r.code]
 }
 
+// warnedOfLoss reports whether lockrun has said that the job outlived its lease. The exit code is the job's own then.
+func (r *run) warnedOfLoss() bool { return strings.Contains(r.stderr, "its lease was gone by then") }
+
 // reportedLate reports whether a run's lease may have been over before the store heard of its end.
 //
 // A job that ends in time has more than a quarter of its lease left. If the release then takes longer than that, but arrives
 // within the timeout, lockrun has nothing to say.
 func (r *run) reportedLate() bool {
-	saidSo := strings.Contains(r.stderr, "its lease was gone by then") || strings.Contains(r.stderr, "goes on reporting")
+	saidSo := r.warnedOfLoss() || strings.Contains(r.stderr, "goes on reporting")
 	slowRelease := r.job != nil && r.ended-r.job.seen > r.ttl/4
 
 	return saidSo || slowRelease

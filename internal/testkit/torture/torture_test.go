@@ -44,6 +44,9 @@ func TestChecker(t *testing.T) {
 		"two at once, another key lost":       {change: meet, window: window{to: 160 * ms, forgets: true, key: "l"}, want: []string{ruleOverlap}},
 		"two for long, forgotten":             {change: linger(act{}), window: window{fault: "x", to: 160 * ms, forgets: true}, want: []string{ruleOverlap}},
 		"two for long, forgotten and stopped": {change: linger(act{stopRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, forgets: true}},
+		"an entry lost, and nobody told":      {change: meet, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}, want: []string{ruleOverlap}},
+		"an entry lost, told at the end":      {change: meetAndWarn, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}},
+		"told at the end, but nothing lost":   {change: meetAndWarn, want: []string{ruleOverlap}},
 		"two at once after forget":            {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
 		"again after forget":                  {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
 		"again after prune":                   {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
@@ -95,6 +98,12 @@ func linger(harm act) func(a, b *run) {
 func meet(a, b *run) {
 	a.ended, a.gone = 230*ms, 230*ms
 	b.job.met = []meeting{{1, 230 * ms}}
+}
+
+// meetAndWarn lets a end before its next heartbeat, so that only its release finds the lease gone.
+func meetAndWarn(a, b *run) {
+	meet(a, b)
+	a.stderr = "the command has succeeded, but its lease was gone by then"
 }
 
 // reportedLate has a release repeat a run id before the first run's report has come.

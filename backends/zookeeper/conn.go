@@ -16,6 +16,7 @@ import (
 
 var (
 	errClosed    = errors.New("the store is closed")
+	errOutOfTurn = errors.New("the server has answered out of turn")
 	errNeedsSASL = backends.Permanent("the server requires SASL, or another login that is missing",
 		"lockrun has no SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
 	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
@@ -123,9 +124,10 @@ func (c *conn) write(nc net.Conn, out []byte) {
 	}
 }
 
-// read hands out the answers until the connection ends.
+// read hands out the answers until the connection ends. Like ZooKeeper's own client, it ends that at an answer out of turn,
+// which would otherwise confirm another request.
 func (c *conn) read(r io.Reader, changed func()) error {
-	for {
+	for due := int32(1); ; {
 		var size [4]byte
 		if _, err := io.ReadFull(r, size[:]); err != nil {
 			return err
@@ -146,8 +148,11 @@ func (c *conn) read(r io.Reader, changed func()) error {
 			changed()
 		case number == 0: // the session's timeout in milliseconds
 			c.pings.Reset(max(time.Duration(binary.BigEndian.Uint32(p[4:]))*time.Millisecond/3, 100*time.Millisecond))
-		case number > 0: // -2 and -4 answer a ping and the login
+		case number == due:
+			due++
 			c.answered(a)
+		case number > 0: // -2 and -4 answer a ping and the login
+			return errOutOfTurn
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,38 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 	}
 	if all, err := b.History(t.Context(), backends.Query{}); err != nil || len(all) != 4 || all[1].Attempt != 2 {
 		t.Errorf("%+v, %v", all, err)
+	}
+}
+
+// A write that gets no answer must not take that of the next request for its own.
+func testSkippedRequest(t *testing.T, server *testserver.ZooKeeper) {
+	direct := driver.Init(t, server.URL("/skipped"))
+	proxy := testserver.StartProxy(t, server.Addr())
+	s := driver.OpenWith(t, "zookeeper://"+proxy.Addr()+"/skipped", backends.Options{Timeout: backends.DefaultTimeout})
+
+	create := func(name string) {
+		if _, _, err := s.Swap(t.Context(), name, "", []byte("data")); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	create("k/before") // makes the connection and the folder
+
+	var skipped sync.WaitGroup
+	lost := proxy.LoseRequest("k/skipped", testserver.KeepOpen)
+	skipped.Go(func() { create("k/skipped") })
+	backendtest.Await(t, "the loss of the request", lost)
+
+	create("k/next")
+	skipped.Wait()
+
+	items, _, err := direct.Load(t.Context(), "k/skipped", "k/next")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, item := range items {
+		if string(item.Data) != "data" {
+			t.Errorf("the write of %s was confirmed, but the server has %q", item.Name, item.Data)
+		}
 	}
 }
 

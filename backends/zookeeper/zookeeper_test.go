@@ -20,6 +20,7 @@ func TestStore(t *testing.T) {
 	})
 	t.Run("errors", func(t *testing.T) { testErrors(t, server) })
 	t.Run("lost answers", func(t *testing.T) { testLostAnswers(t, server) })
+	t.Run("a skipped request", func(t *testing.T) { testSkippedRequest(t, server) })
 	t.Run("connections", func(t *testing.T) {
 		driver.Init(t, server.URL("/spared"))
 		p := testserver.StartProxy(t, server.Addr())

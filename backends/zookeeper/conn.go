@@ -124,8 +124,8 @@ func (c *conn) write(nc net.Conn, out []byte) {
 	}
 }
 
-// read hands out the answers until the connection ends. Like ZooKeeper's own client, it ends that at an answer out of turn,
-// which would otherwise confirm another request.
+// read hands out the answers until the connection ends. An answer out of turn ends the connection, as in ZooKeeper's own client.
+// Otherwise it would confirm the wrong request.
 func (c *conn) read(r io.Reader, changed func()) error {
 	for due := int32(1); ; {
 		var size [4]byte

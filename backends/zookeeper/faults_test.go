@@ -118,7 +118,7 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 	}
 }
 
-// A write that gets no answer must not take that of the next request for its own.
+// A write that gets no answer must not be confirmed by the answer to the next request.
 func testSkippedRequest(t *testing.T, server *testserver.ZooKeeper) {
 	direct := driver.Init(t, server.URL("/skipped"))
 	proxy := testserver.StartProxy(t, server.Addr())

@@ -105,6 +105,38 @@ func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	s.want(137, CauseDeadline)
 }
 
+// lockrun is frozen after it has read the clock, and before it looks at the job. What the guard has killed meanwhile must not
+// pass for a job that has ended by itself.
+func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
+	t.Parallel()
+
+	for name, c := range map[string]struct {
+		plan        plan
+		exitsAtOnce bool
+		code        int
+	}{
+		"what is waited for": {plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait}, true, 0},
+		"the command":        {plan{Script: "echo $$ >worker; exec sleep 600", Stop: true, Cause: CauseStopped}, false, 137},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			c.plan.Stall, c.plan.Term, c.plan.Kill = true, time.Second, time.Second
+			s := begin(t, c.plan)
+			s.awaitSleep("worker")
+			if c.exitsAtOnce {
+				s.awaitDead("command")
+			}
+
+			s.cue()
+			s.awaitDead("worker")
+			s.write("thaw", "\n")
+
+			s.want(c.code, CauseDeadline)
+		})
+	}
+}
+
 // lockrun replaces a killed guard, up to a limit, and warns each time.
 func TestKilledGuardIsReplaced(t *testing.T) {
 	t.Parallel()

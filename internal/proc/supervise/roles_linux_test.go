@@ -44,6 +44,7 @@ type plan struct {
 	Cause      Cause         // of that Stop; CauseLost by default
 	Term, Kill time.Duration // the new deadline, from the cue
 	Freeze     bool          // get SIGSTOP, so that only the guard can act on that deadline
+	Stall      bool          // like Freeze, but just after Wait has read the clock, and until there is a line in the file "thaw"
 }
 
 func (p plan) json() string { return string(must(json.Marshal(p))) }
@@ -102,7 +103,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	defer t.Close()
 	switch {
-	case p.Freeze || p.Timeout > 0: // Wait must not act before the cue
+	case p.Freeze || p.Stall || p.Timeout > 0: // Wait must not act before the cue
 		p.onCue(t)
 	case p.Stop || p.Kill > 0:
 		go p.onCue(t)
@@ -111,9 +112,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 }
 
 func (p plan) onCue(t *Tree) {
-	for contents("cue") == "" {
-		time.Sleep(3 * time.Millisecond)
-	}
+	awaitLine("cue")
 	if p.Stop {
 		t.Stop(cmp.Or(p.Cause, CauseLost))
 	}
@@ -122,6 +121,19 @@ func (p plan) onCue(t *Tree) {
 	}
 	if p.Freeze {
 		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // after kill(2), this thread could run on for a moment
+	}
+	if p.Stall {
+		t.deadline.mu.Lock() // Wait reads the deadline right after the clock
+		go func() {
+			awaitLine("thaw")
+			t.deadline.mu.Unlock()
+		}()
+	}
+}
+
+func awaitLine(file string) {
+	for contents(file) == "" {
+		time.Sleep(3 * time.Millisecond)
 	}
 }
 

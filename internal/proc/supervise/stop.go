@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
@@ -19,10 +20,8 @@ func (t *Tree) judge(now time.Duration) {
 	if due != CauseNone && !t.ended {
 		t.reapCommand() // it may have ended by itself while lockrun was frozen, even since the last look
 	}
-	if due != CauseNone && t.applies(due, now, kill) {
-		if t.cause == CauseNone || t.cause == CauseSignal {
-			t.cause = due
-		}
+	if due != CauseNone && t.needsStop() {
+		t.blame(due)
 		t.stop(now)
 	}
 	if t.stopping && (now >= kill || now >= t.stopAt+t.job.Grace) {
@@ -43,23 +42,31 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// applies reports whether the cause counts. While lockrun was frozen, the command may have exited by itself, or the guard may
-// have killed it.
-func (t *Tree) applies(due Cause, now, kill time.Duration) bool {
+// needsStop reports whether anything is left to stop. While lockrun was frozen, the job may have ended.
+func (t *Tree) needsStop() bool {
 	if !t.ended || t.stopping {
 		return true
 	}
-
-	killed := t.status.Signaled() && t.status.Signal() == unix.SIGKILL
-	pastDeadline := due == CauseDeadline && now >= kill
-	if killed && pastDeadline { // by the guard
-		return true
-	}
-
-	if t.job.Descendants == Wait && now >= kill {
-		return true // nothing shows whether the descendants exited or were killed
-	}
 	return t.job.Descendants != Leave && t.countLeft() > 0
+}
+
+// blame records why the job was stopped. The first cause stays, unless it is only a forwarded signal.
+func (t *Tree) blame(cause Cause) {
+	if t.cause == CauseNone || t.cause == CauseSignal {
+		t.cause = cause
+	}
+}
+
+// mayBeKilledByGuard reports whether the end of the job may be the guard's doing. Call it after the last look at the job:
+// lockrun may have been frozen at any point before, so no earlier reading of the clock counts.
+func (t *Tree) mayBeKilledByGuard() bool {
+	_, kill := t.deadline.get()
+
+	pastDeadline := boottime.Now() >= kill
+	commandKilled := t.status.Signaled() && t.status.Signal() == unix.SIGKILL
+	waitedFor := t.job.Descendants == Wait // nothing shows whether the descendants exited or were killed
+
+	return pastDeadline && (commandKilled || waitedFor)
 }
 
 // stop sends TERM to the whole tree. judge sends KILL later.

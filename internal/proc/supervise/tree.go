@@ -165,6 +165,10 @@ func (t *Tree) nextRoundAt() time.Duration {
 // finish retires the guard, unless processes survive. Then it stays after lockrun's exit, and holds Job.Keep until
 // they are dead. It loses its crash orders: lockrun has not crashed, and reports that the lease stays until it runs out.
 func (t *Tree) finish() Result {
+	if t.mayBeKilledByGuard() {
+		t.blame(CauseDeadline)
+	}
+
 	if t.gone {
 		t.retireGuard()
 	} else {

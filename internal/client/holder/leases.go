@@ -145,13 +145,13 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 //
 // A done-mark cannot be undone. So a part that an operator has broken must be known before the others hear of a success,
 // and they then record a loss. The first part comes last for that reason, and so that whoever gets it next finds the others
-// free. But each store sets a done-mark of its own. So with several, a renewal looks first for parts that are gone, since
-// only those can have been broken. They are asked before the others.
+// free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
 	began := boottime.Now()
 	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
 
-	steps := l.reportSteps(ctx, end)
+	gone := l.findGone(ctx, end)
+	steps := l.reportSteps(gone)
 	for n, parts := range steps {
 		ctx, cancel := share(ctx, len(steps)-n)
 
@@ -177,35 +177,67 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 		}
 	}
 
+	receipt.Gone = len(gone) > 0
 	for _, r := range receipts {
 		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
 	}
 	return receipt, lossOrSilence(answers)
 }
 
-// reportSteps returns the order in which the parts hear of an end. Those of one step hear of it at once.
-func (l *leases) reportSteps(ctx context.Context, end backends.End) [][]int {
-	var order []int
-	for i := range slices.Backward(l.all) {
-		order = append(order, i)
-	}
-	if l.atOnce {
-		return [][]int{order[:len(order)-1], {0}}
-	}
-
-	if setsDoneMark(l.Request(), end) && !l.checked.Swap(true) {
+// findGone returns the parts that were gone before any heard of the end, the last one first. A renewal shows that.
+func (l *leases) findGone(ctx context.Context, end backends.End) []int {
+	if parts := l.partsInDoubt(end); len(parts) > 0 && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
 		defer cancel()
 
-		answers := sideBySide(len(l.all), func(i int) error { return l.all[i].Renew(ctx, l.Grant().TTL) })
-		gone := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !errors.Is(answers[i], backends.ErrLost) })
+		answers := sideBySide(len(parts), func(j int) error { return l.all[parts[j]].Renew(ctx, l.Grant().TTL) })
+
+		var gone []int
+		for j, err := range answers {
+			if errors.Is(err, backends.ErrLost) {
+				gone = append(gone, parts[j])
+			}
+		}
 		l.goneParts.Store(&gone)
 	}
 
 	if gone := l.goneParts.Load(); gone != nil {
-		order = slices.Concat(*gone, slices.DeleteFunc(order, func(i int) bool { return slices.Contains(*gone, i) }))
+		return *gone
 	}
-	return slices.Collect(slices.Chunk(order, 1))
+	return nil
+}
+
+// partsInDoubt returns the parts whose loss their own report would show too late, or not at all.
+func (l *leases) partsInDoubt(end backends.End) []int {
+	parts := l.lastFirst()
+	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
+
+	switch {
+	case l.atOnce && endedByItself: // the report of a further key shows no loss
+		return parts[:len(parts)-1]
+	case setsDoneMark(l.Request(), end): // each store sets a mark of its own
+		return parts
+	}
+	return nil
+}
+
+// reportSteps returns the order in which the parts hear of an end. Those of one step hear of it at once. Among several stores,
+// those whose part is gone come first, since only such a part can have been broken.
+func (l *leases) reportSteps(gone []int) [][]int {
+	order := l.lastFirst()
+	if l.atOnce {
+		return [][]int{order[:len(order)-1], {0}}
+	}
+
+	others := slices.DeleteFunc(order, func(i int) bool { return slices.Contains(gone, i) })
+	return slices.Collect(slices.Chunk(slices.Concat(gone, others), 1))
+}
+
+func (l *leases) lastFirst() (parts []int) {
+	for i := range slices.Backward(l.all) {
+		parts = append(parts, i)
+	}
+	return parts
 }
 
 // StopRequested looks at all parts.

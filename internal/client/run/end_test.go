@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // fullDisk is a store that can refuse all writes.
@@ -139,6 +140,55 @@ func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
 			t.Errorf("a lock delay has stayed: %+v", next)
 		}
 		time.Sleep(time.Minute) // the last tries end
+	})
+}
+
+func TestAJobThatHasOutlivedAnyOfItsKeysIsWarned(t *testing.T) {
+	for _, key := range []string{"k", "db", "disk"} {
+		for name, result := range map[string]Result{"success": {}, "failure": {Failed: true}} {
+			inBubble(t, key+" "+name, func(t *testing.T) {
+				store := memory.New(nil)
+				spec := Spec{With: []holder.Key{{Name: "db", Slots: 1}, {Name: "disk", Slots: 2}}}
+
+				e := newRun(t, store, spec).Do(job(func() Result {
+					if err := store.Delete(t.Context(), lease.KeyName(key)); err != nil {
+						t.Error(err)
+					}
+					return result
+				}))
+
+				if e.Exit != JobsOwn || !strings.Contains(e.Reason, "may have overlapped") {
+					t.Errorf("%+v", e)
+				}
+			})
+		}
+	}
+}
+
+// resending is a store that sends the write of each release twice, like a driver that has lost the first answer.
+type resending struct {
+	backends.Store
+	resent atomic.Int32
+}
+
+func (s *resending) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	found, now, err := s.Store.Swap(ctx, name, version, data)
+	if err != nil || !strings.Contains(string(data), "released by") {
+		return found, now, err
+	}
+
+	s.resent.Add(1)
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func TestAReleaseThatWasSentTwiceIsNoLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &resending{Store: memory.New(nil)}
+
+		e := newRun(t, store, Spec{With: []holder.Key{{Name: "db", Slots: 1}}}).Do(ending(Result{}))
+		if e.Outcome != backends.Succeeded || e.Reason != "" || store.resent.Load() != 2 {
+			t.Errorf("after %d repeated writes: %+v", store.resent.Load(), e)
+		}
 	})
 }
 

@@ -14,6 +14,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
+// errMustRead means that the key's document is not enough to decide a report.
+var errMustRead = errors.New("the store has to be read")
+
 // reportCall is one call of Report.
 type reportCall struct {
 	*held
@@ -30,14 +33,15 @@ type reportCall struct {
 
 // Report implements full.Lease.
 //
-// A lease that still lives needs one write of the document that this process has written last. Only if it is gone does the
-// store have to be searched: for the mark of its run id, and for a record that says what became of it.
+// A prompt report of a lease that lives needs one write of the document that this process has written last. Any other has to
+// read the store. A late one needs the pauses of many keys, to correct the ticks since the job's end. For a lease that is gone,
+// it needs the mark of its run id, and a record that says what became of it.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	c := &reportCall{held: l, end: end, endedAt: boottime.Now() - ago}
 
-	err := l.change(ctx, c.decideLive)
-	if errors.Is(err, backends.ErrLost) {
-		err = l.b.store.Change(ctx, l.key, l.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decideGone(ctx, d, at) })
+	err := l.b.store.ChangeCached(ctx, l.key, c.decidePrompt)
+	if errors.Is(err, errMustRead) {
+		err = l.b.store.Change(ctx, l.key, l.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 	}
 
 	if err == nil {
@@ -62,17 +66,38 @@ func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	return state.Report{Lease: c.slot, End: c.end, Ago: ago}
 }
 
-func (c *reportCall) decideLive(d *state.Document, at state.Moment) error {
-	if own := d.LeaseOf(c.slot.Owner, at); own == nil || own.Token != c.slot.Token {
-		return backends.ErrLost
+func (c *reportCall) leaseLives() bool {
+	own := c.d.LeaseOf(c.slot.Owner, c.at)
+	return own != nil && own.Token == c.slot.Token
+}
+
+func (c *reportCall) decidePrompt(d *state.Document, at state.Moment) error {
+	report := c.begin(d, at)
+	if report.Ago > 0 || !c.leaseLives() {
+		return errMustRead
 	}
 
-	d.Report(c.begin(d, at), c.b.store.Settings, at, storage.OutputName)
+	c.decideLive(report)
 	return nil
 }
 
-func (c *reportCall) decideGone(ctx context.Context, d *state.Document, at state.Moment) (err error) {
+func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
 	report := c.begin(d, at)
+	if !c.leaseLives() {
+		return c.decideGone(ctx, report)
+	}
+
+	c.decideLive(report)
+	return nil
+}
+
+func (c *reportCall) decideLive(report state.Report) {
+	c.restoreTerms(c.d)
+	c.d.Report(report, c.b.store.Settings, c.at, storage.OutputName)
+}
+
+func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err error) {
+	d, at := c.d, c.at
 	if c.slot.Job != "" {
 		return c.decideGoneFurther(report)
 	}

@@ -48,20 +48,20 @@ func (l *held) Files() []*os.File {
 	return nil
 }
 
-// change changes the key's document for the holder, and puts back the terms that an older release has dropped.
-func (l *held) change(ctx context.Context, decide storage.Decision) error {
-	return l.b.store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
-		if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
-			own.Terms = l.slot.Terms
-		}
-		return decide(d, at)
-	})
+// restoreTerms puts back the terms that an older release has dropped.
+func (l *held) restoreTerms(d *state.Document) {
+	if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
+		own.Terms = l.slot.Terms
+	}
 }
 
-// changeOrDisown is change for a request after which a lost lease needs nothing more. A report is none: its holder has to
-// show that it lives until the store has taken it, or a waiter would repeat the job.
+// changeOrDisown changes the key's document for a request after which a lost lease needs nothing more. A report is none: its
+// holder has to show that it lives until the store has taken it, or a waiter would repeat the job.
 func (l *held) changeOrDisown(ctx context.Context, decide storage.Decision) error {
-	err := l.change(ctx, decide)
+	err := l.b.store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
+		l.restoreTerms(d)
+		return decide(d, at)
+	})
 	if errors.Is(err, backends.ErrLost) {
 		l.disown()
 	}

@@ -23,6 +23,14 @@ func TestStoriesOfLateReports(t *testing.T) {
 				Run{At: 1012 * ms, RunID: "id0", Standby: 3600 * s},
 				Outage{At: 60 * s, For: 14211 * ms, Silent: true},
 			}}},
+
+		{"a late report takes no tick for missed that came during a pause of all keys", "succeeded skipped",
+			Plan{Steps: []Step{
+				Run{At: 4 * s, Schedule: everyTenSeconds, TTL: 12 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1800 * ms, For: 8 * s}},
+				Command{At: 6500 * ms, Verb: Pause, All: true},
+				Run{At: 9300 * ms, Schedule: everyTenSeconds},
+				Command{At: 12 * s, Verb: Pause},
+			}}},
 	})
 }
 

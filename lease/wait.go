@@ -60,9 +60,19 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			return ended
 		}
 		if err != nil {
-			return b.store.Explain("wait", err)
+			return b.waitFailed(r.Owner, err)
 		}
 	}
+}
+
+// waitFailed returns the error of a wait.
+func (b *backend) waitFailed(owner string, err error) error {
+	err = b.store.Explain("wait", err)
+
+	if w := b.queue.waiterOf(owner); w != nil && w.place.Until.IsZero() {
+		return &full.NoPlaceError{Err: err}
+	}
+	return err
 }
 
 // Enqueue implements full.Backend.

@@ -96,6 +96,12 @@ type Receipt struct {
 	Repeated bool // another attempt of the job's run id had begun
 }
 
+// NoPlaceError is the failure of a wait whose place in the queue has never been written. No other run knows of this one.
+type NoPlaceError struct{ Err error }
+
+func (e *NoPlaceError) Error() string { return e.Err.Error() }
+func (e *NoPlaceError) Unwrap() error { return e.Err }
+
 // BrokenError is backends.ErrLost for a lease that an operator has broken.
 type BrokenError struct {
 	By string // the operator's words

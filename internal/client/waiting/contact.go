@@ -76,6 +76,11 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	}
 	c.erring = !isOutage(err)
 
+	c.noteTrouble(err)
+}
+
+// noteTrouble notes that the run has to wait for its store. Throttling does not show that the store has been away.
+func (c *Contact) noteTrouble(err error) {
 	if !errors.Is(err, backends.ErrThrottled) {
 		c.worst = max(c.worst, failed)
 	}

@@ -56,6 +56,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -304,6 +305,12 @@ func (m *moment) queue(until time.Duration) Step {
 func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
 	m.queued = m.queued || m.answer.Reserve // a reserve gets no place, so it has no order to keep
+
+	// Nothing but the time to regroup keeps the order of runs that have got no place.
+	if _, noPlace := errors.AsType[*full.NoPlaceError](m.answer.Err); noPlace {
+		m.queued = false
+		m.Store.noteTrouble(m.answer.Err)
+	}
 
 	hasFailed := m.answer.Err != nil
 	switch {

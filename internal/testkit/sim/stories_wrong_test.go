@@ -1,6 +1,10 @@
 package sim
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+	"time"
+)
 
 func TestStoriesOfWrongAnswers(t *testing.T) {
 	tell(t, []story{
@@ -47,4 +51,17 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Outage{At: 1 * s, For: 20 * s, Says: Rights, ReadOnly: true},
 			}}},
 	})
+}
+
+// The key is held when the runs come, but the store takes no write, so they get no places. Once it does, they would race.
+func TestRunsThatGotNoPlaceKeepTheirOrder(t *testing.T) {
+	for _, length := range []time.Duration{8200 * ms, 8500 * ms, 8800 * ms, 30 * s, 30300 * ms, 30600 * ms} {
+		tell(t, []story{{fmt.Sprint(length), "lost succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{Job: 5 * s},
+				Outage{At: 20 * ms, For: length, ReadOnly: true},
+				Run{At: 1 * s, Wait: 3600 * s},
+				Run{At: 2 * s, Wait: 3600 * s},
+			}}}})
+	}
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"syscall"
 	"time"
-
-	"github.com/lockrun/lockrun/backends"
 )
 
 // Contact is all that a run knows about whether its store answers. The zero value has sent nothing yet.
@@ -30,7 +28,7 @@ type trouble int
 const (
 	none        trouble = iota
 	stumbled            // a try has met an outage, but the store may only be slow or busy
-	failed              // a request has failed with all its tries
+	failed              // a request has failed with all its tries, or the run has got no place in the queue
 	unreachable         // a connection was refused, so no request hangs
 )
 
@@ -76,15 +74,11 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	}
 	c.erring = !isOutage(err)
 
-	c.noteTrouble(err)
+	c.wasAway()
 }
 
-// noteTrouble notes that the run has to wait for its store. Throttling does not show that the store has been away.
-func (c *Contact) noteTrouble(err error) {
-	if !errors.Is(err, backends.ErrThrottled) {
-		c.worst = max(c.worst, failed)
-	}
-}
+// wasAway notes that the run has had to wait for its store.
+func (c *Contact) wasAway() { c.worst = max(c.worst, failed) }
 
 // refused notes that the store has said what is in the way, so an error is over. A doubt does not show that: it comes from a
 // read, and the error may be a missing right to write.

@@ -309,7 +309,7 @@ func (m *moment) afterQueue() Step {
 	// Nothing but the time to regroup keeps the order of runs that have got no place.
 	if _, noPlace := errors.AsType[*full.NoPlaceError](m.answer.Err); noPlace {
 		m.queued = false
-		m.Store.noteTrouble(m.answer.Err)
+		m.Store.wasAway()
 	}
 
 	hasFailed := m.answer.Err != nil

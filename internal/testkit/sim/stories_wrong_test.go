@@ -65,3 +65,14 @@ func TestRunsThatGotNoPlaceKeepTheirOrder(t *testing.T) {
 			}}}})
 	}
 }
+
+func TestRunsThatWereThrottledKeepTheirOrder(t *testing.T) {
+	for length := 60 * s; length < 62*s; length += 300 * ms {
+		tell(t, []story{{fmt.Sprint(length), "succeeded succeeded",
+			Plan{Steps: []Step{
+				Outage{For: length, ReadOnly: true, Says: Quota},
+				Run{At: 1 * s, Wait: 3600 * s},
+				Run{At: 2 * s, Wait: 3600 * s},
+			}}}})
+	}
+}

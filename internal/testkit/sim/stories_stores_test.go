@@ -18,6 +18,13 @@ var (
 
 func TestStoriesOfSeveralStores(t *testing.T) {
 	tell(t, []story{
+		{"a run by hand that waits for its second store does not end the key's schedule", "succeeded succeeded",
+			Plan{Stores: []Store{{}, {}}, Steps: []Step{
+				Run{Schedule: everyTenSeconds},
+				Outage{At: 3 * s, Store: 1, For: 90 * s},
+				Run{At: 16 * s, Wait: 3600 * s},
+			}}},
+
 		{"a standby leaves a run id that only the record store has as done", "succeeded done",
 			Plan{Stores: withRecord, Steps: []Step{
 				Run{RunID: "r", TTL: 20 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1 * s, For: 100 * s}},

@@ -52,6 +52,13 @@ func (y *diary) request(tick time.Duration) backends.Request {
 	return r
 }
 
+// provisional is the request of a run without a schedule that has yet to ask another store.
+func provisional() backends.Request {
+	r := request("")
+	r.Provisional = 5 * time.Second
+	return r
+}
+
 func (y *diary) start(r backends.Request, when time.Duration) (l Slot) {
 	y.write(when, func(d *Document, at Moment) {
 		got, err := d.Acquire(r, backends.Keep{Runs: y.keep}, at)
@@ -219,6 +226,19 @@ func TestFatesOfTicks(t *testing.T) {
 			y.ran(1)
 			for h := 2 * hour; h < 6*hour; h += hour {
 				y.run(request(""), h+time.Second, h+minute, success)
+			}
+		}},
+		{"a run by hand that never gets its other store", "missed 2×8", func(y *diary) {
+			y.ran(1)
+			for h := 2 * hour; h < 6*hour; h += hour {
+				y.start(provisional(), h+time.Second)
+			}
+		}},
+		{"a job with two stores that has lost its schedule", "missed 2×3", func(y *diary) {
+			y.ran(1)
+			for h := 2 * hour; h < 6*hour; h += hour {
+				l := y.start(provisional(), h+time.Second)
+				y.write(h+2*time.Second, func(d *Document, at Moment) { must(y.t, d.Renew(l.Owner, l.Token, l.TTL, at)) })
 			}
 		}},
 		{"a forgotten key", "", func(y *diary) { y.ran(1, 4); y.write(5*hour, (*Document).Forget); y.ran(9) }},

@@ -77,9 +77,22 @@ func (b *bookkeeper) records() []backends.Record {
 	return b.parsed
 }
 
-// newRuns returns the runs that the ledger has not seen, in the order of their starts. If some of them may have left the
-// document already, nothing is known about the ticks of that time, and they are passed over.
-func (b *bookkeeper) newRuns() (runs []backends.Record) {
+// newRuns returns the runs that the ledger may not have seen, in the order of their starts.
+func (b *bookkeeper) newRuns() []backends.Record {
+	runs := b.newRecords()
+	for i := range b.d.Slots {
+		if l := &b.d.Slots[i]; b.isNews(l) {
+			runs = append(runs, l.Record(b.d.Key))
+		}
+	}
+
+	slices.SortStableFunc(runs, func(a, b backends.Record) int { return cmp.Compare(a.Token, b.Token) })
+	return runs
+}
+
+// newRecords returns the records that the ledger has not seen. If some of them may have left the document already, nothing is
+// known about the ticks of that time, and they are passed over.
+func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
 	}
@@ -89,16 +102,20 @@ func (b *bookkeeper) newRuns() (runs []backends.Record) {
 		c.Until = max(c.Until, records[0].EndedAt.Unix())
 	}
 
-	runs = slices.Clone(records)
-	for _, l := range b.d.Slots {
-		if !l.Recorded {
-			runs = append(runs, l.Record(b.d.Key))
-		}
-	}
+	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
+}
 
-	runs = slices.DeleteFunc(runs, func(r backends.Record) bool { return r.Token <= b.Token })
-	slices.SortStableFunc(runs, func(a, b backends.Record) int { return cmp.Compare(a.Token, b.Token) })
-	return runs
+// isNews reports whether the ledger has to look at a lease. A provisional lease without a schedule is no run by hand yet: while
+// another store is down, one run takes it again at every tick. So such a lease counts from its renewal, and again at each
+// later look, which changes nothing.
+func (b *bookkeeper) isNews(l *Slot) bool {
+	switch {
+	case l.Recorded:
+		return false
+	case l.Schedule == "":
+		return !l.Provisional
+	}
+	return l.Token > b.Token
 }
 
 // follow learns from a run which schedule is in force.

@@ -40,6 +40,12 @@ func newPause(p backends.Pause, at Moment) Pause {
 // lasts reports whether the pause is in force. With an uncertain clock it rather lasts too long.
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
+// mayLast reports whether the pause is in force by any reading of an uncertain clock. A resume has to end such a pause too.
+func (p Pause) mayLast(at Moment) bool {
+	spread := at.Late.Sub(at.Early)
+	return p.lasts(Moment{Early: at.Early.Add(-spread)})
+}
+
 func (p Pause) outlasts(o Pause) bool {
 	return !o.Until.IsZero() && (p.Until.IsZero() || p.Until.After(o.Until))
 }
@@ -178,7 +184,7 @@ func (d *Document) CopyRules(at Moment) {
 // endOwn ends those of the key's own pauses that match, and reports whether one of them was in force.
 func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	own, ended := d.ownPauses()
-	found := slices.ContainsFunc(own, func(p Pause) bool { return p.lasts(at) && match(p) })
+	found := slices.ContainsFunc(own, func(p Pause) bool { return p.mayLast(at) && match(p) })
 
 	own, ended = endPauses(own, ended, match, at)
 	d.storePauses(own, ended, at)

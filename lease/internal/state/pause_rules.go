@@ -65,7 +65,7 @@ func (s *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment)
 
 // End ends the rule of a scope, or returns backends.ErrNotHeld.
 func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
-	if !slices.ContainsFunc(s.Rules, func(p Pause) bool { return p.Scope == scope && p.lasts(at) }) {
+	if !slices.ContainsFunc(s.Rules, func(p Pause) bool { return p.Scope == scope && p.mayLast(at) }) {
 		return backends.ErrNotHeld
 	}
 

@@ -192,6 +192,25 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 	}
 }
 
+// With an uncertain clock, a pause has run out for one reading, and still lasts for a later one.
+func TestAResumeEndsAPauseThatAnotherReadingWouldObey(t *testing.T) {
+	reading := func(now time.Duration) Moment {
+		return Moment{Early: clock(now - time.Second).Now, Now: clock(now).Now, Late: clock(now + time.Second).Now}
+	}
+	pause := backends.Pause{By: "ann", For: time.Minute}
+	fast, slow := reading(61500*time.Millisecond), reading(60*time.Second)
+
+	d := blank()
+	d.SetPause(pause, clock(0))
+	must(t, d.Resume(fast))
+	want(t, "paused by name", d.Paused(slow), false)
+
+	var rules PauseRules
+	rules.Set(everyKey, pause, clock(0))
+	must(t, rules.End(everyKey, fast))
+	want(t, "rules in force", len(rules.InForce(slow)), 0)
+}
+
 func TestWhatAPausedRunIsTold(t *testing.T) {
 	for lasts, left := range map[time.Duration]time.Duration{0: 0, time.Hour: 59 * time.Minute} {
 		d, at := afterSteps(inBulk("bulk", lasts, everyKey), aMinutePasses)

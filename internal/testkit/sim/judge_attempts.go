@@ -128,7 +128,7 @@ func (w *world) judgeStoreWait(r *run) {
 		earliest = min(earliest, w.errorWaitEnds(r, w.outageWaitEnds(r)))
 	}
 
-	end := w.storeWaitEnds(r)
+	end := max(w.storeWaitEnds(r), w.deadWaitersGone(r))
 	lastTimeouts := 2*requestTimeout + 2*time.Second // for the clock and for the lease
 	if r.series != nil {
 		lastTimeouts += requestTimeout // to ask whether its tick has failed
@@ -141,6 +141,18 @@ func (w *world) judgeStoreWait(r *run) {
 	case tooLate && !w.metPartialLease(r):
 		w.violate(AwaitsStore, "%s waits for the store until %v, and not %v", r.name, r.refusedAt, end)
 	}
+}
+
+// deadWaitersGone returns until when a run with a run id may have outwaited waiters that have died, or 0. It does so whatever
+// its limits are, and needs no write for it.
+func (w *world) deadWaitersGone(r *run) (at time.Duration) {
+	for _, o := range w.rivalsOf(r) {
+		diedInLine := o.waitingAt < r.refusedAt && o.troubled() && !o.started()
+		if r.RunID != "" && r.answers > 0 && diedInLine {
+			at = max(at, min(o.life.to, r.refusedAt)+w.deadWaiter())
+		}
+	}
+	return at
 }
 
 // metPartialLease reports whether another run may have had only some of its keys or stores while this one asked. That makes

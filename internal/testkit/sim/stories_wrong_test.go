@@ -31,6 +31,14 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Run{At: 1 * s, Wait: 3600 * s},
 			}}},
 
+		{"a standby that has outwaited a dead waiter finds only then that the store takes no write", "succeeded killed unavailable",
+			Plan{Steps: []Step{
+				Run{Job: 1 * s},
+				Run{At: 100 * ms, Wait: 60 * s, Mishap: Mishap{Harm: Kill, After: 500 * ms}},
+				Outage{At: 1200 * ms, For: 90 * s, ReadOnly: true},
+				Run{At: 1300 * ms, RunID: "x", Standby: 1 * s},
+			}}},
+
 		{"a release outwaits a quota", "succeeded",
 			Plan{Steps: []Step{
 				Run{TTL: 180 * s, Job: 50 * s},

@@ -161,6 +161,8 @@ func (r *run) isRecord(rec backends.Record) bool {
 		return rec.Outcome == r.outcome
 	case rec.Outcome == backends.Unlocked:
 		return r.w.commanded(Unlock, r.Key, r.life.longer(never))
+	case rec.Outcome == backends.NotStarted:
+		return !r.started()
 	}
 	return slices.Contains([]backends.Outcome{r.job.outcome, backends.Lost, backends.Crashed}, rec.Outcome)
 }

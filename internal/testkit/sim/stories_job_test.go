@@ -19,6 +19,11 @@ func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
 
 	tell(t, []story{
 		{"it costs no attempt", "not-started succeeded", Plan{Steps: []Step{late, retry}}},
+		{"the history says so even if the run is killed just after its release", "succeeded killed",
+			Plan{Seed: 10108360, Steps: []Step{
+				Run{At: 14 * s},
+				Run{At: 8640063194 * ms, TTL: 5 * s, Mishap: Mishap{Flaky: 40, Harm: Kill, Request: 10}},
+			}}},
 		{"it leaves neither a minimum hold nor a lock delay", "not-started succeeded", Plan{Steps: []Step{held, retry}}},
 	})
 }

@@ -25,7 +25,7 @@ type acquireCall struct {
 	// What the last call of decide saw and made. d is nil if the store never answered.
 	d       *state.Document
 	at      state.Moment
-	lease   *held // nil if the write only deals with crashes
+	lease   *held // nil if the write only deals with crashes, or gives a lease back
 	crashes []backends.Record
 
 	wroteCrashes bool // an earlier write of this call has done so
@@ -45,7 +45,7 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.askAndTell(ctx)
-	for err == nil && a.lease == nil { // the write was for the crashes alone, and the next request is refused
+	for err == nil && a.lease == nil { // the write has granted nothing, and the next request is refused
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.askAndTell(ctx)
@@ -139,7 +139,7 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	if a.r.OnCrash != nil && !a.wroteCrashes {
 		a.crashes = d.TellCrashes(r, at)
 	}
-	if d.CountCrashes(r, b.store.Settings, at) {
+	if d.CountCrashes(r, b.store.Settings, at) || d.AbandonIfDone(r, at) {
 		return nil
 	}
 

@@ -7,6 +7,17 @@ import (
 
 func TestStoriesOfLateReports(t *testing.T) {
 	tell(t, []story{
+		{"a run whose grant was not answered leaves a tick that a late report has done since", "succeeded done killed",
+			Plan{Seed: 10201675, Stores: []Store{{}}, Steps: []Step{
+				Command{At: 36711 * ms, Verb: "pause"},
+				Run{At: 40004 * ms, Wait: 60 * s, Job: 2020 * ms},
+				Command{At: 51715 * ms, Verb: "pause", For: 28147 * ms},
+				Run{At: 70003 * ms, Wait: 60 * s, Job: 865 * ms},
+				Run{At: 80001 * ms, Schedule: "*/10 * * * * *", Wait: 60 * s, Job: 571 * ms, Mishap: Mishap{Harm: "cut", After: 3321 * ms, For: 15448 * ms}},
+				Run{At: 80002 * ms, Schedule: "*/10 * * * * *", Wait: 60 * s, Mishap: Mishap{Flaky: 40}},
+				Run{At: 80372 * ms, Wait: 60 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 278 * ms}},
+			}}},
+
 		{"a run waits for a late report before it says that no attempt is left", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Attempts: 1, Job: 2 * s},

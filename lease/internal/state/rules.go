@@ -198,6 +198,18 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
+// AbandonIfDone undoes an acquire whose answer r never got, if a late report has marked its run id as done since. It reports
+// whether it has. The job has not started, so it is not too late to keep it from running twice.
+func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
+	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
+	if !isDone || d.LeaseOf(r.Owner, at) == nil {
+		return false
+	}
+
+	d.Abandon(r.Owner, at)
+	return true
+}
+
 // Attach finds a live lease that anybody with its token may renew and release.
 func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
 	l := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) })

@@ -48,6 +48,18 @@ func tick(minute int) string {
 
 func TestStoriesOfClocks(t *testing.T) {
 	tell(t, []story{
+		{"a standby leaves an old tick although an uncertain clock dates the newer one early", "succeeded skipped",
+			Plan{Seed: 10208075, Stores: []Store{{Piecemeal: true, Blur: 1 * s, Offset: 43200000 * s}}, Steps: []Step{
+				Run{At: 26074 * ms, Schedule: "*/10 * * * * *"},
+				ClockStep{At: 32408 * ms, By: 6282 * ms},
+				Run{At: 50265 * ms, Schedule: "*/10 * * * * *"},
+				Run{At: 60002 * ms, Schedule: "*/10 * * * * *", CatchUp: 4 * s},
+				Run{At: 80001 * ms, Schedule: "*/10 * * * * *", Mishap: Mishap{Harm: "kill", Request: 5}},
+				Run{At: 80002 * ms, Schedule: "*/10 * * * * *", CatchUp: 3600 * s, Job: 1790 * ms},
+				Run{At: 120625 * ms, Schedule: "*/10 * * * * *"},
+				Run{At: 121625 * ms, Schedule: "*/10 * * * * *", Standby: 60 * s},
+			}}},
+
 		{"without the main store, the next one's clock says that a tick is too old", "skipped",
 			Plan{Stores: []Store{{}, {Offset: 500 * day}, {Role: storeset.Fallback}}, Steps: []Step{
 				Outage{For: 60 * s},

@@ -104,7 +104,7 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 		}
 
 		sameSchedule := mark.Schedule == "" || mark.Schedule == r.Schedule || schedule.Same(mark.Schedule, r.Schedule) // 0.2.0 drops it
-		ranAhead := tick.After(cron.Tick(mark.At))                                                                     // with --run-id
+		ranAhead := tick.After(cron.Tick(mark.At.Add(at.spread())))                                                    // with --run-id
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
 		}

@@ -12,6 +12,9 @@ type Moment struct {
 	Died             func(proof string) bool // reports that a holder has died; nil if the store cannot know
 }
 
+// spread is how far two readings of the clock at this moment may differ.
+func (m Moment) spread() time.Duration { return m.Late.Sub(m.Early) }
+
 // Drift is how far two clocks may run apart in d.
 func Drift(d time.Duration) time.Duration { return d / 1000 }
 

@@ -41,10 +41,7 @@ func newPause(p backends.Pause, at Moment) Pause {
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
 // mayLast reports whether the pause is in force by any reading of an uncertain clock. A resume has to end such a pause too.
-func (p Pause) mayLast(at Moment) bool {
-	spread := at.Late.Sub(at.Early)
-	return p.lasts(Moment{Early: at.Early.Add(-spread)})
-}
+func (p Pause) mayLast(at Moment) bool { return p.lasts(Moment{Early: at.Early.Add(-at.spread())}) }
 
 func (p Pause) outlasts(o Pause) bool {
 	return !o.Until.IsZero() && (p.Until.IsZero() || p.Until.After(o.Until))

@@ -38,8 +38,13 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 // The two then have the same number.
 func (w *world) miscounted(earlier, r *run, rivals []*run) limit {
 	return limitIf(slices.ContainsFunc(append(slices.Clone(rivals), r), func(o *run) bool {
-		between := o != earlier && r.sameRun(o) && o.grantedAt <= r.grantedAt
-		return between && w.lostMarkIn(w.serversAt(0)[0], earlier, o.granting(earlier)) != ""
+		granting := o.granting(earlier)
+		if unheard := o.bid && o.troubled() && !o.granted(); unheard {
+			granting = o.asking()
+		}
+
+		between := o != earlier && r.sameRun(o) && granting.to <= r.grantedAt
+		return between && w.lostMarkIn(w.serversAt(0)[0], earlier, granting) != ""
 	}), dataLoss)
 }
 

@@ -8,6 +8,14 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 	}
 
 	tell(t, []story{
+		{"a grant that nobody has heard of takes the number of a start that the store has lost", "lost unavailable succeeded",
+			Plan{Seed: 10201946, Stores: []Store{{}}, Steps: []Step{
+				Run{At: 1 * ms, Schedule: "*/10 * * * * *", TTL: 12 * s, Job: 6628 * ms},
+				Run{At: 2 * ms, Schedule: "*/10 * * * * *", Mishap: Mishap{Flaky: 20}},
+				Run{At: 17 * ms, Schedule: "*/10 * * * * *", Standby: 3600 * s},
+				Outage{At: 19 * ms, For: 247 * ms, Silent: true, Loses: 1959 * ms},
+			}}},
+
 		{"a run that may wait outwaits it, and no other", "unavailable succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 15 * s},

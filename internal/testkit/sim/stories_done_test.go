@@ -12,6 +12,13 @@ func TestStoriesOfMarks(t *testing.T) {
 	mark := Command{At: 10 * s, Verb: Done, RunID: "pay"}
 
 	tell(t, []story{
+		{"a mark is refused while a catch-up holds its tick for a moment", "succeeded",
+			Plan{Seed: 10200099, Stores: []Store{{Watches: true, Piecemeal: true, Latency: 30 * ms}, {Piecemeal: true, Offset: 43200000 * s}}, Steps: []Step{
+				Run{At: 110865 * ms, Schedule: "*/10 * * * * *", Job: 30 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 10804 * ms}},
+				Run{At: 120798 * ms, Schedule: "*/10 * * * * *", CatchUp: 10 * s, Wait: 60 * s},
+				Command{At: 121589 * ms, Verb: "done", RunID: "2000-01-01T00:02:00Z"},
+			}}},
+
 		{"a crashed payment is marked", "killed done", Plan{Steps: []Step{payment, mark, again}}},
 
 		{"a payment whose mark is undone still has no attempt left", "killed skipped",

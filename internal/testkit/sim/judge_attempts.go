@@ -123,7 +123,7 @@ func (w *world) judgeStoreWait(r *run) {
 	// If its last requests have failed in both ways, either limit may have ended the run.
 	lastRequests := span{r.refusedAt - 2*faultLasts, r.refusedAt + 1}
 	metError := r.wrong.meets(lastRequests)
-	metOutage := !metError || lastRequests.has(r.downAt) || slices.ContainsFunc(r.mishaps, lastRequests.meets)
+	metOutage := !metError || slices.ContainsFunc(r.downAt, lastRequests.has) || slices.ContainsFunc(r.mishaps, lastRequests.meets)
 
 	earliest := never
 	if metOutage {

@@ -30,7 +30,7 @@ func (w *world) judgeLockDelay(r *run, rivals []*run) {
 			skipped := w.setForward(span{o.sinceOpened().from, start})
 			frozenAtEnd := o.mishap.Harm == FreezeHost && o.frozen.meets(span{o.job.ran.to - o.TTL, o.job.ran.to})
 
-			limits := []limit{w.apart(r, o, start, w.leaseLimitIn), limitIf(start+skipped >= over, clockJump), limitIf(frozenAtEnd, frozenHost)}
+			limits := []limit{apart(w.servers, r, o, start, w.leaseLimitIn), limitIf(start+skipped >= over, clockJump), limitIf(frozenAtEnd, frozenHost)}
 			w.violateUnless(limits, Delays, "%s starts %v after the job of %s was cut short", r.name, start-o.job.ran.to, o.name)
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -79,7 +80,7 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 	}
 
 	if !r.fitsBeside(unexcused) {
-		limits = nil
+		limits = []limit{w.tooFewKnown(r, unexcused)}
 	}
 	if !slices.ContainsFunc(unexcused, r.clashes) && len(unexcused) < r.Slots {
 		for _, o := range unexcused { // only the smaller --slots of another forbids this start, and 0.2.0 drops that
@@ -92,11 +93,26 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 
 // overlapLimit applies if no store can have kept two jobs apart, both when the second started and when one of them ended.
 func (w *world) overlapLimit(second, first *run) limit {
+	return w.overlapLimitIn(w.servers, second, first)
+}
+
+func (w *world) overlapLimitIn(servers []*server, second, first *run) limit {
 	lastMoment := max(min(second.job.ran.to, first.job.ran.to)-1, second.job.ran.from)
-	if w.apart(second, first, lastMoment, w.overrunLimitIn) == "" {
+	if apart(servers, second, first, lastMoment, w.overrunLimitIn) == "" {
 		return ""
 	}
-	return w.apart(second, first, second.job.ran.from, w.overrunLimitIn)
+	return apart(servers, second, first, second.job.ran.from, w.overrunLimitIn)
+}
+
+// tooFewKnown applies if each store alone has the leases of so few of these jobs that the run fits beside them.
+func (w *world) tooFewKnown(r *run, running []*run) limit {
+	for _, s := range w.servers {
+		unknown := func(o *run) bool { return w.overlapLimitIn([]*server{s}, r, o) != "" }
+		if !r.fitsBeside(slices.DeleteFunc(slices.Clone(running), unknown)) {
+			return ""
+		}
+	}
+	return cmp.Or(w.lostData(span{0, r.job.ran.from}, never), w.jumped(span{0, r.job.ran.from}))
 }
 
 // fitsBeside reports whether the run may start while these jobs run.
@@ -163,6 +179,9 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
+			if w.plan.Keep > 0 { // without its record, only a field of the mark tells of a failure
+				limits = append(limits, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
+			}
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
 	}

@@ -25,10 +25,10 @@ func (r *run) consulted(s *server) bool {
 	return r.reached(s) || (s.Role == 0 && !r.outage && slices.Contains(r.w.serversOf(r.host), s))
 }
 
-// apart applies if no store can have kept two jobs apart at that time. One that has both leases intact is enough.
-func (w *world) apart(a, b *run, at time.Duration, applies limitIn) limit {
+// apart applies if none of these stores can have kept two jobs apart at that time. One that has both leases intact is enough.
+func apart(servers []*server, a, b *run, at time.Duration, applies limitIn) limit {
 	excuse := onUnavailable
-	for _, s := range w.servers {
+	for _, s := range servers {
 		if s.Role == storeset.Record || !a.consulted(s) || !b.consulted(s) {
 			continue
 		}
@@ -97,9 +97,21 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 		seen := o.grantedAt < r.life.from && !o.outage && w.lostData(o.life, r.waitingAt) == ""
 		if seen && o.job.ran.has(start) && start < fault+o.TTL/2 {
 			limits := []limit{o.outlives(start), w.broken(o, start), limitIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
+			limits = append(limits, limitIf(w.mayChangeQueue(r, o), dataLoss))
 			w.violateUnless(limits, Remembers, "%s starts beside %s, whose lease it has seen", r.name, o.name)
 		}
 	}
+}
+
+// mayChangeQueue reports whether a third run may have made a waiter move to the queue of another of its keys.
+func (w *world) mayChangeQueue(r, holder *run) bool {
+	inTheWay := func(o *run) bool {
+		return o.process != holder.process && o.life.meets(span{r.waitingAt, r.job.ran.from})
+	}
+
+	return slices.ContainsFunc(cmp.Or(r.whole, r).parts(), func(part *run) bool {
+		return part.Key != r.Key && slices.ContainsFunc(w.rivalsOf(part), inTheWay)
+	})
 }
 
 // judgeReplacement checks that a replacer stops only a run that was there before it.

@@ -146,7 +146,7 @@ func (x *exchange[T]) arrive() {
 		x.reply(none, errFull)
 	case outage.Silent:
 		x.trouble("it is silent")
-		x.p.downAt = now()
+		x.p.downAt = append(x.p.downAt, now())
 		x.hang()
 	default:
 		x.reply(none, errRefused)
@@ -169,7 +169,7 @@ func (x *exchange[T]) reply(value T, err error) {
 		x.p.noteWrongAnswer()
 	case slices.Contains([]error{errRefused, errReset, errFull, errQuota}, err):
 		x.trouble(err.Error())
-		x.p.downAt = now()
+		x.p.downAt = append(x.p.downAt, now())
 	}
 
 	switch x.fate {

@@ -39,11 +39,11 @@ type process struct {
 	answers    int         // that a store has given it
 	frozen     span
 	cutTill    time.Duration
-	troubledAt time.Duration // when a fault first touched it
-	faults     []span        // each bad request, and its harm
-	mishaps    []span        // those of them that are not due to an outage; a request lasts until it has ended
-	wrong      span          // its latest answers that sounded permanent
-	downAt     time.Duration // when it has last met an outage
+	troubledAt time.Duration   // when a fault first touched it
+	faults     []span          // each bad request, and its harm
+	mishaps    []span          // those of them that are not due to an outage; a request lasts until it has ended
+	wrong      span            // its latest answers that sounded permanent
+	downAt     []time.Duration // when it has met an outage
 	harmedAt   time.Duration
 	copiedAt   time.Duration    // the record store has its record
 	missed     map[*server]bool // the servers with which it had trouble
@@ -72,7 +72,6 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 		frozen:     span{never, never},
 		troubledAt: never,
 		wrong:      span{never, never},
-		downAt:     never,
 		harmedAt:   never,
 		copiedAt:   never,
 		missed:     map[*server]bool{},

@@ -13,6 +13,21 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 	}
 
 	tell(t, []story{
+		{"a waiter that moves to another key forgets the lease that the store has lost", "lost succeeded succeeded",
+			Plan{Seed: 10307198, Stores: []Store{{Blur: 250 * ms}}, Steps: []Step{
+				Run{At: 37 * ms, Key: "cdn", With: "web", Job: 3066 * ms},
+				Run{At: 198 * ms, Key: "web", With: "db cdn", Wait: 60 * s},
+				Outage{At: 412 * ms, Loses: 412 * ms},
+				Run{At: 467 * ms, Job: 114 * ms},
+			}}},
+
+		{"a host of 0.2.0 drops the note of a failure, and the retention its record", "failed succeeded succeeded",
+			Plan{Seed: 10304110, Stores: []Store{{}}, Keep: 1, Steps: []Step{
+				Run{At: 3 * ms, With: "cdn", RunID: "id0", Job: 7 * ms, Fails: true},
+				Run{At: 13 * ms, RunID: "id0", Standby: 5057 * ms},
+				Run{At: 17 * ms, Old: true},
+			}}},
+
 		{"runs that name their keys in every order all finish", strings.TrimSpace(strings.Repeat("succeeded ", 6)), Plan{Steps: everyOrder}},
 
 		{"a refusal uses no attempt", "succeeded skipped succeeded",

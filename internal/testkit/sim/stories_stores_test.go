@@ -18,6 +18,15 @@ var (
 
 func TestStoriesOfSeveralStores(t *testing.T) {
 	tell(t, []story{
+		{"after a loss of data, no store knows all jobs that use the slots", "lost succeeded succeeded",
+			Plan{Seed: 10303468, Stores: []Store{{Piecemeal: true}, {Local: true, Piecemeal: true}}, Steps: []Step{
+				Run{At: 180002 * ms},
+				Run{At: 180002 * ms, Host: "c", Slots: 2, Job: 2 * s},
+				Run{At: 180008 * ms, Host: "c", Slots: 3},
+				Run{At: 180008 * ms, Slots: 3, Job: 6452 * ms},
+				Outage{At: 180011 * ms, For: 180 * ms, Loses: 180011 * ms},
+			}}},
+
 		{"a run by hand that waits for its second store does not end the key's schedule", "succeeded succeeded",
 			Plan{Stores: []Store{{}, {}}, Steps: []Step{
 				Run{Schedule: everyTenSeconds},

@@ -4,10 +4,20 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 func TestStoriesOfWrongAnswers(t *testing.T) {
 	tell(t, []story{
+		{"a wrong answer in the middle of an outage does not lengthen the wait", "unavailable",
+			Plan{Seed: 10307077, Stores: []Store{{}, {Role: storeset.Record}}, Strict: true, Steps: []Step{
+				Outage{At: 92290 * ms, Store: 1, For: 300 * s},
+				Outage{At: 160097 * ms, For: 180 * s},
+				Run{At: 300344 * ms, Standby: 30 * s},
+				Outage{At: 325837 * ms, For: 166 * ms, Says: "starting"},
+			}}},
+
 		{"a run that waits for a store outlasts its start, and one that comes during the start needs a standby", "succeeded unavailable succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 10 * s},

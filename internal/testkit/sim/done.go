@@ -93,8 +93,11 @@ func (w *world) judgeMark(c *command) {
 
 		mayHold := func(r *run) bool {
 			unnamed := r.RunID == "" && r.troubled() // it was killed before it said which tick it had
-			mayChooseAnew := r.series != nil         // a catch-up gives its lease back if it finds an older tick
-			return r.Key == c.Key && (r.RunID == c.RunID || unnamed || mayChooseAnew) && (w.holding(r).meets(c.life) || (r.bid && r.life.meets(c.life)))
+
+			// Until its job starts, a catch-up may hold one tick and then give it back for an older one.
+			undecided := r.series != nil && r.asking().meets(c.life)
+
+			return r.Key == c.Key && (r.RunID == c.RunID || unnamed || undecided) && (w.holding(r).meets(c.life) || (r.bid && r.life.meets(c.life)))
 		}
 		if !slices.ContainsFunc(w.runs, mayHold) {
 			w.violate(TrueRefusals, "%s is refused, but no run of %q holds the key: %v", c.name, c.RunID, c.err)

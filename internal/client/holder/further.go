@@ -166,7 +166,7 @@ func (l furtherLease) Release(ctx context.Context, end backends.End) error {
 }
 
 // Report says which key an operator has broken. Its receipt is empty, since it cannot tell a lease that was gone from one
-// that an earlier try has released. leases.Report finds a loss by a renewal before.
+// that an earlier try has released. So leases.Report renews it first, which shows a loss.
 func (l furtherLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	end.Output, end.At = "", nil
 

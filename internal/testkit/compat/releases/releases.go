@@ -41,6 +41,7 @@ var All = []Release{
 	{Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
 	{Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
 	{Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
+	{Commit: "3f57808", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
 }
 
 // Latest returns the newest release.

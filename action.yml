@@ -1,39 +1,39 @@
-# Takes a lock for one command, or for the rest of the job. The workflows in examples/ci show both.
+# Acquires a lock for one command, or for the rest of the job. The workflows in examples/ci show both uses.
 #
-# It uses the lockrun on the PATH, which has to be 1.0 or later. If there is none, it downloads this release from the
-# action's own repository, and adds it to the PATH. Any option of lockrun that has no input is a variable in env, like
-# LOCKRUN_RUN_ID. An input wins over its variable.
+# The action uses the lockrun binary in PATH, which must be version 1.0 or later. If there is none, the action downloads this
+# release from its own repository and adds it to PATH. For an option that has no input, set its environment variable in "env",
+# such as LOCKRUN_RUN_ID. An input takes precedence over the corresponding variable.
 name: lockrun
-description: Run a command or the rest of a job, unless another workflow or host is running it already
+description: Run a command or the rest of a job under a distributed lock shared with other workflows and hosts
 inputs:
   key:
-    description: Name of the job. Two runs with the same key never overlap.
+    description: Name of the lock. Two runs with the same key never overlap.
     required: true
   run:
     description: >-
-      The command, for bash. lockrun stops it if the lock is lost. Without a command, the lock is held until the job ends.
-      lockrun cannot stop the job's other steps: if the lock is lost, they go on, and the job fails at its end.
+      Command to run with bash. lockrun stops the command if the lock is lost. If omitted, the lock is held until the job ends.
+      lockrun cannot stop the job's other steps: if the lock is lost, they continue, and the job fails when it finishes.
   backend:
-    description: URL of the store. Keep it in a secret if it has a password.
+    description: URL of the store that holds the lock. Use a secret if the URL contains a password.
     required: true
   ttl:
-    description: How long the lock stays if the runner dies. The default is LOCKRUN_TTL, or 60s.
+    description: How long the lock remains held if the runner dies. The default is LOCKRUN_TTL, or 60s.
   wait:
-    description: How long to wait if another run has the lock, like 20m. Without it, the step fails at once.
+    description: How long to wait if another run holds the lock, such as 20m. By default, the step fails immediately.
   slots:
-    description: How many runs may hold the lock at once. The default is 1.
+    description: How many runs may hold the lock concurrently. The default is 1.
   timeout:
-    description: Stop the command after this time, like 30m. Only with run.
+    description: Stop the command after this time, such as 30m. Requires the "run" input.
   with:
-    description: Further keys to hold, one a line. The job gets all of them or none.
+    description: Additional keys to hold, one per line. The job acquires all of them or none.
   job-status:
-    description: Do not set it. It tells the post step how the job ended.
+    description: Internal; do not set. Passes the job's result to the post step.
     default: ${{ job.status }}
 outputs:
   token:
-    description: The fencing token. Only without run, whose command has LOCKRUN_TOKEN.
+    description: The fencing token. Not set with the "run" input, whose command receives it in LOCKRUN_TOKEN.
   slot:
-    description: The slot, from 0 to slots minus 1. Only without run, whose command has LOCKRUN_SLOT.
+    description: The slot number, from 0 to slots minus 1. Not set with the "run" input, whose command receives it in LOCKRUN_SLOT.
 runs:
   using: node24
   main: packaging/github-action/main.mjs

@@ -4,17 +4,18 @@
 #
 #     deploy.sh VERSION      with the steps as programs: $STEPS/fetch, $STEPS/migrate, $STEPS/switch
 #
-# It uses no run id, so you can deploy a version again, or go back to an older one.
+# The script uses no run id, so you can redeploy a version or roll back to an older one.
 set -eu
 version=${1:?usage: deploy.sh VERSION}
 steps=${STEPS:-/etc/deploy.d}
 key=deploy-production
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
 
 # --while-pid: a background process renews the lease until this script exits, for any reason.
 token=$(lockrun acquire --key "$key" --ttl 10m --wait 20m --while-pid $$)
 
-# With these, a signal waits for the running step. Otherwise bash would release at once, and with exit code 0.
+# These traps defer a signal until the current step has finished. Without them, bash would release the lease immediately and
+# record exit code 0.
 trap 'exit 129' HUP
 trap 'exit 130' INT
 trap 'exit 141' PIPE
@@ -23,8 +24,9 @@ trap 'exit 143' TERM
 # --status records the script's exit code. Without it, a failed deployment would count as a success.
 trap 'lockrun release --key "$key" --token "$token" --status $? || exit $?' EXIT
 
-# mine: nothing stops a script that loses its lease (to an unlock or a long store outage), so check before each step that must
-# not run twice. Exit 79 means another deployment may be running.
+# mine STEP: exits unless this script still holds the lease. lockrun does not stop a script that loses its lease to an unlock
+# or a long store outage, so call mine before each step that must not run twice. Exit code 79 means that another deployment
+# may be running.
 mine() {
 	lockrun renew --key "$key" --token "$token" || {
 		code=$?

@@ -6,7 +6,7 @@
 #     drill.sh freeze ...   only these
 #
 # Needs lockrun, redis-server and redis-cli in PATH, and socat for the partition. Set TTL (default 6s) to your job's TTL to
-# see its timings. Exits 0 if lockrun kept its promises, otherwise 1.
+# see its timings. Exits 0 if lockrun's guarantees held, otherwise 1.
 set -u
 ttl=${TTL:-6s}
 here=$(mktemp -d)
@@ -30,7 +30,7 @@ broken() { say "  BROKEN: $*"; wrong=1; }
 need() { command -v "$1" >/dev/null || { echo "drill: $1 is missing; install it" >&2; exit 69; }; }
 now() { date +%s%3N; }
 
-# until WHAT SECONDS COMMAND...: retries COMMAND until it succeeds; a timeout ends the drill.
+# until_ WHAT SECONDS COMMAND...: retries COMMAND until it succeeds; a timeout fails the drill.
 until_() {
 	local what=$1 end=$(($(now) + $2 * 1000))
 	shift 2
@@ -72,7 +72,7 @@ dead() { ! alive; }
 last_sign() { tail -n 1 "$here/$key.alive"; }
 first_sign() { head -n 1 "$here/$1.alive"; }
 
-# stopped_in_time: checks that the job ended before the key's next run began.
+# successor: starts the key's next run, and checks that the previous job ended before that run began.
 successor() {
 	local before
 	begin_next

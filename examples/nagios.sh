@@ -1,10 +1,11 @@
 #!/bin/sh
-# A plugin for Nagios, Icinga and compatible monitors: critical if a job needs a look, or has not succeeded recently.
+# A plugin for Nagios, Icinga and compatible monitors. It reports CRITICAL if a job is unhealthy or has not succeeded
+# recently.
 #
 #     nagios.sh
 #     nagios.sh order-reconcile --succeeded-within 26h
 #
-# Unknown means that the store did not answer or has no jobs, or that an option is wrong.
+# UNKNOWN means that the store is unreachable or contains no jobs, or that an option is invalid.
 said=$(lockrun check "$@" 2>&1)
 case $? in
 0)
@@ -16,6 +17,6 @@ case $? in
 	*) echo "OK: $1 has succeeded" ;;
 	esac
 	;;
-1) printf 'CRITICAL: %s\n' "$said" | tr '|' '/'; exit 2 ;; # to Nagios, a bar begins the performance data
+1) printf 'CRITICAL: %s\n' "$said" | tr '|' '/'; exit 2 ;; # Nagios treats text after "|" as performance data
 *) echo "UNKNOWN: $said"; exit 3 ;;
 esac

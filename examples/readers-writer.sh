@@ -1,13 +1,13 @@
 #!/bin/sh
-# Lets up to 16 readers run at once, or one writer alone, across all hosts.
+# A readers-writer lock across all hosts: up to 16 concurrent readers, or a single writer.
 #
 #     readers-writer.sh read COMMAND [ARG...]
 #     readers-writer.sh write COMMAND [ARG...]
 #
-# If runs of one key give different --slots, the smallest number counts. They start in the order in which they came, so new
-# readers wait behind a waiting writer.
+# If runs of one key specify different --slots, the smallest value applies. Waiting runs start in FIFO order, so new readers
+# queue behind a waiting writer.
 set -eu
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
 
 case ${1:-} in
 read) slots=16 ;;

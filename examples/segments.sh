@@ -1,18 +1,18 @@
 #!/bin/sh
-# Processes 16 segments once a day each, at most 10 at a time across any number of hosts. Start it everywhere at about the
+# Processes 16 segments once a day each, at most 10 at a time across any number of hosts. Start it on all hosts at about the
 # same time; a late host or a rerun picks up the remaining segments.
 #
 #     segments.sh COMMAND [ARG...]      run as: COMMAND ARG... SEGMENT
 #
-# The run id combines day and segment. Finished segments are skipped (76), and failed ones are retried on the next start.
+# The run id combines day and segment. Finished segments are skipped (exit code 76), and failed ones are retried on the next start.
 # Slots only limit concurrency; slot numbers are unrelated to segments. COMMAND itself must not exit 76.
 # To repeat a finished day, start it on one host with DAY=2026-11-30 LOCKRUN_RERUN=true.
 set -u
 segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 [ $# -gt 0 ] || { echo "usage: segments.sh COMMAND [ARG...]" >&2; exit 64; }
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
 
-# Runs in the background ignore Ctrl-C, and would outlive this script. Each gets TERM, and ends its job or its wait.
+# Background runs ignore Ctrl-C and would outlive this script. SIGTERM makes each run stop its job or stop waiting.
 cancel() {
 	kill $(pgrep -P $$) 2>/dev/null
 	wait
@@ -26,7 +26,7 @@ trap 'cancel 143' TERM
 pids=
 n=0
 while [ "$n" -lt "$segments" ]; do
-	# It waits while all slots are busy, or while another host has this segment.
+	# The run waits while all slots are busy, or while another host is processing this segment.
 	lockrun --key import --slots "$slots" --run-id "$day/$n" --wait "${WAIT:-2h}" --ttl 10m -- "$@" "$n" &
 	pids="$pids $!"
 	n=$((n + 1))

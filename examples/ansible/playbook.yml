@@ -1,8 +1,9 @@
-# Installs jobs.cron on each host, with its jobs under locks. Each host needs lockrun, and [backends.prod] in its config file.
+# Installs jobs.cron on each host, with its jobs wrapped in lockrun. Each host needs lockrun, and [backends.prod] in its
+# configuration file.
 #
-# Make jobs.cron once, with:
+# Generate jobs.cron once with:
 #     lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB --system /etc/cron.d/shop
-# The play stops before it changes a host if a job seems to change its key, or gets a warning.
+# The play fails before modifying a host if a job's key appears to have changed, or if lockrun warns about a job.
 # lockrun keeps a copy of each file that it replaces.
 #
 # Do not convert a crontab that Ansible's cron module writes: the next play would remove the locks.
@@ -23,7 +24,7 @@
       register: compared
       changed_when: false
       check_mode: false
-      failed_when: "compared.rc != 0 or 'lockrun: warning:' in compared.stderr" # answer each warning in jobs.cron
+      failed_when: "compared.rc != 0 or 'lockrun: warning:' in compared.stderr" # resolve each warning in jobs.cron
 
     - name: List what changes
       ansible.builtin.debug:

@@ -1,8 +1,8 @@
-# .github/workflows/staging.yml: one lock over several steps. Without run:, the action holds it until the job ends, and
-# releases it after a failure or a cancel too, once the programs of these steps have ended.
+# .github/workflows/staging.yml: one lock across several steps. Without the "run" input, the action holds the lock until the
+# job ends. It also releases the lock after a failure or cancellation, once the steps' processes have exited.
 #
-# lockrun cannot stop these steps. If the lock is lost, they go on, and the job fails at its end. So pass the token to what
-# can check it, or use run: as in github-actions.yml.
+# lockrun cannot stop these steps: if the lock is lost, they continue, and the job fails when it finishes. Either pass the
+# fencing token to a system that can check it, or use the "run" input as in github-actions.yml.
 name: staging
 on: push
 jobs:
@@ -13,7 +13,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: Wait for one of three staging environments
         id: lock
-        # Replace OWNER with the account that you have lockrun from.
+        # Replace OWNER with the GitHub account that hosts your copy of lockrun.
         uses: OWNER/lockrun@v1
         with:
           key: staging

@@ -1,7 +1,8 @@
 # .github/workflows/deploy.yml: deployments never overlap, whichever runner, repository or person starts them.
 # GitHub's own "concurrency" covers only one repository. Copy newest.sh into your repository too.
 #
-# A run is green only if it has deployed its commit. Do not use the commit as a run id: that would refuse a rollback.
+# A workflow run succeeds only if it has deployed its commit. Do not use the commit as a run id, because lockrun would then
+# skip a rollback as already done.
 name: deploy
 on:
   push:
@@ -21,7 +22,7 @@ jobs:
       - name: Keep an outdated commit out of the queue
         run: ./newest.sh main
       - name: Deploy, one at a time
-        # Replace OWNER with the account that you have lockrun from.
+        # Replace OWNER with the GitHub account that hosts your copy of lockrun.
         uses: OWNER/lockrun@v1
         with:
           key: deploy-production

@@ -1,8 +1,8 @@
 # .gitlab-ci.yml: deployments never overlap, whichever project or person starts them. GitLab's resource_group covers
 # only one project. Set LOCKRUN_BACKEND as a masked project or group variable, and copy newest.sh into your repository.
 #
-# A job is green only if it has deployed its commit. To go back, run a pipeline with the variable ROLLBACK. Do not use
-# the commit as a run id: that would refuse a rollback.
+# A job succeeds only if it has deployed its commit. To roll back, run a pipeline with the variable ROLLBACK. Do not use the
+# commit as a run id, because lockrun would then skip a rollback as already done.
 deploy:
   stage: deploy
   timeout: 1h

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Fails unless the checked-out commit is still the newest of its branch. Call it under the lock, just before you deploy.
-# Then an older commit never overwrites a newer one, in whatever order their pipelines arrive.
+# Fails unless the checked-out commit is still the head of its branch. Call this script under the lock, just before deploying,
+# so that an older commit never overwrites a newer one, whatever the order of their pipelines.
 #
 #     newest.sh BRANCH
 #
-# To go back on purpose, set ROLLBACK to a tag or a full commit hash. That commit is then checked out instead.
+# To roll back, set ROLLBACK to a tag or a full commit hash. The script then checks out that commit instead.
 set -eu
 branch=${1:?usage: newest.sh BRANCH}
 

@@ -2,15 +2,15 @@
 # A request handler that responds immediately and hands the work, with its lease, to a background worker. The handler acquires
 # the lease, so a second request for the same order is refused meanwhile. The worker renews and releases it.
 #
-#     handler.sh ORDER        prints the answer; the worker is started by $SUBMIT TOKEN ORDER (a queue, systemd-run, at)
+#     handler.sh ORDER        prints the response; the worker is started by $SUBMIT TOKEN ORDER (a queue, systemd-run, at)
 #
 # Each order leaves a key in the store. Remove old ones daily with "lockrun prune --prefix order- --idle 30d", and show
 # them as one job with "lockrun serve --group order-".
 set -eu
 order=${1:?usage: handler.sh ORDER}
 submit=${SUBMIT:-"systemd-run --user $(dirname "$0")/worker.sh"}
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # a host without [backends.prod] fails, instead of locking only itself
-trap 'exit 130' INT # or bash would take an interrupted submit for a refused one, and release the lease of a worker
+export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+trap 'exit 130' INT # otherwise bash would treat an interrupted $submit as failed, and release a lease that a worker is using
 
 # No --while-pid, because this process exits before the work is done. The TTL must last until the worker's first renewal.
 token=$(lockrun acquire --key "order-$order" --ttl "${TTL:-10m}") || {

@@ -8,7 +8,8 @@ key=order-$order
 work=${WORK:-/usr/local/bin/process-order}
 export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}"
 
-# keep_lease sends TERM to this script if the lease is lost, or if the store is down (69) for about half of the TTL.
+# keep_lease renews the lease. It sends SIGTERM to this script if the lease is lost, or if the store is unavailable (exit code
+# 69) for about half of the TTL.
 keep_lease() {
 	failures=0
 	while [ "$failures" -lt 5 ]; do
@@ -25,7 +26,7 @@ keep_lease() {
 	kill $$
 }
 
-# stop_work gives what is left of the work ten seconds to exit.
+# stop_work sends SIGTERM to the job's remaining processes, and SIGKILL after ten seconds.
 stop_work() {
 	kill -TERM "-$job" || return
 	for _ in $(seq 100); do
@@ -35,12 +36,12 @@ stop_work() {
 	kill -KILL "-$job"
 }
 
-# 79: the lease expired before the work began, and another request may have been accepted since.
+# Exit code 79 means that the lease expired before the work began, so another request may have been accepted since.
 lockrun renew --key "$key" --token "$token" || exit
 
 setsid "$work" "$order" "$token" & # in a process group of its own, so that its children can be stopped too
 job=$!
-trap : HUP INT PIPE TERM # a signal only ends the wait below
+trap : HUP INT PIPE TERM # a signal only interrupts the wait below, so the cleanup still runs
 keep_lease &
 keeper=$!
 

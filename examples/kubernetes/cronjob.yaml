@@ -3,13 +3,14 @@
 # concurrencyPolicy: Forbid stops a CronJob from starting a second Job while one is running. It does not cover manual Jobs
 # (kubectl create job --from=cronjob/order-reconcile), pods still running on an unreachable node, or duplicate pods of one
 # Job. lockrun does: they all compete for one lease, and the command is stopped before that lease can change hands. For jobs
-# in several clusters, see two-clusters/. To leave a job's image as it is, see wrapped/.
+# in several clusters, see two-clusters/. To use a job's image unmodified, see wrapped/.
 #
 # To adapt this file and role.yaml:
 #   1. Replace order-reconcile with your job's name throughout.
 #   2. Replace both schedules and the image. The Dockerfile here builds an image with the job and lockrun.
 #
-# After the night's success, a manual Job runs nothing. To run it again, give that Job the variable LOCKRUN_RERUN=true.
+# Once the night's run has succeeded, a manual Job does nothing. To force a rerun, set the environment variable
+# LOCKRUN_RERUN=true in that Job.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -39,7 +40,7 @@ spec:
           containers:
             - name: order-reconcile
               image: registry.example/order-reconcile:1.0
-              # As PID 1, lockrun forwards TERM to the job's process tree, waits for it to exit, reaps orphans and only then
+              # As PID 1, lockrun forwards SIGTERM to the job's process tree, waits for it to exit, reaps orphans and only then
               # releases the lease.
               command: ["lockrun"]
               # --schedule uses UTC here. If you change timeZone, also prefix the expression, as in CRON_TZ=Europe/Berlin.

@@ -1,6 +1,6 @@
-# A service that must run only once, with a standby. Apply role.yaml as well.
+# A singleton service with a standby (leader election). Apply role.yaml as well.
 #
-# Both pods start lockrun. One gets the lease and runs the command, and the other waits. The standby takes over as soon
+# Both pods start lockrun. One acquires the lease and runs the command, and the other waits. The standby takes over as soon
 # as the command has ended, or after --ttl if the holder's node dies. A pod that exits is restarted as the new standby.
 apiVersion: v1
 kind: ServiceAccount
@@ -14,7 +14,7 @@ metadata:
 spec:
   replicas: 2
   strategy:
-    type: Recreate # a rolling update would wait for ever for a standby to become ready
+    type: Recreate # a rolling update would wait indefinitely for a standby to become ready
   selector:
     matchLabels: {app: order-relay}
   template:
@@ -43,8 +43,9 @@ spec:
             - name: LOCKRUN_HOLDER
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-          # Only the holder is ready, so a Service sends nothing to the standby. The Deployment then stays at 1/2, and
-          # kubectl rollout status does not succeed. If the command takes no requests, remove this and the strategy.
+          # Only the lease holder is ready, so a Service routes no traffic to the standby. The Deployment therefore stays at
+          # 1/2, and "kubectl rollout status" never succeeds. If the command serves no requests, remove this probe and the
+          # Recreate strategy.
           readinessProbe:
             exec:
               command: ["lockrun", "status", "--mine", "order-relay"]

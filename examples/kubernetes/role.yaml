@@ -1,5 +1,6 @@
 # The permissions lockrun needs in the namespace that holds its Leases (kubernetes://NAMESPACE). Apply this with the job.
-# Add a subject for each job, with a namespace if it runs in another one. Replacing a subject revokes its access.
+# Add a subject for each job's service account, and include its namespace if that differs from the Role's. Replacing a subject
+# revokes its access.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,5 +1,6 @@
-# lockrun's web page and Prometheus /metrics. There is no login, so use kubectl port-forward service/lockrun 9170 or an
-# authenticating proxy. It only reads, with the account of cronjob.yaml and the permissions of role.yaml.
+# Serves lockrun's web page and Prometheus /metrics. There is no authentication, so use "kubectl port-forward service/lockrun
+# 9170" or an authenticating proxy. The server only reads from the store, using the service account from cronjob.yaml and the
+# permissions from role.yaml.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

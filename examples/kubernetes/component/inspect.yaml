@@ -1,8 +1,8 @@
-# kustomize has no "if", but a patch can choose its targets by their annotations. So this file notes facts about each CronJob
-# there, by which refuse.yaml and wrap.yaml choose. A field that the CronJob lacks is noted as null.
+# kustomize has no conditionals, but a patch can select its targets by annotation. This file records properties of each
+# CronJob as annotations, which refuse.yaml and wrap.yaml use as selectors. A missing field is recorded as null.
 #
-# The field /lockrun is scratch space. It has the original under "saved", and copies that may be spoiled. The last step of
-# wrap.yaml removes it, and the notes.
+# The field /lockrun is scratch space, which holds the original under "saved" and copies that later steps may modify. The last
+# step of wrap.yaml removes the field and the annotations.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: copy}
@@ -19,8 +19,8 @@ patch: |-
   - {op: copy, from: /lockrun/pod/containers/0, path: /lockrun/container}
   - {op: add, path: /lockrun/pod/containers/-, value: {name: null}}
 ---
-# A patch cannot copy a field that is missing. An empty prefix creates the field, and leaves a value as it is. The [] keeps
-# kustomize from creating that part of the path.
+# A patch cannot copy a missing field. Adding an empty prefix creates the field without changing an existing value. The []
+# prevents kustomize from creating that part of the path.
 apiVersion: builtin
 kind: PrefixTransformer
 metadata: {name: create-missing-fields}
@@ -36,8 +36,9 @@ fieldSpecs:
   - {kind: CronJob, create: true, path: "lockrun[]/container/resources/placeholder"}
   - {kind: CronJob, create: true, path: "lockrun[]/container/securityContext/placeholder"}
 ---
-# The next steps find out which variables the container has. They mark each one of the copy as its own, and put the copy into
-# the pod. A merge patch then moves the variables that it names to the front, and adds those that are missing, without a mark.
+# The next steps detect which environment variables the container sets. They add a marker to each variable in a copy of the
+# container, and put that copy into the pod. A merge patch then moves the variables that it lists to the front, and adds the
+# missing ones without a marker.
 apiVersion: builtin
 kind: PrefixTransformer
 metadata: {name: mark-variables}
@@ -114,7 +115,7 @@ patch: |-
   - {op: copy, from: /lockrun/env/4/mark, path: /metadata/annotations/LOCKRUN_TTL}
   - {op: copy, from: /lockrun/env/5/mark, path: /metadata/annotations/LOCKRUN_WAIT}
 ---
-# An empty list is no command either.
+# Treat an empty list as a missing command.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: note-the-program}

@@ -1,4 +1,4 @@
-# The key follows a namePrefix or nameSuffix, so that two copies of one CronJob do not share their ticks.
+# Applies namePrefix and nameSuffix to the key, so that two copies of one CronJob use separate locks and each runs every tick.
 nameReference:
   - kind: CronJob
     fieldSpecs:

@@ -1,14 +1,14 @@
-# Runs each CronJob of a kustomization under lockrun, without a change to its image. ../wrapped shows how to use it, and
-# docs/kubernetes.md explains it. It needs kustomize 5, as in kubectl 1.27.
+# Runs each CronJob of a kustomization under lockrun without modifying its image. See ../wrapped for an example, and
+# docs/kubernetes.md for details. Requires kustomize 5, which kubectl 1.27 includes.
 #
-#   - The key is the CronJob's name, and the ticks are those of its schedule and timeZone. Without a timeZone, that is UTC.
-#   - The Secret "lockrun" names the store ("backend") and this cluster ("holder").
-#   - Set any option as a variable in the container's env, like LOCKRUN_TIMEOUT or LOCKRUN_KEY.
-#   - If lockrun would change the meaning of a CronJob, the build fails and names it. refuse.yaml has the cases.
-#   - A CronJob with the label "lockrun: skip" is left alone.
+#   - The key is the CronJob's name, and the ticks follow its schedule and timeZone (UTC by default).
+#   - The Secret "lockrun" contains the store's URL ("backend") and this cluster's name ("holder").
+#   - Set any option as an environment variable of the container, such as LOCKRUN_TIMEOUT or LOCKRUN_KEY.
+#   - If lockrun would change a CronJob's behaviour, the build fails with that CronJob's name. refuse.yaml lists the cases.
+#   - A CronJob with the label "lockrun: skip" is not modified.
 #
-# A kustomization applies its components before its own patches. If it patches a schedule, a timeZone, a command, the
-# completions, the resources or the securityContext, add this component in another kustomization on top of it.
+# A kustomization applies its components before its own patches. If your kustomization patches schedule, timeZone, command,
+# completions, resources or securityContext, add this component in a separate overlay on top of it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 transformers:

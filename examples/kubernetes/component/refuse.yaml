@@ -1,7 +1,9 @@
-# Fails the build for a CronJob whose meaning lockrun would change. inspect.yaml and schedule.yaml have noted the facts.
+# Fails the build if lockrun would change a CronJob's behaviour, based on the annotations set by inspect.yaml and
+# schedule.yaml.
 #
-# kustomize cannot print a message. But if a path leads through a plain value, its error has that path and the object's name.
-# So the first step gives the CronJob a plain value for each problem, and the second follows a path that spells the remedy.
+# kustomize cannot print a custom message, but when a field path traverses a scalar, its error includes the path and the
+# object's name. The first step therefore adds a scalar to the CronJob for each problem, and the second step traverses that
+# scalar with a path whose text describes the remedy.
 apiVersion: builtin
 kind: ValueAddTransformer
 metadata: {name: find-problems}
@@ -54,8 +56,8 @@ fieldSpecs:
   - kind: CronJob
     path: lockrun/windows/lockrun does not run on Windows; add the label lockrun=skip
 ---
-# Two CronJobs of one name would share a key, and only one of them would run. So this moves them into one namespace, which
-# spells the remedy. A merge patch then fails if two objects there have the same name.
+# Two CronJobs with the same name would share a key, and only one of them would run. To detect this, move all CronJobs into
+# one namespace whose name describes the remedy. A merge patch then fails if two objects there have the same name.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: gather-keys}

@@ -1,7 +1,8 @@
-# Notes in the annotation "ticks" whether lockrun reads the schedule as Kubernetes does. inspect.yaml has set it to "unclear".
+# Records in the annotation "ticks" whether lockrun interprets the schedule as Kubernetes does. inspect.yaml initialises the
+# annotation to "unclear".
 #
-# A selector can match an apiVersion with a regular expression, but not an annotation. So for a moment, the version is the
-# schedule.
+# A selector can match a regular expression against apiVersion but not against an annotation, so the schedule is temporarily
+# stored in apiVersion.
 apiVersion: builtin
 kind: PrefixTransformer
 metadata: {name: spell-as-version}
@@ -16,7 +17,8 @@ target: {kind: CronJob, labelSelector: lockrun!=skip}
 patch: |-
   - {op: copy, from: /lockrun/cronjob/schedule, path: /apiVersion}
 ---
-# A shorthand, or five fields. Kubernetes accepts more, like @every, a TZ= in front, or a list with a gap.
+# Accept a macro such as @daily, or five fields. Kubernetes also accepts other forms, such as @every, a TZ= prefix, or a list
+# with an empty element.
 apiVersion: builtin
 kind: ValueAddTransformer
 metadata: {name: same}
@@ -32,7 +34,7 @@ kind: ValueAddTransformer
 metadata: {name: other-days}
 value: otherDays
 targets:
-  # If both day fields are restricted, one has to match. For Kubernetes */2 is a restriction, and for lockrun it is a star.
+  # If both day fields are restricted, either may match. Kubernetes treats */2 as restricted, but lockrun does not.
   - fieldPath: metadata/annotations/ticks
     selector: {group: schedule, version: '\s*(\S+\s+){2}[*?]/(\d\d+|[2-9])\S*\s+\S+\s+(\w|[*?]/(\d\d+|[2-9]))\S*\s*'}
   - fieldPath: metadata/annotations/ticks
@@ -41,7 +43,7 @@ targets:
   - fieldPath: metadata/annotations/ticks
     selector: {group: schedule, version: '(?i)\s*(\S+\s+){4}(\S*,)?([1-6]|mon|tue|wed|thu|fri|sat)/\S+\s*'}
 ---
-# A day that never comes, like February 31, is how people write a CronJob that they only start by hand.
+# A date that never occurs, such as February 31, is the usual way to define a CronJob that is only started manually.
 apiVersion: builtin
 kind: ValueAddTransformer
 metadata: {name: none}

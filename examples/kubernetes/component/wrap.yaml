@@ -1,4 +1,4 @@
-# Puts lockrun in front of the first container's command. inspect.yaml has noted the facts by which some steps choose.
+# Prepends lockrun to the first container's command. Some steps select their targets by the annotations set by inspect.yaml.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: command}
@@ -60,8 +60,8 @@ patch: |-
   - {op: copy, from: /metadata/name, path: /spec/jobTemplate/spec/template/metadata/annotations/lockrun-key}
   - {op: copy, from: /spec/schedule, path: /spec/jobTemplate/spec/template/metadata/annotations/lockrun-schedule}
 ---
-# The init container gets the job's resources and securityContext. So any quota or policy that admits the job admits it too.
-# The pod asks for no more than before, because the two containers do not run at the same time.
+# The init container copies the job's resources and securityContext, so it passes any quota or policy that the job passes. The
+# pod's effective resource requests are unchanged, because the two containers do not run concurrently.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: installer}
@@ -87,7 +87,7 @@ target: {kind: CronJob, labelSelector: lockrun!=skip, annotationSelector: "compl
 patch: |-
   - {op: replace, path: /spec/jobTemplate/spec/template/spec/containers/0/command/1, value: --key=$(LOCKRUN_KEY)/$(JOB_COMPLETION_INDEX)}
 ---
-# Each default applies only if the container lacks that variable.
+# Each default applies only if the container does not already set that environment variable.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: default-backend}
@@ -124,7 +124,7 @@ patch: |-
     path: /spec/jobTemplate/spec/template/spec/containers/0/env/-
     value: {name: LOCKRUN_SCHEDULE, value: CRON_TZ=$(LOCKRUN_CRONJOB_ZONE) $(LOCKRUN_CRONJOB_SCHEDULE)}
 ---
-# Twice the default TTL, so that a retry outwaits the lease of a crashed pod, or a replaced pod's shutdown.
+# Wait for twice the default TTL, so that a retry can wait for a crashed pod's lease to expire or a replaced pod to shut down.
 apiVersion: builtin
 kind: PatchTransformer
 metadata: {name: default-wait}

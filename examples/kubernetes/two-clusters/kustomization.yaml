@@ -1,5 +1,6 @@
-# One CronJob in two clusters. Each tick succeeds once, in whichever cluster asks first, and also if the other one is down.
-# Both name the same store, which has to outlive either of them. Each names itself as the holder, for lockrun hosts.
+# One CronJob in two clusters. Each tick succeeds once, in whichever cluster acquires the lease first, even if the other
+# cluster is down. Both clusters use the same store, which must survive the loss of either one. Each cluster sets its own
+# holder name, which "lockrun hosts" shows.
 #
 #     kubectl --context eu create secret generic lockrun --from-literal=backend=redis://:PASSWORD@redis.example --from-literal=holder=eu
 #     kubectl --context us create secret generic lockrun --from-literal=backend=redis://:PASSWORD@redis.example --from-literal=holder=us
@@ -24,12 +25,13 @@ patches:
                     env:
                       - name: LOCKRUN_TIMEOUT
                         value: 1h
-                      # The job outlasts a restart of the store. If its cluster dies, the other waits this long.
+                      # Lets the job survive a restart of the store. If the job's cluster dies, the other cluster takes over
+                      # within this time.
                       - name: LOCKRUN_TTL
                         value: 10m
                       # The other cluster's pod waits. It takes over after a failure or a crash, and exits 0 after a success.
                       - name: LOCKRUN_WAIT
                         value: 3h
-                      # Three tries in all. backoffLimit alone would allow three in each cluster.
+                      # Three attempts in total. backoffLimit alone would allow three in each cluster.
                       - name: LOCKRUN_ATTEMPTS
                         value: "3"

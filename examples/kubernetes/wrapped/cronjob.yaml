@@ -1,4 +1,4 @@
-# A CronJob that knows nothing of lockrun.
+# An ordinary CronJob with no lockrun settings.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

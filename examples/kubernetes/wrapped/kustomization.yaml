@@ -1,16 +1,16 @@
-# Puts a CronJob under lockrun, and leaves its manifest and its image as they are. Copy ../component beside your manifests.
+# Runs a CronJob under lockrun without modifying its manifest or image. Copy ../component next to your manifests.
 #
-# Build lockrun's image as docs/kubernetes.md shows, push it to your registry, and name it below. Then:
+# Build the lockrun image as described in docs/kubernetes.md, push it to your registry, and set its name below. Then run:
 #
 #     kubectl create secret generic lockrun --from-literal=backend=redis://:PASSWORD@redis.example --from-literal=holder=eu
 #     kubectl apply -k wrapped
 #
-# To keep the leases in the cluster, write backend=kubernetes://NAMESPACE, and add the job's account to ../role.yaml.
+# To store the leases in the cluster, use backend=kubernetes://NAMESPACE, and add the job's service account to ../role.yaml.
 resources:
   - cronjob.yaml
 components:
   - ../component
 images:
   - name: registry.example/lockrun
-    newName: registry.example/platform/lockrun # yours
+    newName: registry.example/platform/lockrun # replace with your image
     newTag: "1.0"

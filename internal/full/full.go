@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
 // Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need. It differs in the
@@ -52,6 +53,8 @@ type Abilities interface {
 	backends.Scoped
 	backends.Stopper
 	backends.Surveyor
+	snapshot.Reader
+	snapshot.Store
 	TickKeeper
 
 	// CloseIdleConnections gives a server that allows few connections all of them back, unless a run of this process has a

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
 // Source is a store as the reports see it.
 type Source interface {
 	backends.Surveyor
+	snapshot.Reader
 	Name() string
 	Now(ctx context.Context) (time.Time, error)
 	Close() error

@@ -41,6 +41,7 @@ var folders = []folder{
 	{kind: storage.Ticks, due: ifArchived, clean: (*sweeper).cleanTicks},
 	{kind: storage.Marks, due: ifArchived, clean: (*sweeper).cleanMarks, step: (*sweeper).stepThroughMarks},
 	{kind: storage.Outputs, clean: deleteUnless((*sweeper).needsOutput)},
+	{kind: storage.Snapshots, due: ifGone, clean: (*sweeper).pruneSnapshots},
 	{kind: storage.Pages, clean: deleteUnless((*sweeper).needsPage)},
 	{kind: storage.Rosters, due: ifGone, clean: deleteUnless((*sweeper).needsRoster)},
 	{kind: storage.Stops, clean: deleteUnless((*sweeper).needsStop)},

@@ -22,6 +22,7 @@ const (
 	Rosters    Kind = "a/" // KEY/hosts: who takes part in a job; KEY/turn: see RosterTurnName
 	Stops      Kind = "c/" // KEY/TOKEN: a request to stop
 	Pages      Kind = "h/" // KEY/N: a page of older records
+	Snapshots  Kind = "l/" // KEY/TOKEN: the output snapshot of a run with --live-output
 	Outputs    Kind = "o/" // KEY/TIME-TOKEN: what a run printed
 	Places     Kind = "q/" // KEY/TICKET-OWNER: a place in the queue
 	Marks      Kind = "r/" // KEY/PERIOD/HASH: the archived mark of a run id
@@ -55,6 +56,11 @@ func RosterTurnName(key string) string { return Rosters.Folder(key) + "turn" }
 // StopName is the name of the request to stop the holder of a token.
 func StopName(key string, token int64) string {
 	return Stops.Folder(key) + strconv.FormatInt(token, 10)
+}
+
+// SnapshotName is the name of the output snapshot of the run with this token.
+func SnapshotName(key string, token int64) string {
+	return Snapshots.Folder(key) + strconv.FormatInt(token, 10)
 }
 
 // PageName is the name of page n of a key's records.

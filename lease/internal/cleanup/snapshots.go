@@ -1,0 +1,118 @@
+package cleanup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/lease/internal/archive"
+	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// TrimSnapshots deletes a key's obsolete output snapshots. It is separate from AfterRecord so that a job without
+// snapshots sends no request for them. Unlike Prune it does not search older records, which can take 100 requests.
+func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
+	// List before reading the key's document, so that the document is aware of every listed run.
+	names, err := c.store.List(ctx, storage.Snapshots.Folder(key))
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	slices.Sort(names)
+
+	v, err := c.store.Load(ctx, storage.KeyName(key))
+	if err != nil {
+		return err
+	}
+
+	d, err := state.Decode(key, v.Items[0].Data)
+	if err != nil {
+		return err
+	}
+
+	presume := func(_ context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
+		return stored.PresumedRun(), nil
+	}
+	return c.sweeper(d, c.store.Moment(v)).cleanSnapshots(ctx, names, presume)
+}
+
+// SnapshotExpired reports whether readers should ignore a snapshot that has not been deleted yet, because it is too old
+// or its key was forgotten.
+func (c *Cleaner) SnapshotExpired(stored snapshot.Snapshot, d *state.Document, at state.Moment) bool {
+	if d.RunsJob(stored.Token, at) {
+		return false
+	}
+
+	run := stored.PresumedRun()
+	if record := d.Log.Find(stored.Token); record != nil {
+		run = snapshot.RunOf(*record)
+	}
+	return d.Gone() || run.Expired(at.Early, c.sweeper(d, at).recordsSince())
+}
+
+// runFinder returns the run of a snapshot whose record is not in the key's document.
+type runFinder func(context.Context, snapshot.Snapshot) (snapshot.Run, error)
+
+func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {
+	return s.cleanSnapshots(ctx, names, s.findArchivedRun)
+}
+
+// findArchivedRun distinguishes a crash from a run that ended normally but left a periodic snapshot behind.
+func (s *sweeper) findArchivedRun(ctx context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
+	if stored.Final {
+		return stored.PresumedRun(), nil
+	}
+
+	pages, err := s.store.Timed().Load(ctx, storage.PageNames(s.d)...)
+	for _, record := range slices.Backward(archive.Records(pages.Items)) {
+		if record.Token == stored.Token {
+			return snapshot.RunOf(record), err
+		}
+	}
+	return stored.PresumedRun(), err
+}
+
+func (s *sweeper) cleanSnapshots(ctx context.Context, names []string, findRun runFinder) error {
+	if s.d.Gone() {
+		return s.delete(ctx, names)
+	}
+
+	var finished []snapshot.Run
+	var unrecorded, obsolete []string
+	for _, name := range names {
+		token := numberIn(name)
+
+		switch record := s.d.Log.Find(token); {
+		case s.d.RunsJob(token, s.at):
+		case record != nil:
+			finished = append(finished, snapshot.RunOf(*record))
+		default:
+			unrecorded = append(unrecorded, name)
+		}
+	}
+
+	v, err := s.store.Timed().Load(ctx, unrecorded[:min(len(unrecorded), s.limit)]...)
+	if err != nil {
+		return err
+	}
+
+	for _, item := range slices.DeleteFunc(v.Items, func(item backends.Item) bool { return item.Version == "" }) {
+		stored := snapshot.Decode(item.Data)
+		if stored == nil || stored.Token != numberIn(item.Name) {
+			obsolete = append(obsolete, item.Name)
+			continue
+		}
+
+		run, err := findRun(ctx, *stored)
+		if err != nil {
+			return err
+		}
+		finished = append(finished, run)
+	}
+
+	for _, token := range snapshot.Obsolete(finished, s.at.Early, s.recordsSince()) {
+		obsolete = append(obsolete, storage.SnapshotName(s.d.Key, token))
+	}
+	return s.delete(ctx, obsolete)
+}

@@ -1,15 +1,9 @@
 package backends
 
 import (
-	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"net/url"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -197,74 +191,4 @@ func (r *reworded) Unwrap() error { return r.err }
 // IsHangUp reports whether the other side ended the connection.
 func IsHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-}
-
-// Unreachable says in plain words why a server did not answer, and what to do about it. addr is the server as a person knows it.
-// Errors that have been explained already stay as they are.
-func Unreachable(ctx context.Context, addr string, err error) error {
-	var known *Error
-	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // a library may have wrapped it
-		return known
-	}
-	if err == nil || known != nil || Positive(err) {
-		return err
-	}
-	if end := Ended(ctx); end != nil && !errors.Is(err, end) {
-		err = errors.Join(err, end)
-	}
-	why, remedy, permanent := whyUnreachable(err)
-	return &Error{Err: InWords(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
-}
-
-func whyUnreachable(err error) (why, remedy string, permanent bool) {
-	var dns *net.DNSError
-	var certificate *tls.CertificateVerificationError
-	var authority x509.UnknownAuthorityError
-	var invalid x509.CertificateInvalidError
-	var record tls.RecordHeaderError
-	var inner *reworded
-	switch {
-	case errors.As(err, &inner):
-		return inner.text, "check the address, and firewalls on the way", false
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "it does not answer in time", "check the address, and that the server is running", false
-	case errors.Is(err, context.Canceled):
-		return "the request was cancelled", "", false
-	case errors.As(err, &dns):
-		return "cannot look up " + dns.Name + ": " + dns.Err, "check the host in the URL, and this host's name servers", false
-	case errors.As(err, &certificate) && errors.As(err, &authority):
-		return certificate.Err.Error(), "give the authority's certificate with ca=FILE or SSL_CERT_FILE", true
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return invalid.Error(), "check this host's clock, or renew the server's certificate", true
-	case errors.As(err, &certificate):
-		return certificate.Err.Error(),
-			"use a host name that is in the certificate, or check only its authority with tls=verify-ca&ca=FILE", true
-	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return "it does not speak TLS", "leave TLS out, or correct the port", true
-	case refusesTLS(err):
-		return "it refuses the TLS connection: " + withoutOperation(err), "check cert and key in the URL", true
-	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
-		return "it does not speak HTTP", "check host and port, and whether that port needs TLS", false
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection refused", "check the port, and that the server is running", false
-	case IsHangUp(err):
-		return "it closed the connection", "check whether the port needs TLS, and the server's log", false
-	}
-	return withoutOperation(err), "check the address, and this host's network", false
-}
-
-// refusesTLS reports whether the server has ended the handshake, most likely because of the client's certificate.
-func refusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
-
-// withoutOperation strips the prefix that net and net/http put before the cause.
-func withoutOperation(err error) string {
-	var op *net.OpError
-	var u *url.Error
-	switch {
-	case errors.As(err, &op):
-		return fmt.Sprint(op.Err)
-	case errors.As(err, &u):
-		return fmt.Sprint(u.Err)
-	}
-	return err.Error()
 }

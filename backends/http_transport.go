@@ -7,10 +7,9 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptrace"
-	"sync/atomic"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -35,7 +34,7 @@ func (c *HTTP) connect() {
 func (c *HTTP) newClients(config *tls.Config) *clients {
 	all := &clients{}
 
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+	connect := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		current, err := secret.Current(c.TLS)
 		if err != nil {
 			return nil, err
@@ -47,7 +46,7 @@ func (c *HTTP) newClients(config *tls.Config) *clients {
 			return nil, errNewRoots
 		}
 
-		return (&net.Dialer{Timeout: 30 * time.Second}).DialContext(ctx, network, addr)
+		return dial.Dialer{}.DialContext(ctx, network, addr)
 	}
 
 	proxy := http.ProxyFromEnvironment
@@ -60,7 +59,7 @@ func (c *HTTP) newClients(config *tls.Config) *clients {
 	transport := func() *http.Transport {
 		t := &http.Transport{
 			Proxy:               proxy,
-			DialContext:         dial,
+			DialContext:         connect,
 			TLSClientConfig:     config,
 			TLSHandshakeTimeout: 10 * time.Second,
 			IdleConnTimeout:     90 * time.Second,
@@ -149,14 +148,8 @@ func (u unconnected) Unwrap() error { return u.error }
 
 // send leaves r as it is, so that it can be sent again.
 func send(client *http.Client, r *http.Request) (*http.Response, error) {
-	var connected, reused atomic.Bool
-	ctx := httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
-		GetConn: func(string) { reused.Store(false) },
-		GotConn: func(info httptrace.GotConnInfo) {
-			connected.Store(true)
-			reused.Store(info.Reused)
-		},
-	})
+	var trace requestTrace
+	ctx := trace.context(r.Context())
 
 	r = r.WithContext(ctx)
 	if r.ContentLength > 0 {
@@ -164,12 +157,12 @@ func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	}
 
 	a, err := client.Do(r)
-	switch {
-	case err == nil:
+	if err == nil {
 		return a, nil
-	case !connected.Load() && Ended(ctx) == context.DeadlineExceeded:
-		return nil, InWords("could not connect in time", err)
-	case !reused.Load() && Ended(ctx) == nil:
+	}
+
+	err = trace.attribute(client.Transport.(*http.Transport), r, err)
+	if !trace.reused.Load() && Ended(ctx) == nil {
 		return nil, unconnected{err}
 	}
 

@@ -25,6 +25,8 @@ type session struct {
 	conn   *protocol.Conn // nil: none
 	broker string         // the address of conn
 
+	authenticating bool
+
 	// What the last answers said.
 	answer
 	appended   int64            // the offset of the record that was written

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // code is an error code of Kafka, or one of the negative ones, which are lockrun's.
@@ -88,6 +89,8 @@ func (l *link) explain(ctx context.Context, err error) error {
 	case l.nodes == nil && l.conn != nil && backends.IsHangUp(err):
 		return &backends.Error{Err: backends.InWords(l.broker+": it closed the connection", err),
 			Remedy: "check whether the port needs tls=true, or a user with a password"}
+	case l.authenticating:
+		err = dial.During(dial.Login, err)
 	}
 	return backends.Unreachable(ctx, l.broker, err)
 }

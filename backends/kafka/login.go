@@ -88,6 +88,9 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string, as sec
 		return err
 	}
 
+	l.authenticating = true
+	defer func() { l.authenticating = false }()
+
 	if err := l.send(ctx, handshakeRequest{Mechanism: mechanism}); err != nil {
 		return err
 	}

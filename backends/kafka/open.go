@@ -3,7 +3,6 @@ package kafka
 import (
 	"cmp"
 	"context"
-	"net"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -11,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // target is what the URL and the options say. All links of a store share what its pointers point to.
@@ -21,11 +20,9 @@ type target struct {
 	clientID    string
 	brokers     []string
 	account     *account // nil: no login
-	dialer      interface {
-		DialContext(ctx context.Context, network, addr string) (net.Conn, error)
-	}
-	timeout time.Duration
-	doneAge time.Duration
+	dialer      dial.Dialer
+	timeout     time.Duration
+	doneAge     time.Duration
 
 	life      context.Context            // ends with Close
 	several   *atomic.Bool               // other brokers may come to lead the partition
@@ -62,16 +59,13 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		clientID:  cmp.Or(u.Param("client_id"), "lockrun"),
 		brokers:   u.Addrs("9092"),
 		account:   account,
-		dialer:    &net.Dialer{},
+		dialer:    dial.Dialer{TLS: config},
 		timeout:   o.Timeout,
 		doneAge:   o.Keep.DoneAge,
 		several:   new(atomic.Bool),
 		inUse:     new(atomic.Bool),
 		retention: new(atomic.Pointer[retention]),
 	}}
-	if config != nil {
-		l.dialer = &secret.Dialer{Config: config}
-	}
 
 	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: backends.Turns{Limit: 1}}
 	l.life, s.end = context.WithCancel(context.Background())

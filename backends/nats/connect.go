@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -50,6 +51,7 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 	}
 
 	c.options = append(c.options, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
+		nats.SkipHostLookup(), nats.IgnoreDiscoveredServers(), // connect provides the only socket
 		// A forbidden request is never answered, so hang up instead of waiting.
 		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
 
@@ -137,20 +139,40 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 	if err != nil {
 		return nil, err
 	}
-	if config != nil {
-		options = append(options, nats.Secure(config))
-	}
 
 	err = c.gates[server].Do(ctx, server, func(as secret.Login) (err error) {
-		conn, err = connect(ctx, server, slices.Concat(options, c.options, []nats.Option{loginOption(as)}))
+		conn, err = connect(ctx, server, config, slices.Concat(options, c.options, []nats.Option{loginOption(as)}))
 		return err
 	})
 
 	return conn, backends.Unreachable(ctx, server, err)
 }
 
+// established hands the library a connection that is open already, because the library's dialer gets no context.
+type established struct{ socket net.Conn }
+
+func (e established) Dial(_, _ string) (net.Conn, error) { return e.socket, nil }
+
 // connect makes one connection. The library knows no context, so its try may go on in the background.
-func connect(ctx context.Context, server string, options []nats.Option) (_ *nats.Conn, err error) {
+func connect(ctx context.Context, server string, config *tls.Config, options []nats.Option) (_ *nats.Conn, err error) {
+	socket, err := dial.Dialer{Shuffle: true}.DialContext(ctx, "tcp", server) // spread clients over the servers of one host name
+	if err != nil {
+		return nil, explain(ctx, server, err)
+	}
+	defer func() {
+		if err != nil {
+			socket.Close()
+		}
+	}()
+
+	var trace dial.Trace
+	defer trace.Begin(dial.Login)()
+
+	options = append(options, nats.SetCustomDialer(established{socket}))
+	if config != nil {
+		options = append(options, nats.Secure(trace.BeginHandshake(config)))
+	}
+
 	var conn *nats.Conn
 	done := make(chan error)
 	go func() {
@@ -167,7 +189,7 @@ func connect(ctx context.Context, server string, options []nats.Option) (_ *nats
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		return nil, explain(ctx, server, ctx.Err())
+		return nil, explain(ctx, server, trace.Attribute(ctx.Err()))
 	}
 
 	if backends.IsHangUp(err) {
@@ -175,14 +197,12 @@ func connect(ctx context.Context, server string, options []nats.Option) (_ *nats
 			Remedy: "check whether the port needs TLS or handshake_first=true, and the server's log"}
 	}
 
-	return conn, explain(ctx, server, err)
+	return conn, explain(ctx, server, trace.Attribute(err))
 }
 
 // explain says in plain words why there is no answer.
 func explain(ctx context.Context, server string, err error) error {
 	switch {
-	case errors.Is(err, nats.ErrNoServers):
-		err = syscall.ECONNREFUSED
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		err = tls.RecordHeaderError{}
 	case errors.Is(err, nats.ErrNoResponders):

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	goredis "github.com/redis/go-redis/v9"
 )
 
@@ -15,6 +16,7 @@ import (
 type server struct {
 	*goredis.Client
 	turns backends.Turns
+	trace *dial.Trace
 
 	mu   sync.Mutex
 	open *batch // it waits for its turn, and takes more requests

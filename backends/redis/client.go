@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/dial"
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
@@ -27,16 +27,14 @@ type client struct {
 	idle sync.Map // by address: a *goredis.PubSub without channels, which is closed with its client
 }
 
+// keepAlive detects a dead connection after 45 seconds, like the dialer of go-redis.
+var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3}
+
 // newClient allows each connection and each answer the timeout of o.
 func newClient(l login, secure *tls.Config, o backends.Options) *client {
-	var dial func(context.Context, string, string) (net.Conn, error) // nil for the library's
-	if secure != nil {
-		dial = (&secret.Dialer{NetDialer: &net.Dialer{Timeout: o.Timeout}, Config: secure}).DialContext
-	}
-
 	return &client{login: l, all: map[string]*server{}, Options: goredis.Options{
-		Dialer: dial, TLSConfig: secure,
-		Protocol: 2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
+		TLSConfig: secure,
+		Protocol:  2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
 		PoolSize:    poll.ForRequests(o.Connections),
 		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // the library would cut longer deadlines than these
 		ReadBufferSize: 8 << 10, WriteBufferSize: 8 << 10,
@@ -48,11 +46,15 @@ func (c *client) at(addr string) *server {
 	defer c.mu.Unlock()
 	if c.all[addr] == nil {
 		o := c.Options
-		o.OnConnect = c.login.onConnect(addr)
+		trace := new(dial.Trace)
+		o.Dialer = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dial.Dialer{TLS: c.TLSConfig, KeepAlive: keepAlive}.DialContext(trace.Context(ctx), network, addr)
+		}
+		o.OnConnect = c.login.onConnect(addr, trace)
 		if o.Addr = addr; addr[0] == '/' {
 			o.Network = "unix"
 		}
-		c.all[addr] = &server{Client: goredis.NewClient(&o), turns: backends.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
+		c.all[addr] = &server{Client: goredis.NewClient(&o), trace: trace, turns: backends.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
 		c.all[addr].AddHook(skipHello{})
 	}
 	return c.all[addr]
@@ -68,12 +70,13 @@ func (c *client) close() {
 
 // send sends commands as a pipeline and returns their answers. A refusal is returned in the place of its answer.
 func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
-	sent, err := c.at(addr).exchange(ctx, commands)
+	server := c.at(addr)
+	sent, err := server.exchange(ctx, commands)
 	if rejected, ok := errors.AsType[*rejection](err); ok {
 		return nil, rejected.cause
 	}
 	if err != nil && !refused(err, "") {
-		return nil, err
+		return nil, server.trace.Attribute(err)
 	}
 
 	answers := make([]any, len(sent))

@@ -8,6 +8,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 var (
@@ -56,9 +57,10 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		return err
 	}
 	if !errors.As(err, &no) {
+		hungUp := backends.IsHangUp(err) && !errors.As(err, new(*dial.Error))
 		err = backends.Unreachable(ctx, addr, err)
-		if e := (*backends.Error)(nil); s.servers.TLSConfig != nil && errors.As(err, &e) && errors.Is(err, context.DeadlineExceeded) {
-			e.Remedy += ", and has TLS on this port"
+		if e, ok := errors.AsType[*backends.Error](err); ok && hungUp {
+			e.Remedy += "; a proxy must support the TIME command, which twemproxy does not"
 		}
 		return err
 	}

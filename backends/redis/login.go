@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -23,10 +24,12 @@ type login struct {
 const noPasswordNeeded = "without any password configured"
 
 // onConnect returns the login to one server. Each has a gate of its own, since each has its own list of users.
-func (l login) onConnect(addr string) func(context.Context, *goredis.Conn) error {
+func (l login) onConnect(addr string, trace *dial.Trace) func(context.Context, *goredis.Conn) error {
 	gate := logins.New(l.url)
 
 	return func(ctx context.Context, conn *goredis.Conn) error {
+		defer trace.Begin(dial.Login)()
+
 		err := gate.Do(ctx, addr, func(as secret.Login) error {
 			err := l.send(ctx, conn, as)
 			if refused(err, "WRONGPASS") {
@@ -37,6 +40,9 @@ func (l login) onConnect(addr string) func(context.Context, *goredis.Conn) error
 		})
 		if refused(err, "") {
 			return &rejection{cause: err}
+		}
+		if dial.IsTimeout(err) {
+			return &rejection{cause: dial.During(dial.Login, err)}
 		}
 
 		return err

@@ -9,6 +9,8 @@ import (
 	"strconv"
 
 	"github.com/go-sql-driver/mysql"
+
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 var mysqlDialect = dialect{
@@ -38,13 +40,20 @@ type mysqlConn struct {
 }
 
 func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
+	var trace dial.Trace
+	c = c.Clone()
+	c.DialFunc = dial.Dialer{}.DialContext
+	if c.TLS != nil && !c.AllowFallbackToPlaintext {
+		c.TLS = trace.BeginHandshake(c.TLS)
+	}
+
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
 		return nil, err
 	}
 	raw, err := connector.Connect(ctx)
 	if err != nil {
-		return nil, mysqlError(err)
+		return nil, dial.During(dial.Login, trace.Attribute(mysqlError(err)))
 	}
 	return &mysqlConn{raw, settings + galera + "; "}, nil
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -148,7 +149,11 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 
 	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // the dialler does that
 	c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, l.url.address(addr))
+		conn, err := dial.Dialer{}.DialContext(ctx, network, l.url.address(addr))
+		if err != nil {
+			return nil, dialFailure{err}
+		}
+		return conn, nil
 	}
 
 	if servers := len(l.url.addresses(c)); servers > 1 {
@@ -172,6 +177,13 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 
 	return &postgresConn{PgConn: p, heard: heard}, nil
 }
+
+// dialFailure hides a timeout from pgconn, which would replace it with the context's error and so lose the failed step.
+type dialFailure struct{ error }
+
+func (f dialFailure) Unwrap() error { return f.error }
+func (dialFailure) Timeout() bool   { return false }
+func (dialFailure) Temporary() bool { return false }
 
 // logIn takes the URL's password, or else the one that pgconn has found in a variable or in ~/.pgpass.
 func (l *postgresLogin) logIn(ctx context.Context, c *pgconn.Config) (p *pgconn.PgConn, err error) {
@@ -224,6 +236,10 @@ func loginError(err error) error {
 }
 
 func explainTry(err error) error {
+	if failure, ok := errors.AsType[dialFailure](err); ok {
+		return failure.error
+	}
+
 	answer, answered := errors.AsType[*pgconn.PgError](err)
 	authority, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 
@@ -238,9 +254,11 @@ func explainTry(err error) error {
 		return &refusal{code: "25006", text: "the server is read-only"}
 	case mentions(err.Error(), "channel binding", "require_auth"):
 		return &refusal{code: weakLogin, text: err.Error()}
+	case mentions(err.Error(), "tls error"):
+		return dial.During(dial.Handshake, postgresError(err))
 	}
 
-	return postgresError(err)
+	return dial.During(dial.Login, postgresError(err))
 }
 
 // poolerCode tells the refusals of a pooler apart, which all have the same number.

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"io"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // underWay is how many batches are sent at once. The server answers in order, so a renewal waits for all before it.
@@ -40,11 +39,11 @@ type client struct {
 
 // newClient begins with any of the hosts, so that not all clients crowd on the first one.
 func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
-	c := &client{hosts: hosts, dialer: &net.Dialer{}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
+	c := &client{hosts: hosts, dialer: dial.Dialer{TLS: config}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
 	c.turns.Limit = underWay
 	if config != nil {
-		c.dialer, c.hint = &secret.Dialer{Config: config}, "have no TLS on this port (see its secureClientPort)"
+		c.hint = "have no TLS on this port (see its secureClientPort)"
 	}
 	return c
 }
@@ -101,6 +100,7 @@ func (c *client) ask(ctx context.Context, requests ...request) (answers []answer
 func (c *client) askAny(ctx context.Context, patience time.Duration, requests []request) ([]answer, error) {
 	const tries = 3
 
+	var previous error
 	for try := 1; ; try++ {
 		r, err := c.askOnce(ctx, patience, requests)
 		switch {
@@ -109,8 +109,14 @@ func (c *client) askAny(ctx context.Context, patience time.Duration, requests []
 		case err == nil:
 			c.ensemble.Store(r.answers[0].zxid>>32 > 0) // only an ensemble has a leader epoch in its zxids
 			return r.answers, nil
+		case previous != nil && dial.IsTimeout(err) && backends.Ended(ctx) != nil: // this attempt was cut short
+			return nil, previous
 		case ctx.Err() != nil, try == tries, backends.IsPermanent(err):
 			return nil, err
+		}
+
+		if dial.IsTimeout(err) {
+			previous = err
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 var (
@@ -26,6 +27,7 @@ var (
 type conn struct {
 	host  string
 	hello []byte // has the login
+	trace dial.Trace
 	out   chan *batch
 	life  context.Context // its cause says why the connection ended
 	end   context.CancelCauseFunc
@@ -43,7 +45,7 @@ type batch struct {
 	done     chan struct{}
 }
 
-// dialer is a net.Dialer or one for TLS.
+// dialer is a dial.Dialer, except in tests.
 type dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -55,7 +57,7 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 	c.pings = time.NewTicker(time.Hour)
 	c.life, c.end = context.WithCancelCause(context.Background())
 	go func() {
-		nc, err := d.DialContext(c.life, "tcp", host)
+		nc, err := d.DialContext(c.trace.Context(c.life), "tcp", host)
 		if err != nil {
 			close(c.gone)
 		} else {
@@ -87,7 +89,7 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 			if ctx.Err() == context.Canceled {
 				return nil, ctx.Err()
 			}
-			c.end(ctx.Err())
+			c.end(c.trace.Attribute(ctx.Err()))
 		}
 	}
 }

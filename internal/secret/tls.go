@@ -2,10 +2,8 @@ package secret
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"net"
 	"sync"
 )
 
@@ -83,17 +81,4 @@ func Current(c *tls.Config) (*tls.Config, error) {
 	next.RootCAs = read.RootCAs
 
 	return next, nil
-}
-
-// Dialer is a tls.Dialer that uses [Current].
-type Dialer tls.Dialer
-
-// DialContext connects, and shakes hands.
-func (d *Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
-	config, err := Current(d.Config)
-	if err != nil {
-		return nil, err
-	}
-
-	return (&tls.Dialer{NetDialer: d.NetDialer, Config: config}).DialContext(ctx, network, addr)
 }

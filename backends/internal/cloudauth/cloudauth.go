@@ -20,10 +20,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // Transport reaches token services and metadata servers.
-var Transport = &http.Transport{Proxy: Proxy, DisableKeepAlives: true}
+var Transport = &http.Transport{Proxy: Proxy, DialContext: dial.Dialer{}.DialContext, DisableKeepAlives: true}
 
 // Proxy keeps plain HTTP away from proxies. Only metadata servers speak it, and a proxy would ask its own.
 func Proxy(r *http.Request) (*url.URL, error) {

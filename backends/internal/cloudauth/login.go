@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 const (
@@ -50,6 +51,7 @@ func (f fromFile) File() string { return f.file() }
 // fetch is one call of a source. All requests that need it share it.
 type fetch struct {
 	afterRefusal bool
+	trace        dial.Trace
 	cancel       context.CancelFunc
 	done         chan struct{}
 	ended        time.Time // zero while it runs
@@ -127,9 +129,9 @@ func (l *login) start(request context.Context, now time.Time) {
 		defer close(f.done)
 		defer cancel()
 
-		sign, expiry, err := l.source(ctx, now)
+		sign, expiry, err := l.source(f.trace.Context(ctx), now)
 		if err != nil && ctx.Err() != nil {
-			err = l.tooSlow(ctx)
+			err = l.tooSlow(ctx, f)
 		}
 
 		l.mu.Lock()
@@ -147,11 +149,15 @@ func (l *login) await(ctx context.Context, f *fetch) error {
 	case <-f.done:
 		return f.err
 	case <-ctx.Done():
-		return l.tooSlow(ctx)
+		return l.tooSlow(ctx, f)
 	}
 }
 
-func (l *login) tooSlow(ctx context.Context) error {
+func (l *login) tooSlow(ctx context.Context, f *fetch) error {
+	if err := f.trace.Attribute(ctx.Err()); dial.FailedAt(dial.Lookup, err) {
+		return backends.Unreachable(ctx, l.name, err)
+	}
+
 	return &backends.Error{
 		Err:    backends.InWords(l.name+" did not finish in time", ctx.Err()),
 		Remedy: "check that this host has credentials and can fetch them, or raise --backend-timeout",

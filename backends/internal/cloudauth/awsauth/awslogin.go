@@ -92,6 +92,7 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 
 	client := awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
 		t.Proxy, t.DisableKeepAlives = cloudauth.Proxy, true
+		t.DialContext = cloudauth.Transport.DialContext
 		t.TLSClientConfig.RootCAs = roots
 	})
 	base := aws.Config{Region: region, HTTPClient: client, ConfigSources: []any{s.env, s.profile}}

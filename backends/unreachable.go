@@ -1,0 +1,121 @@
+package backends
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"syscall"
+
+	"github.com/lockrun/lockrun/internal/dial"
+)
+
+// Unreachable describes a network error: the step that failed, the cause and a remedy. addr is the server's address as the user
+// wrote it. An error that has been described already is returned unchanged.
+func Unreachable(ctx context.Context, addr string, err error) error {
+	var known *Error
+	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // a library may have wrapped it
+		return known
+	}
+	if err == nil || known != nil || Positive(err) {
+		return err
+	}
+	if end := Ended(ctx); end != nil && !errors.Is(err, end) {
+		err = errors.Join(err, end)
+	}
+
+	why, remedy, permanent := whyUnreachable(err)
+	if proxy, ok := errors.AsType[*proxyError](err); ok {
+		why = "proxy " + proxy.addr + ": " + why
+		remedy = "check the proxy, and HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url"
+	}
+
+	return &Error{Err: InWords(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
+}
+
+func whyUnreachable(err error) (why, remedy string, permanent bool) {
+	if why, remedy := whyTLSFailed(err); why != "" {
+		return "TLS handshake failed: " + why, remedy, true
+	}
+
+	var dns *net.DNSError
+	var inner *reworded
+	var step *dial.Error
+	switch {
+	case errors.As(err, &inner):
+		return inner.text, "check the address, and firewalls on the way", false
+	case dial.IsTimeout(err):
+		why, remedy = whyTimedOut(err)
+		return why, remedy, false
+	case errors.Is(err, context.Canceled):
+		return "the request was cancelled", "", false
+	case errors.As(err, &dns):
+		return "DNS lookup of " + dns.Name + " failed: " + dns.Err, "check the host in the URL, and this host's name servers", false
+	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
+		return "it does not speak HTTP", "check host and port, and whether that port needs TLS", false
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "connection refused", "check the port, and that the server is running", false
+	case errors.As(err, &step) && IsHangUp(err):
+		return step.Step.String() + " failed: it closed the connection", "check whether the port uses TLS, and the server's log", false
+	case IsHangUp(err):
+		return "it closed the connection", "check whether the port needs TLS, and the server's log", false
+	case step != nil:
+		return step.Step.String() + " failed: " + withoutOperation(step.Err), "check the address, and this host's network", false
+	}
+	return withoutOperation(err), "check the address, and this host's network", false
+}
+
+var timeoutRemedies = map[dial.Step]string{
+	dial.Lookup:    "check this host's name servers",
+	dial.Connect:   "check the address, firewalls, and that the server's host is up",
+	dial.Handshake: "check that the server is responsive, and has TLS on this port",
+	dial.Login:     "check the port, and that the server is responsive",
+}
+
+func whyTimedOut(err error) (why, remedy string) {
+	if failed, ok := errors.AsType[*dial.Error](err); ok {
+		return failed.Step.String() + " did not complete in time", timeoutRemedies[failed.Step]
+	}
+
+	return "the request was not answered in time", "check the address, and that the server is responsive"
+}
+
+// whyTLSFailed returns empty strings unless err is a TLS error that somebody has to correct.
+func whyTLSFailed(err error) (why, remedy string) {
+	var certificate *tls.CertificateVerificationError
+	var invalid x509.CertificateInvalidError
+	switch {
+	case errors.As(err, &certificate) && errors.As(err, new(x509.UnknownAuthorityError)):
+		return certificate.Err.Error(), "give the CA certificate with ca=FILE or SSL_CERT_FILE"
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return invalid.Error(), "check this host's clock, or renew the server's certificate"
+	case certificate != nil:
+		return certificate.Err.Error(), "use a host name that is in the certificate, or verify only its issuer with tls=verify-ca&ca=FILE"
+	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
+		return "the server does not speak TLS", "leave TLS out, or correct the port"
+	case refusesTLS(err):
+		return "the server refuses the TLS connection: " + withoutOperation(err), "check cert and key in the URL"
+	}
+
+	return "", ""
+}
+
+// refusesTLS reports whether the server has ended the handshake, most likely because of the client's certificate.
+func refusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
+
+// withoutOperation strips the prefix that net and net/http put before the cause.
+func withoutOperation(err error) string {
+	var op *net.OpError
+	var u *url.Error
+	switch {
+	case errors.As(err, &op):
+		return fmt.Sprint(op.Err)
+	case errors.As(err, &u):
+		return fmt.Sprint(u.Err)
+	}
+	return err.Error()
+}

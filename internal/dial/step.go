@@ -1,0 +1,112 @@
+package dial
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
+)
+
+// Step is one stage of setting up a connection.
+type Step int
+
+// The steps, in the order in which they take place.
+const (
+	Lookup Step = iota
+	Connect
+	Handshake
+	Login
+)
+
+func (s Step) String() string {
+	return [...]string{"DNS lookup", "connection", "TLS handshake", "authentication"}[s]
+}
+
+// Error is the failure of a step.
+type Error struct {
+	Step Step
+	Err  error
+}
+
+func (e *Error) Error() string { return e.Step.String() + " failed: " + e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// Timeout lets a *url.Error around e report a timeout.
+func (e *Error) Timeout() bool { return IsTimeout(e.Err) }
+
+// FailedAt reports whether err is a failure of step.
+func FailedAt(step Step, err error) bool {
+	failed, ok := errors.AsType[*Error](err)
+	return ok && failed.Step == step
+}
+
+// IsTimeout reports whether err is the timeout of a context, a connection or a name server.
+func IsTimeout(err error) bool {
+	network, ok := errors.AsType[net.Error](err)
+	return errors.Is(err, context.DeadlineExceeded) || (ok && network.Timeout())
+}
+
+// During attributes a timeout to step, unless it has a step already. It returns other errors unchanged.
+func During(step Step, err error) error {
+	if !IsTimeout(err) || errors.As(err, new(*Error)) {
+		return err
+	}
+
+	return &Error{Step: step, Err: err}
+}
+
+// Trace records the steps in progress. Most client libraries connect in the background and return only the context's error when
+// a request times out, so the step has to be added afterwards. The zero value is ready for concurrent use.
+type Trace struct {
+	active [Login + 1]atomic.Int32
+}
+
+type traceKey struct{}
+
+// Context returns a context with which a [Dialer] records its steps in t.
+func (t *Trace) Context(ctx context.Context) context.Context {
+	return context.WithValue(ctx, traceKey{}, t)
+}
+
+func traceOf(ctx context.Context) *Trace {
+	if t, ok := ctx.Value(traceKey{}).(*Trace); ok {
+		return t
+	}
+
+	return new(Trace)
+}
+
+// Begin marks step as in progress until end is first called.
+func (t *Trace) Begin(step Step) (end func()) {
+	t.active[step].Add(1)
+	return sync.OnceFunc(func() { t.active[step].Add(-1) })
+}
+
+// BeginHandshake is Begin for a library that performs the handshake itself, using the returned copy of config.
+func (t *Trace) BeginHandshake(config *tls.Config) *tls.Config {
+	end := t.Begin(Handshake)
+
+	traced := config.Clone()
+	traced.VerifyConnection = func(state tls.ConnectionState) error {
+		end()
+		if config.VerifyConnection == nil {
+			return nil
+		}
+		return config.VerifyConnection(state)
+	}
+
+	return traced
+}
+
+// Attribute is [During] for the earliest step in progress, if there is one.
+func (t *Trace) Attribute(err error) error {
+	for step := range t.active {
+		if t.active[step].Load() > 0 {
+			return During(Step(step), err)
+		}
+	}
+
+	return err
+}

@@ -115,17 +115,24 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	var found []backends.Item
 	var now time.Time
 	err := s.byTag(names, func(tag string, names []string) error {
-		commands := [][]any{{"TIME"}}
+		// A replica rejects PERSIST, so its stale data never decides anything. PERSIST must come first, because go-redis closes
+		// a connection after READONLY only if that is the first reply of a pipeline.
+		var commands [][]any
+		if !s.readOnly {
+			commands = append(commands, []any{"PERSIST", s.at(names[0])})
+		}
+		firstRead := len(commands)
+
+		commands = append(commands, []any{"TIME"})
 		for _, name := range names {
 			commands = append(commands, []any{"GET", s.at(name)})
-		}
-		if !s.readOnly { // a replica refuses this, and must not decide
-			commands = append(commands, []any{"PERSIST", s.at(names[0])})
 		}
 		got, err := s.do(ctx, tag, commands...)
 		if err != nil {
 			return s.blameOldRights(ctx, err)
 		}
+		got = got[firstRead:]
+
 		mu.Lock()
 		defer mu.Unlock()
 		if now.IsZero() {

@@ -33,6 +33,8 @@ const (
 	wrongLogin = "1045 1698 28P01"
 )
 
+var errReadOnly = &refusal{code: "25006", text: "the server is read-only"}
+
 // refusal is an error that the server answered.
 type refusal struct {
 	code code
@@ -49,6 +51,10 @@ func (r *refusal) Is(target error) bool {
 
 	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies || byDirectory)
 }
+
+// lacksFunction reports whether the server lacks one of PostgreSQL's system functions. The same code is returned for a function or
+// operator that does not accept a column's type, but none of those starts with "pg_".
+func (r *refusal) lacksFunction() bool { return r.code == "42883" && strings.Contains(r.text, "pg_") }
 
 func refused(number, text string) error {
 	return &refusal{code(number), text + " (error " + number + ")"}
@@ -130,7 +136,9 @@ func (s *Store) explain(ctx context.Context, err error) error {
 			e.Remedy, e.Permanent = known.remedy, known.permanent
 		}
 	}
-	if r.code.in(notOurs) {
+	if r.lacksFunction() {
+		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or another store", true
+	} else if r.code.in(notOurs) {
 		e.Err = backends.InWords("the table "+s.shownTable()+" is not lockrun's: "+err.Error(), err)
 		e.Remedy, e.Permanent = "it was left as it is; choose another name with ?table=NAME and run lockrun init", true
 	}

@@ -251,7 +251,7 @@ func explainTry(err error) error {
 	case unknown: // for verify-ca, pgconn does not wrap it as crypto/tls does
 		return &tls.CertificateVerificationError{Err: authority}
 	case errors.Is(err, pgconn.ErrStandbyConnection), errors.Is(err, pgconn.ErrReadOnlyConnection):
-		return &refusal{code: "25006", text: "the server is read-only"}
+		return errReadOnly
 	case mentions(err.Error(), "channel binding", "require_auth"):
 		return &refusal{code: weakLogin, text: err.Error()}
 	case mentions(err.Error(), "tls error"):

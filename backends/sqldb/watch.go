@@ -191,14 +191,21 @@ func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*w
 		names[i] = w.name
 	}
 
-	rows, err := c.ask(ctx, "SELECT "+s.columns+" FROM "+s.table+s.among(names))
+	// With dialect.begin, a proxy that sends lone SELECTs to a lagging replica routes this query to the primary.
+	rows, err := c.ask(ctx, s.dialect.begin+"SELECT current_setting('transaction_read_only'); "+
+		"SELECT "+s.columns+" FROM "+s.table+s.among(names))
 	if err != nil {
 		return nil, err
 	}
 
 	versions := map[string]string{}
 	for _, row := range rows {
-		versions[string(row[0])] = string(row[1])
+		switch {
+		case len(row) > 1:
+			versions[string(row[0])] = string(row[1])
+		case string(row[0]) == "on" && !s.readOnly: // a demoted primary may never see the change, so reconnect
+			return nil, errReadOnly
+		}
 	}
 
 	return slices.DeleteFunc(slices.Clone(watches), func(w *watch) bool { return versions[w.name] == w.version }), nil

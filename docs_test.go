@@ -42,13 +42,13 @@ func TestOptionsAreDocumented(t *testing.T) {
 	wantFile(t, file, made)
 }
 
-// TestTranslationsAreDocumented compares docs/migrating.md with the hints for other tools' options.
+// TestTranslationsAreDocumented compares docs/comparison.md with the hints for other tools' options.
 func TestTranslationsAreDocumented(t *testing.T) {
-	page := readFile("docs/migrating.md")
+	page := readFile("docs/comparison.md")
 	for _, tr := range config.Translations {
 		row := fmt.Sprintf("| `%s` | %s |\n", strings.ReplaceAll(tr.Options, " ", "`, `"), tr.Advice)
 		if !strings.Contains(page, row) {
-			t.Errorf("docs/migrating.md lacks the row\n%s", row)
+			t.Errorf("docs/comparison.md lacks the row\n%s", row)
 		}
 	}
 }

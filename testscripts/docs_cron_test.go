@@ -66,7 +66,7 @@ func (d *document) source(block string) {
 	}
 }
 
-func (d *document) migrating() {
+func (d *document) comparison() {
 	d.withProd()
 	d.run()
 }

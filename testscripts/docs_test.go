@@ -47,7 +47,7 @@ var documents = map[string]func(*document){
 	"docs/large-fleets.md":        (*document).largeFleets,
 	"docs/reference.md":           (*document).reference,
 	"docs/several-stores.md":      (*document).severalStores,
-	"docs/migrating.md":           (*document).migrating,
+	"docs/comparison.md":          (*document).comparison,
 	"docs/several-keys.md":        (*document).severalKeys,
 	"docs/waiting.md":             (*document).waiting,
 	"docs/failures.md":            (*document).failures,

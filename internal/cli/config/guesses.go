@@ -15,7 +15,7 @@ type Translation struct {
 	Advice  string // Markdown
 }
 
-// Translations are for people who come from another tool. docs/migrating.md has the same table.
+// Translations are for people who come from another tool. docs/comparison.md has the same table.
 var Translations = []Translation{
 	{"flock", "-n --nonblock --nb", "leave it out, since lockrun waits only with `--wait`"},
 	{"flock", "-w", "write `--wait` with a unit, like `--wait 10s`"},

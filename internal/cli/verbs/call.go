@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -101,7 +102,15 @@ func (c *Call) withStores(do func(context.Context, *Call, *storeset.Set) error) 
 	}
 	defer set.Close()
 
-	return do(context.Background(), c, set)
+	return do(c.storeContext(), c, set)
+}
+
+// storeContext returns the context for a command's requests. DNS lookups may extend only the default timeout.
+func (c *Call) storeContext() context.Context {
+	if c.Cfg.ExplicitBackendTimeout {
+		return context.Background()
+	}
+	return dial.WithAllowance(context.Background())
 }
 
 // warnOnce returns a function that prints each warning only the first time.

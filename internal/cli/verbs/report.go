@@ -34,7 +34,7 @@ func (c *Call) show(standIn bool, ask func(context.Context, survey.Source, *conf
 	defer from.Close()
 
 	p := c.page()
-	yes, err := ask(context.Background(), from, c.Cfg, p)
+	yes, err := ask(c.storeContext(), from, c.Cfg, p)
 	unwritten := p.Flush() // also after an error, so that the last line is whole
 
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/reason"
 )
@@ -98,8 +99,16 @@ func (a *asker) try(ctx context.Context) error {
 		a.req.Waited = a.Now() - a.run.Began
 	}
 
-	sentAt := a.Now()
+	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
+
+	// The lease counts from sentAt, so a slow DNS lookup could leave too little of a short TTL to start the job. Repeating the
+	// request on the open connection restarts the TTL.
+	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
+		sentAt = a.Now()
+		lease, err = a.store.Acquire(ctx, a.request(a.req))
+	}
+
 	a.contact.tried(err, a.Now())
 	if err != nil {
 		return err

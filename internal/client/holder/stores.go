@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/jitter"
 )
@@ -67,7 +68,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (backends.Lease, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-time.Until(deadline)/10))
+		ctx, cancel = dial.WithTimeout(ctx, time.Until(deadline)-time.Until(deadline)/10)
 		defer cancel()
 	}
 	return store.Acquire(ctx, r)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -55,7 +56,7 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 
 	if !o.AwaitsStore() { // such a run has one deadline
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.timeout())
+		ctx, cancel = dial.WithTimeout(ctx, o.timeout())
 		defer cancel()
 	}
 

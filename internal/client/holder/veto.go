@@ -8,13 +8,14 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Veto looks at all stores at once, and returns the refusal of one in which the host is drained, the run id is done or
 // the key is paused. It takes no lease. A store that does not answer within half of the timeout has no say.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
-	ctx, cancel := context.WithTimeout(ctx, o.timeout()/2)
+	ctx, cancel := dial.WithTimeout(ctx, o.timeout()/2)
 	defer cancel()
 
 	req = pauseProbe(req)

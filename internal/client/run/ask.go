@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -72,6 +73,9 @@ func (r *Run) withdraw(request, err error) error {
 func (r *Run) ask(ctx context.Context, job Preparer) error {
 	splayed := r.splay(ctx)
 	asking := r.acquisition(job, splayed)
+	if r.Spec.BackendTimeout == 0 { // an explicit timeout is a hard limit
+		ctx = dial.WithAllowance(ctx)
+	}
 
 	blocked := ""
 	if r.Spec.AutoTTL != nil || r.Spec.Enclosure != nil {

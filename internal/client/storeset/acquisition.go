@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -140,12 +141,17 @@ func (c *Acquisition) prepare(ctx context.Context) {
 		return
 	}
 
-	began := c.Options.Now()
-	ctx, cancel := context.WithTimeout(ctx, (cmp.Or(c.Options.Timeout, backends.DefaultTimeout)-c.Options.Spent)/2)
+	began := c.timeoutClock(ctx)
+	ctx, cancel := dial.WithTimeout(ctx, (cmp.Or(c.Options.Timeout, backends.DefaultTimeout)-c.Options.Spent)/2)
 	defer cancel()
 
 	c.Prepare(ctx)
-	c.Options.Spent += c.Options.Now() - began
+	c.Options.Spent += c.timeoutClock(ctx) - began
+}
+
+// timeoutClock returns the time that counts against the backend timeout, which excludes the DNS allowance.
+func (c *Acquisition) timeoutClock(ctx context.Context) time.Duration {
+	return c.Options.Now() - dial.AllowanceUsed(ctx)
 }
 
 // reach opens the stores, and names the run. With an error it returns the store that is to blame.
@@ -244,13 +250,13 @@ func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 		return c.Name(ctx, c, c.Options.Now()-c.began)
 	}
 
-	asked := c.Options.Now()
-	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, asked-c.began, c.Options)
+	asked := c.timeoutClock(ctx)
+	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, c.Options.Now()-c.began, c.Options)
 	if err != nil {
 		return err
 	}
 
-	c.Options.Spent = c.Options.Now() - asked
+	c.Options.Spent = c.timeoutClock(ctx) - asked
 	c.Request.RunID, c.Request.Zone = c.Tick.RunID(), c.Tick.Zone
 	c.Request.LatestTick = true
 	return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -85,7 +86,7 @@ func (v *Visit) Err() error {
 
 // request calls do within the timeout.
 func (s *Set) request(ctx context.Context, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	ctx, cancel := dial.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 
 	return do(ctx)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // Reader loads and lists for work that has no deadline as a whole, like a report or a prune. It gives each request a
@@ -29,7 +31,7 @@ func (r Reader) Bound(ctx context.Context) (context.Context, context.CancelFunc)
 	if r.timeout == 0 {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, r.timeout)
+	return dial.WithTimeout(ctx, r.timeout)
 }
 
 // Load is Client.Load, one batch after the other.

@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// connect sends the first request to a store, with the DNS allowance of a run, and reports slow name resolution.
+func (e *Exam) connect(b full.Backend, role string) error {
+	measured := dial.WithAllowance(context.Background())
+	ctx := measured
+	if e.Cfg.ExplicitBackendTimeout {
+		ctx = context.Background()
+	}
+
+	ctx, cancel := dial.WithTimeout(ctx, e.Cfg.BackendTimeout)
+	defer cancel()
+
+	_, err := b.Now(ctx)
+	for dial.FailedAt(dial.Lookup, err) && dial.IsTimeout(err) && backends.Sleep(ctx, 50*time.Millisecond) {
+		_, err = b.Now(ctx) // the store's own timeout has expired, but the allowance has not
+	}
+	if err != nil {
+		return err
+	}
+
+	lookups := dial.AllowanceUsed(measured)
+	if lookups > time.Second {
+		e.pass(b.Name(), role+"DNS", "name resolution took "+ui.Duration(lookups), "check this host's name servers")
+	}
+
+	return nil
+}

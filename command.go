@@ -159,6 +159,11 @@ func (c *command) exited(last try) run.Result {
 		c.UI.Info("the command exited with %d after %s", last.Code, ui.Duration(result.Duration))
 	}
 
+	if err := c.input.Err(); err != nil && !result.Failed && result.Cause == run.NotStopped {
+		result.Failed, result.Exit = true, run.No
+		result.Detail = err.Error() + "; the command exited with 0, but its input was incomplete"
+	}
+
 	switch err := c.output.Err(); {
 	case result.Cause == run.TimeIsUp:
 		result.Detail = "--timeout " + ui.Duration(c.Cfg.Timeout)
@@ -280,8 +285,7 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 		c.UI.Notice("the command exited with %d, and --timeout leaves no time for another try", last.Code)
 		return false
 	}
-	if err := c.input.Rewind(); err != nil {
-		c.UI.Warn("the command exited with %d, and is not tried again: %v", last.Code, err)
+	if !c.inputAllowsRetry(last, c.input.CheckPipes()) {
 		return false
 	}
 
@@ -299,7 +303,18 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 		last.Cause = supervise.CauseStopped
 	}
 
-	return last.Signal == 0 && last.Cause == supervise.CauseNone && !c.run.Overdue()
+	if last.Signal != 0 || last.Cause != supervise.CauseNone || c.run.Overdue() {
+		return false
+	}
+	return c.inputAllowsRetry(last, c.input.Replay())
+}
+
+// inputAllowsRetry reports whether inputErr is nil, and warns otherwise.
+func (c *command) inputAllowsRetry(last *try, inputErr error) bool {
+	if inputErr != nil {
+		c.UI.Warn("the command exited with %d, and is not tried again: %v", last.Code, inputErr)
+	}
+	return inputErr == nil
 }
 
 // awaitShutdown gives lockrun's own TERM a moment to arrive, if one has killed the command. A shutdown signals all processes

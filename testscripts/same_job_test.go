@@ -71,6 +71,8 @@ func TestSameJob(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(server.Close)
 
+	t.Run("the caller", compareCallers)
+
 	for n, j := range realJobs {
 		t.Run(j.name, func(t *testing.T) {
 			t.Parallel()

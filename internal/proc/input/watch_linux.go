@@ -1,7 +1,7 @@
 package input
 
 import (
-	"strconv"
+	"encoding/binary"
 
 	"golang.org/x/sys/unix"
 )
@@ -10,7 +10,10 @@ const bytesPending = unix.TIOCINQ
 
 // readWatch asks inotify(7) whether anybody has read from some pipes. Their levels do not show that: a pipe may be empty before
 // and after a try, or full both times. A read that finds nothing is not reported.
-type readWatch struct{ fd int }
+type readWatch struct {
+	fd    int
+	pipes map[int]int // file descriptors, by watch descriptor
+}
 
 // watchReads returns nil if there is nothing to watch, or the system does not allow it.
 func watchReads(pipes map[int]int) *readWatch {
@@ -23,13 +26,27 @@ func watchReads(pipes map[int]int) *readWatch {
 		return nil
 	}
 
+	w := &readWatch{fd: fd, pipes: map[int]int{}}
 	for pipe := range pipes {
-		_, _ = unix.InotifyAddWatch(fd, "/proc/self/fd/"+strconv.Itoa(pipe), unix.IN_ACCESS) // not for another user's pipe
+		if watch, err := unix.InotifyAddWatch(fd, procPath(pipe), unix.IN_ACCESS); err == nil { // fails for another user's pipe
+			w.pipes[watch] = pipe
+		}
 	}
-	return &readWatch{fd: fd}
+	return w
 }
 
-func (w *readWatch) happened() bool { return w != nil && pendingIn(w.fd) > 0 }
+// first consumes the oldest event, and returns the descriptor of the pipe that was read.
+func (w *readWatch) first() (fd int, found bool) {
+	if w == nil {
+		return 0, false
+	}
+
+	var event [unix.SizeofInotifyEvent]byte // starts with the watch descriptor
+	if _, err := unix.Read(w.fd, event[:]); err != nil {
+		return 0, false
+	}
+	return w.pipes[int(binary.NativeEndian.Uint32(event[:]))], true
+}
 
 func (w *readWatch) close() {
 	if w != nil {

@@ -10,5 +10,5 @@ type readWatch struct{}
 
 func watchReads(map[int]int) *readWatch { return nil }
 
-func (*readWatch) happened() bool { return false }
-func (*readWatch) close()         {}
+func (*readWatch) first() (fd int, found bool) { return 0, false }
+func (*readWatch) close()                      {}

@@ -1,0 +1,25 @@
+package input
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/iotest"
+)
+
+// The command sees only end-of-file, so it could succeed on a part of its input.
+func TestReadErrorBehindAPipeIsReported(t *testing.T) {
+	r, feed, err := startFeed(io.MultiReader(strings.NewReader("ann\n"), iotest.ErrReader(syscall.EIO)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+
+	got, _ := io.ReadAll(r)
+	err = Mark{files: []*file{{fds: []int{0}, feed: feed}}}.Err()
+	if string(got) != "ann\n" || !errors.Is(err, syscall.EIO) {
+		t.Errorf("read %q, error %v", got, err)
+	}
+}

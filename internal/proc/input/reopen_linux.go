@@ -1,0 +1,44 @@
+package input
+
+import (
+	"io"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// reopen opens the same inode with an independent offset, even if the file has been renamed or deleted. It fails without /proc,
+// or if a more privileged user opened the original.
+func reopen(original *os.File, offset int64) (*os.File, error) {
+	flags, err := unix.FcntlInt(original.Fd(), unix.F_GETFL, 0)
+	if err != nil {
+		return nil, err
+	}
+
+	f, err := os.OpenFile(procPath(int(original.Fd())), flags&(unix.O_ACCMODE|unix.O_APPEND), 0)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func procPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+
+// shareOffset reports whether two descriptors are known to refer to one open file description.
+func shareOffset(a, b int) bool {
+	// A seccomp filter may kill the process for calling kcmp(2), so call it only in the rare case that needs it.
+	var statA, statB unix.Stat_t
+	if unix.Fstat(a, &statA) != nil || unix.Fstat(b, &statB) != nil || statA.Dev != statB.Dev || statA.Ino != statB.Ino {
+		return false
+	}
+
+	const kcmpFile = 0
+	pid := uintptr(os.Getpid())
+	order, _, errno := unix.Syscall6(unix.SYS_KCMP, pid, pid, kcmpFile, uintptr(a), uintptr(b), 0)
+	return errno == 0 && order == 0
+}

@@ -122,16 +122,29 @@ func (c command) ask(shell string, env []string) (name string, known bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 
-	// A startup file may print something first.
-	script := "set -- " + c.program + "\n" + c.path + "\n" + `command -v "$1" >/dev/null; printf '\000%s\000%s' "$?" "$1"`
+	// A startup file may print something first, or set a trap that prints at exit.
+	script := "set -- " + c.program + "\n" + c.path + "\n" + `command -v "$1" >/dev/null; printf '\000%s\000%s\000%s\000' "$?" "$1" "$PWD"`
 	question := exec.CommandContext(ctx, shell, "-c", script)
 	question.Env = config.ChildEnv(env, nil)
 	question.WaitDelay = time.Second
 
 	out, err := question.Output()
 	answer := strings.Split(string(out), "\x00")
-	if err != nil || len(answer) != 3 {
+	if err != nil || len(answer) != 5 {
 		return "", false
 	}
-	return answer[2], answer[1] == "0"
+	return resolveIn(answer[3], answer[2]), answer[1] == "0"
+}
+
+// resolveIn makes a relative path absolute if a startup file has changed the shell's working directory to dir.
+func resolveIn(dir, name string) string {
+	if filepath.IsAbs(name) || !strings.Contains(name, "/") {
+		return name
+	}
+
+	ours, _ := os.Stat(".")
+	if theirs, err := os.Stat(dir); err != nil || os.SameFile(ours, theirs) {
+		return name
+	}
+	return dir + "/" + strings.TrimPrefix(name, "./") // filepath.Join would resolve ".." without following symbolic links
 }

@@ -79,3 +79,22 @@ func TestTheShellHasTheLastWord(t *testing.T) {
 		}
 	}
 }
+
+func TestStartupFileChangesDirectory(t *testing.T) {
+	bash, err := exec.LookPath("bash")
+	if err != nil {
+		testserver.Missing(t, "bash is missing here")
+	}
+
+	env := append(home(t), "BASH_ENV=./startup")
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("startup", []byte("cd; trap 'echo bye' EXIT\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	for line, code := range map[string]int{"./job": 0, "./text": 126, "./nosuch": 127} {
+		if err := Check(bash, line, env); codeOf(err) != code {
+			t.Errorf("%q: %v, want the code %d", line, err, code)
+		}
+	}
+}

@@ -21,20 +21,20 @@ import (
 // DefaultPath returns the database to use if none is named: a host-wide one for root, and the user's own otherwise.
 // A HOME that belongs to another user does not count.
 func DefaultPath(getenv func(string) string, uid int) (string, error) {
-	getenv = home.Own(getenv, uid)
+	dir := home.StateDir(home.Own(getenv, uid))
 
-	dir, homeDir := getenv("XDG_STATE_HOME"), getenv("HOME")
 	switch {
 	case uid == 0:
-		dir = "/var/lib"
-	case filepath.IsAbs(dir):
-	case filepath.IsAbs(homeDir):
-		dir = filepath.Join(homeDir, ".local", "state")
-	default:
+		dir = "/var/lib/lockrun"
+	case dir == "" && home.StateDir(getenv) != "":
+		return "", &backends.UsageError{What: "default backend",
+			Why:    fmt.Sprintf("%s is in another user's home directory", home.StateDir(getenv)),
+			Remedy: "set HOME to a directory of this user, or name a database with --backend sqlite:///path"}
+	case dir == "":
 		return "", &backends.UsageError{What: "default backend", Why: "neither XDG_STATE_HOME nor HOME is set to an absolute path",
 			Remedy: "set one of them, or name a database with --backend sqlite:///path"}
 	}
-	return filepath.Join(dir, "lockrun", "lockrun.db"), nil
+	return filepath.Join(dir, home.DatabaseName), nil
 }
 
 // answer is what an operation finds.

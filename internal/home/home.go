@@ -27,11 +27,29 @@ func Own(getenv func(string) string, uid int) func(string) string {
 			return ofAccount(uid)
 		case !strings.HasPrefix(name, "XDG_") || !filepath.IsAbs(value):
 			return value
-		case foreign && contains(given, value), inHomeOfAnotherAccount(value, uid): // su changes only HOME
+		case foreign && contains(given, value):
+			return ""
+		case inHomeOfAnotherAccount(value, uid) && !usableWithoutAccount(value, uid): // su changes only HOME
 			return ""
 		}
 		return value
 	}
+}
+
+// DatabaseName is the file name of the default store.
+const DatabaseName = "lockrun.db"
+
+// StateDir returns lockrun's directory under XDG_STATE_HOME or HOME, or "" if neither is an absolute path.
+func StateDir(getenv func(string) string) string {
+	dir := getenv("XDG_STATE_HOME")
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(getenv("HOME"), ".local", "state")
+	}
+
+	if !filepath.IsAbs(dir) {
+		return ""
+	}
+	return filepath.Join(dir, "lockrun")
 }
 
 // isForeign reports whether a home belongs to another user. Root owns most folders that are nobody's home, like / or an image's
@@ -42,12 +60,19 @@ func isForeign(home string, uid int) bool {
 	}
 
 	dir, owner := nearest(home)
-	if owner == uid || dir == "/" || filepath.Clean(home) == ofAccount(uid) {
+	if owner == uid || dir == "/" || filepath.Clean(home) == ofAccount(uid) || usableWithoutAccount(home, uid) {
 		return false
 	}
 
 	closed := unix.Faccessat(unix.AT_FDCWD, dir, unix.X_OK, unix.AT_EACCESS) != nil
 	return owner != 0 || closed || dir == ofAccount(0)
+}
+
+// usableWithoutAccount reports whether uid has no home directory of its own and can write to path. Container platforms such as
+// OpenShift run an image under an arbitrary uid, with a group-writable HOME. Root is excluded because it can write anywhere.
+func usableWithoutAccount(path string, uid int) bool {
+	dir, _ := nearest(path)
+	return uid != 0 && ofAccount(uid) == "" && unix.Faccessat(unix.AT_FDCWD, dir, unix.W_OK|unix.X_OK, unix.AT_EACCESS) == nil
 }
 
 func inHomeOfAnotherAccount(path string, uid int) bool {

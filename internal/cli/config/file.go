@@ -42,14 +42,13 @@ var SystemFile = "/etc/lockrun/config.toml"
 
 // userFile returns the path of the user's own config file, or "". It warns if that passes over one which somebody may rely on.
 func (s *resolver) userFile() string {
-	given := func(name string) string { return Variable(s.env, name) }
-
-	own, named := configIn(home.Own(given, os.Geteuid())), configIn(given)
+	own, named := configIn(home.Own(s.getenv, os.Geteuid())), configIn(s.getenv)
 	if named == own || named == s.written("config") {
 		return own
 	}
 
 	if _, err := os.Stat(named); err == nil {
+		s.ignoredFile = named
 		s.caution("%s is not read, because that home belongs to another user; name the file with --config, or correct the environment", named)
 	}
 	return own

@@ -43,6 +43,8 @@ type resolver struct {
 	problems  []Problem
 	cfg       *Config
 	codes     []ExitCode
+
+	ignoredFile string // an existing config file in another user's home directory, or ""
 }
 
 func (s *resolver) resolve() {
@@ -61,6 +63,9 @@ func (s *resolver) resolve() {
 		}
 	}
 	s.resolveStores()
+	if !s.given("backend") {
+		s.checkForeignHome()
+	}
 
 	s.cfg.ReadOnly = s.verb.Access != Writes || s.cfg.Print
 	s.cfg.KeepLayout = s.cfg.Print

@@ -160,6 +160,9 @@ func (s *resolver) store(option, raw string) Store {
 	if len(names) > 0 {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
+	if s.ignoredFile != "" {
+		known = s.ignoredFile + " is ignored because its home directory belongs to another user; pass the file with --config"
+	}
 	shown := ui.Quoted(raw)
 	if strings.ContainsAny(raw, "=@") { // another tool's connection string, which may have a password
 		shown = "the value"

@@ -1,0 +1,55 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/home"
+)
+
+func (s *resolver) getenv(name string) string { return Variable(s.env, name) }
+
+// checkForeignHome keeps a run from silently taking a different lock because lockrun ignores another user's home directory.
+// It is called when no backend is configured.
+func (s *resolver) checkForeignHome() {
+	if usesLease := s.verb.scope != 0 && s.verb.RunOptions != WrapsRuns; !usesLease && s.verb.RunOptions != ExaminesRun {
+		return
+	}
+
+	if s.ignoredFileSetsBackend() {
+		s.reject(exitConfig, "%s sets a backend, but is ignored because its home directory belongs to another user; "+
+			"pass the file with --config, or choose a store with --backend", s.ignoredFile)
+		return
+	}
+
+	uid := os.Geteuid()
+	if uid == 0 { // root's default store does not depend on HOME
+		return
+	}
+
+	own, ignored := home.StateDir(home.Own(s.getenv, uid)), home.StateDir(s.getenv)
+	database := filepath.Join(ignored, home.DatabaseName)
+	if own != "" && ignored != "" && own != ignored && unix.Access(database, unix.W_OK) == nil {
+		s.caution("using the default store in %s, so this run does not share locks with %s in another user's home directory; "+
+			"choose a store with --backend sqlite:///PATH", own, database)
+	}
+}
+
+// ignoredFileSetsBackend reports whether ignoredFile would select a store for this job. Another user controls the file, so
+// none of its content is used or printed.
+func (s *resolver) ignoredFileSetsBackend() bool {
+	if info, err := os.Stat(s.ignoredFile); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+
+	text, err := readWithin(s.ignoredFile, max(s.cfg.BackendTimeout, time.Second))
+	if err != nil {
+		return false
+	}
+
+	fileOnly := resolver{commandLine: commandLine{verb: s.verb}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, text)}}
+	return fileOnly.written("backend") != ""
+}

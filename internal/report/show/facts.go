@@ -103,20 +103,11 @@ func failureFacts(r *backends.Record, room bool) (all []string) {
 		all = append(all, wrapped("reason: "+why)...)
 	}
 
-	lines := lastLines(r.Output, 5)
-	switch {
-	case len(lines) > 1 && room:
-		all = append(all, "it printed, as lockrun logs shows in full:")
-		for _, line := range lines {
-			all = append(all, indent+line)
-		}
-	case len(lines) > 0:
-		all = append(all, "it printed: "+lines[len(lines)-1])
-	case r.Outcome.Started():
-		all = append(all, wrapped("no output was kept: "+WhereOutputIs(r))...)
+	quote := quoted(r.Output, "it printed", "lockrun logs", room)
+	if quote == nil && r.Outcome.Started() {
+		quote = wrapped("no output was kept: " + WhereOutputIs(r))
 	}
-
-	return all
+	return append(all, quote...)
 }
 
 // textWidth leaves room for the indent in a line of 100 columns.
@@ -132,21 +123,4 @@ func wrapped(text string) (lines []string) {
 		}
 	}
 	return lines
-}
-
-// lastLines returns the last n lines of an output that are not blank, each cut to a readable length.
-func lastLines(output string, n int) (all []string) {
-	const longest = 100
-
-	for line := range strings.Lines(output) {
-		line = strings.TrimSpace(line)
-		if letters := []rune(line); len(letters) > longest {
-			line = string(letters[:longest]) + "…"
-		}
-		if line != "" {
-			all = append(all, line)
-		}
-	}
-
-	return all[max(0, len(all)-n):]
 }

@@ -44,7 +44,7 @@ type Job struct {
 	State   string // failing, late, slow: these need a look; running, paused, fine, rest
 	Summary string // the state in a few words
 	Detail  string // a second line for it
-	Output  string // last line of output, if the last run failed
+	Output  string // summary of the output, if the last run failed
 }
 
 // states lists the values of Job.State, worst first.
@@ -219,7 +219,7 @@ func (j *Job) failing(now time.Time) {
 		j.Summary = fmt.Sprintf("Failing since %s, %d times in a row", clock(first.StartedAt, now), n)
 	}
 
-	j.Output = lastLine(last.Output)
+	j.Output = show.Summary(last.Output)
 	j.Detail = "On " + last.Holder
 	if n > 1 && last.Outcome == backends.Failed && last.ExitCode != nil { // otherwise the summary has it
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)

@@ -55,6 +55,7 @@ func functions(advise show.Adviser) template.FuncMap {
 		"whereOutputIs": show.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": show.HasDuration, "endIsUnknown": show.EndIsUnknown, "lastSign": show.LastSign, "whenAndWhere": whenAndWhere,
 		"mayBeDead":    mayBeDead,
+		"doctor":       advise.Doctor,
 		"choices":      func(j *Job) []show.Choice { return choices(advise, j) },
 		"choicesAfter": func(j *Job, r *backends.Record) []show.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
 		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },

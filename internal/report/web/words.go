@@ -21,16 +21,8 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-func lastLine(s string) string {
-	s = strings.TrimSpace(s)
-	return s[strings.LastIndexByte(s, '\n')+1:]
-}
-
 // lastLines returns as much of an output as a job's page has room for.
-func lastLines(s string) string {
-	lines := strings.Split(strings.TrimRight(s, "\r\n"), "\n")
-	return strings.Join(lines[max(0, len(lines)-8):], "\n")
-}
+func lastLines(s string) string { return strings.Join(show.Excerpt(s, 8), "\n") }
 
 // lastSign says when a run whose end is unknown was last heard of, or returns "".
 func lastSign(r *backends.Record, now time.Time) string {
@@ -69,7 +61,7 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 
 // said returns one line about a run for a table.
 func said(r *backends.Record) string {
-	text := cmp.Or(lastLine(r.Output), show.Reason(r))
+	text := cmp.Or(show.Summary(r.Output), show.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
 		return upper(verb(r))
 	}

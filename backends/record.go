@@ -102,6 +102,9 @@ type State struct {
 	With      []string // the further keys of the holder
 	Job       string   // the key of the job that holds this one as a further key; "" if the lease is the key's own
 	Queue     []Queued // the waiting runs, the next one first
+
+	//lint:ignore U1000 package cause reaches it through a promoted method
+	hiddenCause
 }
 
 // Queued is a run that waits for a key.

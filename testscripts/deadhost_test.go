@@ -13,7 +13,7 @@ import (
 )
 
 // cmdDiedAt is "diedat KEY AGO KIND". It gives the script's store a lease of 45 minutes, which app-3 took so long ago and has
-// never renewed. KIND is "heartbeat", or "script" for a lease that has none.
+// never renewed. KIND is "heartbeat", "lock-delay" for the same with a lock delay of an hour, or "script" for a lease that has none.
 func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	url, err := backends.ParseURL("sqlite://" + ts.Getenv("DB"))
 	ts.Check(err)
@@ -23,8 +23,13 @@ func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	b := lease.New(past.Store{Store: store, Behind: duration(ts, args[1])}, backends.Options{})
 	defer b.Close()
 
-	hasHeartbeat := args[2] == "heartbeat"
+	hasHeartbeat := args[2] != "script"
+	var lockDelay time.Duration
+	if args[2] == "lock-delay" {
+		lockDelay = time.Hour
+	}
+
 	_, err = b.Acquire(context.Background(), backends.Request{Key: args[0], Owner: backends.NewOwner(), Holder: "app-3",
-		TTL: 45 * time.Minute, Slots: 1, Loose: true, Minded: hasHeartbeat, Stoppable: hasHeartbeat})
+		TTL: 45 * time.Minute, LockDelay: lockDelay, Slots: 1, Loose: true, Minded: hasHeartbeat, Stoppable: hasHeartbeat})
 	ts.Check(err)
 }

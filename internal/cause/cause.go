@@ -29,8 +29,11 @@ type Cause struct {
 	Silence time.Duration // since the holder's last heartbeat, if it has missed one; otherwise 0
 }
 
-// Hidden holds a Cause inside an exported type.
-type Hidden struct{ cause Cause }
+// Hidden holds a Cause, and the holder's lock delay, inside an exported type.
+type Hidden struct {
+	cause     Cause
+	lockDelay time.Duration
+}
 
 func (h *Hidden) reveal() *Cause { return &h.cause }
 

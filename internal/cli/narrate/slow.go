@@ -32,7 +32,7 @@ func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
 	}
 
 	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, show.MayBeDead(held.Holder, cause.Of(held).Silence, held.Until)) +
-		show.Then("; "+show.IfDead, n.advise().Unlock(held.Key, held.Token))
+		n.advise().ThenUnlock(show.IfDead, show.LeaseOf(held))
 }
 
 func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
@@ -41,7 +41,6 @@ func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
 	}
 
 	age := held.Until.Add(-held.Left).Sub(held.Since)
-	lease := backends.State{Key: held.Key, Token: held.Token, Stoppable: true}
 
 	warning := fmt.Sprintf("nothing ran: %q has been running on %s for %s, which is too long, and blocks all further runs",
 		held.Key, held.Holder, ui.Duration(age))
@@ -49,8 +48,8 @@ func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
 		warning += "; give the job a --timeout"
 	}
 
-	if stop := n.advise().Stop(lease); stop != "" {
-		warning += fmt.Sprintf("; if it hangs, end it (%s) with %s", show.StopRisk(lease), stop)
+	if stop := n.advise().Stop(held.Key, held.Token); stop != "" {
+		warning += fmt.Sprintf("; if it hangs, end it (%s) with %s", show.StopRisk, stop)
 	}
 	return warning
 }

@@ -39,7 +39,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && (cause.Of(held).Kind == cause.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
 		return n.notAgainWarning(e, held)
 	case isHeld && req.Replace && held.Unstoppable:
-		return "nothing ran: " + n.advise().Unstoppable(req.Key, held.Holder, held.Token)
+		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
 		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
 			"with --replace, wait longer or leave --wait out", req.Key, ui.Duration(n.Cfg.Wait))

@@ -54,7 +54,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
 		c.UI.Err("nothing was marked, because that run has not ended: %v; wait for it%s", held,
-			show.Then("; if that host is dead, break its lease first", show.AdviserFor(c.Cfg).Unlock(key, held.Token)))
+			show.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, break its lease first", show.LeaseOf(held)))
 		return Unfinished
 	}
 	if err != nil {

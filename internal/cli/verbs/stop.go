@@ -82,14 +82,14 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 			job.Key, job.Holder, show.WhyCrashed)
 		return true
 	case storeset.Unstoppable:
-		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job.Key, job.Holder, job.Token))
+		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job))
 	case storeset.Unlocked:
 		c.UI.Err("the lease of %q was %s meanwhile, so the job may still run; look on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
 		c.UI.Err("the lease of %q has vanished without a record, so the job may still run; look on %s", job.Key, job.Holder)
 	default:
 		c.UI.Err("%q on %s has not stopped within %s, and the request stands%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
-			show.Then("; if that host is gone", show.AdviserFor(c.Cfg).Unlock(job.Key, job.Token)))
+			show.AdviserFor(c.Cfg).ThenUnlock("if that host is gone", job))
 	}
 
 	return false

@@ -13,7 +13,7 @@ var unlockRow = &config.Verb{
 	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
 	Help: "break the lock of a host that is gone",
 	Long: "A job that still runs is stopped at its next heartbeat. Another host may start it before that, " +
-		"so use lockrun stop if the host is alive. " +
+		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. " +
 		"It exits 1 if there was nothing to break.",
 
 	Access: config.Writes, Since: config.FirstRelease,

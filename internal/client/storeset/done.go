@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/reason"
@@ -77,7 +78,9 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 			succeeded := func(r backends.Record) bool { return r.Token == s.Token && r.Outcome == backends.Succeeded }
 
 			if s.State == backends.Held && s.RunID == id && !slices.ContainsFunc(e.Recent, succeeded) {
-				return &backends.HeldError{Key: s.Key, Holder: s.Holder, Token: s.Token, Since: *s.AcquiredAt, Until: *s.ExpiresAt, Reason: s.Reason}
+				held := &backends.HeldError{Key: s.Key, Holder: s.Holder, Token: s.Token, Since: *s.AcquiredAt, Until: *s.ExpiresAt, Reason: s.Reason}
+				cause.SetLockDelay(held, cause.LockDelay(&s))
+				return held
 			}
 		}
 	}

@@ -83,25 +83,12 @@ func runOptions(runID string, attempts int) (options []string) {
 }
 
 // Stop returns the line that ends the run with this lease, and no later one.
-func (a Adviser) Stop(l backends.State) string {
-	if !l.Stoppable {
-		return a.Unlock(l.Key, l.Token)
-	}
-	return a.line("stop", l.Key, "--token", fmt.Sprint(l.Token))
+func (a Adviser) Stop(key string, token int64) string {
+	return a.line("stop", key, "--token", fmt.Sprint(token))
 }
 
-// StopRisk says what may come of the line of [Adviser.Stop].
-func StopRisk(l backends.State) string {
-	if !l.Stoppable {
-		return "lockrun cannot stop it, so end it there first, or another run may start beside it"
-	}
-	return "its work may then be half done"
-}
-
-// Unlock returns the line that breaks this lease, and no later one.
-func (a Adviser) Unlock(key string, token int64) string {
-	return a.line("unlock", key, "--token", fmt.Sprint(token))
-}
+// StopRisk is the possible consequence of running the line of [Adviser.Stop].
+const StopRisk = "its work may then be half done"
 
 // Forget returns the line that removes a retired job.
 func (a Adviser) Forget(key string) string { return a.line("forget", key) }

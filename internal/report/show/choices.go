@@ -47,11 +47,7 @@ type Job struct {
 func (a Adviser) Choices(j Job) (all []Choice) {
 	switch {
 	case j.Overdue != nil && !j.Health.Good():
-		unlock := choose(IfDead, "", a.Unlock(j.Key, j.Overdue.Token))
-		if len(j.Overdue.Queue) > 0 {
-			unlock.Caution = "another run is waiting, and may start the job from the beginning once the lock is free"
-		}
-		return []Choice{unlock}
+		return []Choice{a.forDeadHolder(*j.Overdue)}
 
 	case j.Health == health.Failed:
 		if j.PausedItself {
@@ -61,7 +57,7 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 
 	case j.Health == health.Slow:
 		l := health.Oldest(health.OwnRuns(&backends.Entry{States: j.States}))
-		return []Choice{choose("to end it ("+StopRisk(l)+")", "", a.Stop(l))}
+		return []Choice{a.forSlowHolder(l)}
 
 	case j.Health == health.Late && j.NeverFinishes():
 		return []Choice{{Title: "give it a longer interval, or leave out --replace"}}

@@ -54,12 +54,12 @@ func MayBeDead(holder string, silence time.Duration, until time.Time) string {
 	return fmt.Sprintf("%s may be dead: its last heartbeat was %s ago, and its lease ends at %s", holder, ui.Duration(silence), utc(until))
 }
 
-// IfDead introduces the line of [Adviser.Unlock] for such a holder.
+// IfDead introduces the advice to unlock such a holder.
 const IfDead = "if you are sure that it is dead, free the lock now"
 
 // Overdue says of a lease whose holder has missed a heartbeat that it may be dead, and what to do then.
 func (a Adviser) Overdue(l backends.State, now time.Time) string {
-	return mayBeDead(l, now) + Then("; "+IfDead, a.Unlock(l.Key, l.Token))
+	return mayBeDead(l, now) + a.ThenUnlock(IfDead, l)
 }
 
 func mayBeDead(l backends.State, now time.Time) string {

@@ -141,8 +141,10 @@ func (l *Slot) Grant() backends.Grant {
 }
 
 func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
-	return &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
+	held := &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
 		Left: l.left(until, at), Reason: reason, Transient: l.Provisional}
+	cause.SetLockDelay(held, l.LockDelay)
+	return held
 }
 
 // Record returns the part of a run's record that is known from its start.

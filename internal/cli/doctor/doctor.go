@@ -44,6 +44,7 @@ func (e *Exam) Checks() []backends.Check {
 
 	e.checkCautions()
 	e.checkHost()
+	e.checkHooks()
 	e.checkJob()
 	return e.checks
 }

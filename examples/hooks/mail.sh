@@ -2,6 +2,7 @@
 # Mails a run's outcome:
 #
 #     lockrun --key order-reconcile --hook 'problem=/etc/lockrun/hooks/mail.sh ops@example.com' \
+#         --hook 'slow=/etc/lockrun/hooks/mail.sh ops@example.com' \
 #         --hook 'recovered=/etc/lockrun/hooks/mail.sh ops@example.com' -- /usr/local/bin/order-reconcile
 #
 # Cron already mails a job's output, but this also works from a systemd timer or a container. Set SENDMAIL to use another

@@ -10,16 +10,27 @@ text() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":"(([^"\\]|\\.)*)".*
 number() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":(-?[0-9.]+).*/\1/p'; }
 
 event=${LOCKRUN_EVENT:-$(text outcome)}
-[ "$event" != problem ] || event=$(text outcome) # which says more: failed, timeout, crashed and so on
+[ "$event" != problem ] || event=$(text outcome) # the outcome is more specific: failed, timeout, crashed and so on
 key=$(text key)
 holder=$(text holder)
+run_id=$(text run_id)
 reason=$(text reason)
 code=$(number exit_code)
 
-# sentence: what happened, in one line.
+# sentence: prints a one-line summary of the event.
 sentence() {
 	printf 'lockrun: %s %s on %s' "$key" "$event" "${holder:-an unknown host}"
+	[ -z "$run_id" ] || printf ', run %s' "$run_id"
 	[ -z "$code" ] || printf ', exit code %s' "$code"
 	[ -z "$reason" ] || printf ' (%s)' "$reason"
 	printf '\n'
+}
+
+# post URL JSON: sends a POST request and prints the response body. A webhook URL is a secret, so it is piped to curl to keep
+# it out of the process list.
+post() {
+	{
+		printf 'url = "%s"\n' "$1"
+		printf 'data-binary = "%s"\n' "$(printf '%s' "$2" | sed 's/[\\"]/\\&/g')"
+	} | curl --config - --silent --show-error --fail --max-time 8 --header 'Content-Type: application/json'
 }

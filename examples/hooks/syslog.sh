@@ -1,7 +1,7 @@
 #!/bin/sh
 # Writes a run's outcome to syslog:
 #
-#     lockrun --key order-reconcile --hook 'problem=/etc/lockrun/hooks/syslog.sh' --hook 'skipped=/etc/lockrun/hooks/syslog.sh' -- ...
+#     lockrun --key order-reconcile --hook 'problem=/etc/lockrun/hooks/syslog.sh' --hook 'slow=/etc/lockrun/hooks/syslog.sh' -- ...
 #
 # Arguments are passed to logger: syslog.sh -n loghost -P 514 -d
 set -eu
@@ -9,7 +9,7 @@ set -eu
 case $event in
 started | succeeded | recovered | done) level=info ;;
 skipped) level=notice ;;
-fallback) level=warning ;;
+fallback | slow) level=warning ;;
 *) level=err ;;
 esac
 sentence | logger -t lockrun -p "cron.$level" "$@"

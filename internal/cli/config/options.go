@@ -133,7 +133,7 @@ var Options = []Option{
 		scope: ofRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "send this host's metrics of the job to a Prometheus Pushgateway"},
 	{Name: "hook", at: func(c *Config) any { return &c.Hooks }, scope: ofRun, Many: true, Arg: "EVENT=COMMAND", Def: "none", outer: true,
-		Help: "run a shell command on an event: problem, recovered, started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout, stopped. Repeatable"},
+		Help: "run a shell command on an event: problem, recovered, started, succeeded, failed, skipped, done, unavailable, fallback, lost, timeout, stopped, slow. Repeatable"},
 	{Name: "ping", at: func(c *Config) any { return &c.Ping }, scope: ofRun, check: checkHTTP, Arg: "URL", Def: "none", outer: true,
 		Help: "report start and end to Healthchecks or a similar service"},
 	{Name: "trace", at: func(c *Config) any { return &c.Trace },

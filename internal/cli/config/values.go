@@ -148,12 +148,13 @@ const (
 
 	EventProblem   = "problem"   // the run went wrong in any way, or found that an earlier one had crashed
 	EventRecovered = "recovered" // the first success after a problem
+	EventSlow      = "slow"      // the run was skipped because of a holder that is slow or may be dead
 )
 
 // Events lists all events.
 var Events = []string{
 	EventProblem, EventRecovered, EventStarted, EventSucceeded, EventFailed, EventSkipped, EventDone,
-	EventUnavailable, EventFallback, EventLost, EventTimeout, EventStopped,
+	EventUnavailable, EventFallback, EventLost, EventTimeout, EventStopped, EventSlow,
 }
 
 // putHook adds a hook. In a file, an empty command turns the event's hooks off. Errors omit the command, which may hold a secret.

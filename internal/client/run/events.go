@@ -19,6 +19,7 @@ const (
 	EventFailed      Event = "failed"
 	EventProblem     Event = "problem"   // the run has gone wrong in any way
 	EventRecovered   Event = "recovered" // the first success after a problem
+	EventSlow        Event = "slow"      // the run was skipped because of a holder that is slow or may be dead
 )
 
 // Observer hears of a run's events. It must not block, and cannot change how the run ends.
@@ -72,6 +73,7 @@ func (r *Run) conclude(e Ending) Ending {
 		r.copyRecord(e)
 	}
 
+	r.notifySlowHolder(e)
 	if r.recovered(e) {
 		r.Observer.Event(EventRecovered, r.Record(e))
 	}

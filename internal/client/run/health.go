@@ -96,9 +96,11 @@ func (r *Run) History(q backends.Query) ([]backends.Record, error) {
 
 // FirstToWarn reports whether no other run of the key has warned of this subject, or is about to. Without an answer it reports
 // true, since one warning too many is better than none.
-func (r *Run) FirstToWarn(subject string) bool {
+func (r *Run) FirstToWarn(subject string) bool { return r.firstToWarnOn(r.Spec.Key, subject) }
+
+func (r *Run) firstToWarnOn(key, subject string) bool {
 	first, err := askAfterwards(r, func(ctx context.Context) (bool, error) {
-		return r.Store.FirstToWarn(ctx, r.Spec.Key, subject, r.Request.Owner)
+		return r.Store.FirstToWarn(ctx, key, subject, r.Request.Owner)
 	})
 	return first || err != nil
 }

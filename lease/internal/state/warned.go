@@ -1,11 +1,12 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
 
-// mostWarned limits Document.Warned. A warning that drops out of it may be given once more.
+// mostWarned limits the entries of Document.Warned about leases that no longer have a slot. A dropped warning may be repeated.
 const mostWarned = 4
 
 // WarnerOf returns the owner of the run that has taken it on itself to warn of a subject, or "".
@@ -18,10 +19,13 @@ func (d *Document) WarnerOf(subject string) string {
 	return ""
 }
 
-// NoteWarning notes which run warns of a subject.
+// NoteWarning notes which run warns of a subject. The subject ends with the token of the lease that it is about.
 func (d *Document) NoteWarning(subject, owner string) {
-	kept := d.Warned[max(0, len(d.Warned)-mostWarned+1):]
+	split := max(0, len(d.Warned)-mostWarned+1)
+	older := slices.DeleteFunc(slices.Clone(d.Warned[:split]), func(entry string) bool {
+		return d.FindSlot(func(l *Slot) bool { return strings.Contains(entry, fmt.Sprint(" ", l.Token, " by ")) }) == nil
+	})
 
-	d.Warned = append(slices.Clone(kept), subject+" by "+owner)
+	d.Warned = slices.Concat(older, d.Warned[split:], []string{subject + " by " + owner})
 	d.Did = "warned"
 }

@@ -1,0 +1,59 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/client/survey"
+)
+
+// notifySlowHolder fires EventSlow if the run was skipped because of a holder that is slow or has missed a heartbeat.
+//
+// The event is deduplicated separately from the printed warning. Otherwise a run without the hook, such as one that was
+// started by hand, would suppress the alert for all hosts.
+func (r *Run) notifySlowHolder(e Ending) {
+	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
+	if !isHeld || e.Exit != Skipped || !r.Observer.Hears(EventSlow) {
+		return
+	}
+
+	var subject, why string
+	switch silence := cause.Of(held).Silence; {
+	case silence > 0:
+		subject, why = "silent-hook", fmt.Sprintf("may be dead: no heartbeat for %s", silence.Round(time.Second))
+	case held.Slow:
+		age := held.Until.Add(-held.Left).Sub(held.Since)
+		subject, why = "slow-hook", fmt.Sprintf("may be hung: running for %s, and blocking later runs", age.Round(time.Second))
+	default:
+		return
+	}
+
+	if r.firstToWarnOn(held.Key, fmt.Sprint(subject, " ", held.Token)) {
+		r.Observer.Event(EventSlow, r.holderRecord(held, why))
+	}
+}
+
+// holderRecord returns the record of the run that caused a refusal. It has no outcome, because that run has not ended.
+func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record {
+	rec := backends.Record{Key: held.Key, Holder: held.Holder, Host: held.Host, PID: held.PID, Token: held.Token,
+		StartedAt: held.Since, Reason: why, Backend: r.Store.Name()}
+
+	// Ignore the error: the alert must be sent even without the remaining fields.
+	entries, _ := askAfterwards(r, func(ctx context.Context) ([]*backends.Entry, error) {
+		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}))
+	})
+
+	for _, e := range entries {
+		for _, s := range e.Running() {
+			if s.Token == held.Token {
+				rec.RunID, rec.Attempt, rec.Slot = s.RunID, s.Attempt, s.Slot
+				rec.Schedule, rec.Zone, rec.About = s.Schedule, s.Zone, s.About
+			}
+		}
+	}
+	return rec
+}

@@ -100,7 +100,7 @@ WITH_RELEASES := internal/testkit/compat internal/testkit/torture
 WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestCancelledScripts|TestComponent
 WITH_TOOLS := $(WITH_TOOLS)|TestPrometheus|TestAlertsOnPrinted|TestDashboard|TestPushgatewayGets|TestCalendarsTickAsInSystemd
 WITH_TOOLS := $(WITH_TOOLS)|TestKubernetesExample|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
-WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|TestTheCanaryNotices|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
+WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|TestTheCanaryNotices|TestProcedure|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise

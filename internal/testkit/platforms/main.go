@@ -4,8 +4,8 @@
 //	make platforms PLATFORMSFLAGS='-on kubernetes -run killed'    # some cases of one
 //	make platforms PLATFORMSFLAGS=-list                           # their names
 //
-// It needs root on Debian for amd64. It downloads the platforms into a cache, and installs nothing on the host. Each platform then
-// runs in namespaces of its own, with a throw-away root and no way out of its network. README.md has the details.
+// It needs root on Debian for amd64. It downloads the platforms into a cache, and installs only HAProxy and nftables on the host.
+// Each platform then runs in namespaces of its own, with a throw-away root and no way out of its network. README.md has the details.
 //
 // The exit code is 0 if all cases pass, 1 if one fails, and 2 if nothing could be tried.
 package main

@@ -28,6 +28,10 @@ func storeCases(pattern string) (string, error) {
 
 // runStores gives the program its own network and mounts.
 func runStores(ctx context.Context, pattern string) error {
+	if err := visibly(ctx, "scripts/install-test-needs", storesName).Run(); err != nil {
+		return fmt.Errorf("cannot install the programs for %s: %w", storesName, err)
+	}
+
 	argv := append([]string{"unshare", "--mount", "scripts/loopback-only"}, storesCommand...)
 
 	if err := visibly(ctx, append(argv, "-run", pattern)...).Run(); err != nil {

@@ -16,7 +16,10 @@ import (
 	"time"
 )
 
-// Certs is a self-signed certificate for localhost and 127.0.0.1. It serves as server certificate, client certificate and CA.
+// HostName is the name of a server in tests that run their own name server.
+const HostName = "store.test"
+
+// Certs is a self-signed certificate for localhost, 127.0.0.1 and HostName. It serves as server certificate, client certificate and CA.
 type Certs struct{ File, KeyFile string }
 
 // NewCerts makes a certificate. Two of them do not trust each other.
@@ -40,7 +43,7 @@ func (c *Certs) make() error {
 		// Kubernetes uses the common name as the user name. The serial number keeps two CAs distinct.
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "client", SerialNumber: serial.String()},
 		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
-		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		DNSNames: []string{"localhost", HostName}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}

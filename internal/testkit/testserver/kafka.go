@@ -32,6 +32,7 @@ type KafkaConfig struct {
 	ACL        bool              // with Users: deny whatever KafkaCluster.Allow has not allowed
 	AutoCreate bool              // create topics on first use
 	Proxied    bool              // clients reach each broker through its Proxy
+	ByName     bool              // brokers advertise HostName instead of their IP address
 }
 
 // Kafka is one node, both broker and controller. This package and the other brokers use a second listener without login, TLS or
@@ -203,6 +204,9 @@ func (c *KafkaConfig) secure() (text string) {
 func (b *Kafka) Addr() string {
 	if b.Proxy != nil {
 		return b.Proxy.Addr()
+	}
+	if b.config.ByName {
+		return fmt.Sprint(HostName, ":", b.port)
 	}
 	return b.Process.Addr()
 }

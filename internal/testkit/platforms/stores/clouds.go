@@ -97,7 +97,7 @@ func googleKeys(f *front) (put func(key string)) {
 
 	return func(key string) {
 		h.write("google.json", fmt.Sprintf(`{"type":"authorized_user","client_id":"id","client_secret":"secret",
-			"refresh_token":%q,"token_uri":%q}`, key, tokens.URL))
+			"refresh_token":%q,"token_uri":%q}`, key, h.named(tokens.URL)))
 	}
 }
 

@@ -106,7 +106,7 @@ func stageKubernetes(h *host, k kind) event {
 	}
 	h.env = append(h.env, "KUBECONFIG="+h.write("kubeconfig", fmt.Sprintf(`{current-context: it,
 		contexts: [{name: it, context: {cluster: it, user: it}}], users: [{name: it, user: {%s}}],
-		clusters: [{name: it, cluster: {server: %q, certificate-authority: %s}}]}`, user, api.URL(), h.trusted.File)))
+		clusters: [{name: it, cluster: {server: %q, certificate-authority: %s}}]}`, user, h.named(api.URL()), h.trusted.File)))
 	h.use("kubernetes://default")
 
 	revoke := func() {
@@ -178,7 +178,7 @@ func stageZooKeeper(h *host, k kind) event {
 // stageKafka stops the broker cleanly. After kill -9, it would wait for its own session to end.
 func stageKafka(h *host, k kind) event {
 	certs, query := h.certify(k)
-	b := testserver.StartKafka(h, testserver.KafkaConfig{TLS: certs, Users: map[string]string{"job": oldSecret}})
+	b := testserver.StartKafka(h, testserver.KafkaConfig{TLS: certs, ByName: h.byName, Users: map[string]string{"job": oldSecret}})
 	if query == "" {
 		query = "?tls=false"
 	}

@@ -28,6 +28,7 @@ type host struct {
 	dir       string
 	env       []string
 	processes []*process
+	byName    bool // runs reach the store by its host name, which only a route resolves
 
 	// The certificates of the server, and the host's copy. Both are nil unless the event changes them.
 	served, trusted *testserver.Certs
@@ -59,6 +60,20 @@ func (h *host) write(name, text string) string {
 	return h.path(name)
 }
 
+// read returns "" if the file does not exist yet.
+func (h *host) read(name string) string {
+	text, _ := os.ReadFile(h.path(name))
+	return string(text)
+}
+
+// named returns url as the runs should use it.
+func (h *host) named(url string) string {
+	if !h.byName {
+		return url
+	}
+	return strings.ReplaceAll(url, "127.0.0.1", testserver.HostName)
+}
+
 // use names the store in the config file.
 func (h *host) use(url string) { h.configure(url, "") }
 
@@ -68,7 +83,7 @@ func (h *host) useWithPassword(url string) {
 }
 
 func (h *host) configure(url, more string) {
-	h.write("config.toml", fmt.Sprintf("backend = \"prod\"\n[backends.prod]\nurl = %q\n%s", url, more))
+	h.write("config.toml", fmt.Sprintf("backend = \"prod\"\n[backends.prod]\nurl = %q\n%s", h.named(url), more))
 }
 
 func (h *host) takeNewPassword() { h.write("password", newSecret) }
@@ -116,7 +131,11 @@ type process struct {
 }
 
 func (h *host) spawn(name string, args ...string) *process {
-	p := &process{host: h, name: name, cmd: exec.Command(*program, args...), ended: make(chan struct{})}
+	return h.start(name, exec.Command(lockrunPath(), args...))
+}
+
+func (h *host) start(name string, cmd *exec.Cmd) *process {
+	p := &process{host: h, name: name, cmd: cmd, ended: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = h.dir, h.env, &p.output, &p.output
 	p.cmd.WaitDelay = time.Second
 

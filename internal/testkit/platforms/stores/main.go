@@ -1,4 +1,4 @@
-// Command stores lets jobs meet the ordinary events of a store, on each of the fourteen, and prints the table of docs/tested.md.
+// Command stores lets jobs meet the ordinary events of a store, on each of the fourteen, and prints a table of the results.
 //
 //	make platforms PLATFORMSFLAGS='-on stores'
 //	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
@@ -30,9 +30,11 @@ const (
 	password    kind = "password or key"
 	certificate kind = "certificate"
 	writes      kind = "refused writes"
+	network     kind = "network faults"
+	switchover  kind = "switchover"
 )
 
-var kinds = []kind{restart, password, certificate, writes}
+var kinds = []kind{restart, password, certificate, writes, network, switchover}
 
 // store is a row of the table.
 type store struct {
@@ -41,14 +43,17 @@ type store struct {
 	// stage starts a server, sets the host up for it, and returns the event.
 	stage func(h *host, k kind) event
 
+	// pair starts a primary and a replica. If it is nil, the store has no switchover case.
+	pair func(testserver.TB) testserver.Pair
+
 	mocked bool            // the events come from a mock in front of an emulator
 	lacks  map[kind]string // why an event cannot happen
 }
 
 var stores = []store{
-	{name: "PostgreSQL", stage: stagePostgres},
-	{name: "MariaDB", stage: stageMariaDB},
-	{name: "Redis", stage: stageRedis},
+	{name: "PostgreSQL", stage: stagePostgres, pair: testserver.StartPostgresPair},
+	{name: "MariaDB", stage: stageMariaDB, pair: testserver.StartMariaDBPair},
+	{name: "Redis", stage: stageRedis, pair: testserver.StartRedisPair},
 	{name: "etcd", stage: stageEtcd},
 	{name: "Kubernetes", stage: stageKubernetes},
 	{name: "NATS", stage: stageNATS},
@@ -59,7 +64,7 @@ var stores = []store{
 	{name: "Azure Blob", stage: stageAzure, mocked: true},
 	{name: "DynamoDB", stage: stageDynamoDB, mocked: true},
 	{name: "Firestore", stage: stageFirestore, mocked: true},
-	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no login", certificate: "no network"}},
+	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no login", certificate: "no network", network: "no network"}},
 }
 
 // cell is one event on one store.
@@ -72,12 +77,13 @@ type cell struct {
 func (c *cell) String() string { return fmt.Sprintf("%s: %s", c.name, c.kind) }
 
 var (
-	pattern  = flag.String("run", "", "only the cells whose names match this regular expression")
-	list     = flag.Bool("list", false, "print the names of the cells")
-	atOnce   = flag.Int("parallel", 6, "how many cells are played side by side")
-	restarts = flag.Int("restarts", 3, "how often each server is restarted, since its wrong answers last only a moment")
-	program  = flag.String("lockrun", "", "the program to try, like an earlier release (default a build of this tree)")
-	verbose  = flag.Bool("v", false, "print what lockrun has said")
+	pattern   = flag.String("run", "", "only the cells whose names match this regular expression")
+	scenarios = flag.String("scenario", "", "only the network and switchover scenarios whose names match this regular expression")
+	list      = flag.Bool("list", false, "print the names of the cells")
+	atOnce    = flag.Int("parallel", 6, "how many cells are played side by side")
+	restarts  = flag.Int("restarts", 3, "how often each server is restarted, since its wrong answers last only a moment")
+	program   = flag.String("lockrun", "", "the program to try, like an earlier release (default a build of this tree)")
+	verbose   = flag.Bool("v", false, "print what lockrun has said")
 )
 
 func main() {
@@ -109,9 +115,8 @@ func playAll() (passed bool, err error) {
 		return true, nil
 	}
 
-	if *program == "" && len(chosen) > 0 {
-		*program = filepath.Join(sandbox.Path(), "lockrun")
-		if err := sandbox.Build(".", *program, ""); err != nil {
+	if len(chosen) > 0 {
+		if err := installLockrun(); err != nil {
 			return false, err
 		}
 	}
@@ -135,6 +140,21 @@ func playAll() (passed bool, err error) {
 	return errors.Join(failures...) == nil, nil
 }
 
+func lockrunPath() string { return filepath.Join(sandbox.Path(), "lockrun") }
+
+// installLockrun puts the program under test on the PATH of the runs.
+func installLockrun() error {
+	if *program == "" {
+		return sandbox.Build(".", lockrunPath(), "")
+	}
+
+	path, err := filepath.Abs(*program)
+	if err != nil {
+		return err
+	}
+	return os.Symlink(path, lockrunPath())
+}
+
 // choose returns all cells, column by column, and those to play.
 func choose() (all, chosen []*cell, err error) {
 	wanted, err := regexp.Compile(*pattern)
@@ -149,7 +169,7 @@ func choose() (all, chosen []*cell, err error) {
 
 			if why := s.lacks[k]; why != "" {
 				c.result = "– " + why
-			} else if wanted.MatchString(c.String()) {
+			} else if wanted.MatchString(c.String()) && (k != switchover || s.pair != nil) {
 				chosen = append(chosen, c)
 			}
 		}
@@ -158,22 +178,32 @@ func choose() (all, chosen []*cell, err error) {
 	return all, chosen, nil
 }
 
-// play fills in the result, and prints a line.
-func (c *cell) play() error {
+func (c *cell) playRounds(h *host) {
 	rounds := 1
 	if c.kind == restart {
 		rounds = *restarts
 	}
 
+	e := c.stage(h, c.kind)
+	h.initStore()
+	for n := range rounds {
+		playRound(h, e, c.kind, n)
+	}
+}
+
+// play fills in the result, and prints a line.
+func (c *cell) play() error {
 	began := time.Now()
 	var h *host
 	err := testserver.Run(func(t testserver.TB) {
 		h = newHost(t)
-		e := c.stage(h, c.kind)
-		h.initStore()
-
-		for n := range rounds {
-			playRound(h, e, c.kind, n)
+		switch c.kind {
+		case network:
+			playNetworkFaults(h, c.store)
+		case switchover:
+			playSwitchover(h, c.store)
+		default:
+			c.playRounds(h)
 		}
 	})
 

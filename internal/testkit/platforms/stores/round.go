@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"time"
 )
 
@@ -38,10 +37,7 @@ func (j *job) start() {
 	}
 }
 
-func (j *job) log() string {
-	text, _ := os.ReadFile(j.path(j.key + ".log")) // there is none before the start
-	return string(text)
-}
+func (j *job) log() string { return j.read(j.key + ".log") }
 
 func (j *job) finish() { j.write(j.key+".finish", "") }
 

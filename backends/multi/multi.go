@@ -102,6 +102,8 @@ type foreignLease struct {
 	request backends.Request
 }
 
+var _ full.Lease = foreignLease{}
+
 func (l foreignLease) Request() backends.Request { return l.request }
 
 func (foreignLease) Interrupted() *backends.Record { return nil }

@@ -109,6 +109,8 @@ type noLease struct {
 	req   backends.Request
 }
 
+var _ full.Lease = noLease{}
+
 func (l noLease) Grant() backends.Grant                    { return backends.Grant{Slot: l.req.FirstSlot} }
 func (l noLease) Request() backends.Request                { return l.req }
 func (noLease) Interrupted() *backends.Record              { return nil }

@@ -69,6 +69,8 @@ func TestExchanges(t *testing.T) {
 	took("a failure with a run id", 3, 0)
 	Ran(t, host(s), Request("tick"), Success)
 	took("a success with a run id", 3, 1)
+	Must(t, host(s).MarkDone(t.Context(), backends.Record{Key: "k", RunID: "manual", Owner: backends.NewOwner()}))
+	took("a manual done-mark", 2, 1)
 }
 
 // wantHeld checks that another host is refused, for the rest of the TTL.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/jitter"
 )
 
@@ -19,7 +20,7 @@ func UntilAnswered(ctx context.Context, f func() error) error {
 		if why == nil || !errors.Is(err, context.DeadlineExceeded) {
 			why = err
 		}
-		if !Sleep(ctx, back.Next()) {
+		if !Sleep(ctx, backoff.Limit(ctx, back.Next())) {
 			return why
 		}
 	}

@@ -35,7 +35,7 @@ type client struct {
 func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 	c := &client{url: u, servers: u.Addrs("4222"), gates: map[string]*logins.Gate{}}
 	for _, server := range c.servers {
-		c.gates[server] = logins.New(u)
+		c.gates[server] = logins.ForServer(u, server)
 	}
 
 	if _, err := c.keys(); errors.As(err, new(*os.PathError)) { // a file with other content may just be being replaced

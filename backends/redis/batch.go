@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/dial"
 	goredis "github.com/redis/go-redis/v9"
 )
@@ -113,6 +114,7 @@ func (s *server) pipeline(requests []*request) error {
 
 	pipeline := s.Pipeline()
 	for _, r := range requests {
+		ctx = backoff.Inherit(ctx, r.ctx) // the pipeline may have to authenticate
 		for _, words := range r.commands {
 			r.sent = append(r.sent, pipeline.Do(ctx, words...))
 		}

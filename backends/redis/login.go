@@ -25,7 +25,7 @@ const noPasswordNeeded = "without any password configured"
 
 // onConnect returns the login to one server. Each has a gate of its own, since each has its own list of users.
 func (l login) onConnect(addr string, trace *dial.Trace) func(context.Context, *goredis.Conn) error {
-	gate := logins.New(l.url)
+	gate := logins.ForServer(l.url, addr)
 
 	return func(ctx context.Context, conn *goredis.Conn) error {
 		defer trace.Begin(dial.Login)()

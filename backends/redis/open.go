@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
@@ -175,6 +176,7 @@ func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login,
 	}
 
 	own.Password = backends.TrimPassword(string(text))
+	secret.InheritLogins(own, u)
 	return []login{{url: own, name: s.login.name, optional: true}}, nil
 }
 

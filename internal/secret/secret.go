@@ -4,6 +4,7 @@ package secret
 import (
 	"io"
 	"os"
+	"sync"
 	"time"
 )
 
@@ -59,16 +60,28 @@ type Origin struct {
 	Read func() (now Login, found bool) // nil if the URL is from elsewhere
 }
 
-// Hidden holds an Origin inside an exported type.
-type Hidden struct{ origin Origin }
+// Hidden holds internal state inside an exported type.
+type Hidden struct {
+	origin Origin
+	logins *sync.Map
+}
 
-func (h *Hidden) reveal() *Origin { return &h.origin }
+func (h *Hidden) reveal() *Hidden { return h }
 
 // URL is a *backends.URL.
-type URL interface{ reveal() *Origin }
+type URL interface{ reveal() *Hidden }
 
 // OriginOf returns where a URL was written.
-func OriginOf(u URL) Origin { return *u.reveal() }
+func OriginOf(u URL) Origin { return u.reveal().origin }
 
 // SetOrigin notes where a URL was written. Copies of the URL keep that.
-func SetOrigin(u URL, o Origin) { *u.reveal() = o }
+func SetOrigin(u URL, o Origin) { u.reveal().origin = o }
+
+// ShareLogins makes all stores that are opened from u, or from later copies of u, share their authentication state.
+func ShareLogins(u URL) { u.reveal().logins = new(sync.Map) }
+
+// InheritLogins extends that sharing to a URL that a store has derived from its own.
+func InheritLogins(derived, from URL) { derived.reveal().logins = from.reveal().logins }
+
+// SharedLogins returns the map in which package logins stores that state, or nil if the state is not shared.
+func SharedLogins(u URL) *sync.Map { return u.reveal().logins }

@@ -12,13 +12,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/secret"
 )
-
-// pauses follow the refusals of one password, and the last one repeats. No two minutes have more than three tries. The second
-// try is for a server that was starting. The third is for one that gets the password after this host, and comes just before
-// a waiting run gives up.
-var pauses = []time.Duration{10 * time.Second, 100 * time.Second, time.Minute}
 
 // patience is how long a login waits for the result of the one before it, whose connection may be dead.
 const patience = time.Second
@@ -41,9 +37,8 @@ type credentials struct {
 
 // refusal is what is known about credentials that were refused.
 type refusal struct {
-	err   error
-	count int
-	until time.Time // they are not sent before
+	err      error
+	throttle backoff.Throttle
 }
 
 // attempt is a login that others wait for.
@@ -53,12 +48,20 @@ type attempt struct {
 }
 
 // New returns the gate for the login of a URL.
-func New(u *backends.URL) *Gate {
+func New(u *backends.URL) *Gate { return ForServer(u, "") }
+
+// ForServer is New for a store whose servers each have their own users. A store that is opened again from the same URL gets
+// the same gate, so that a second instance does not send a rejected password more often.
+func ForServer(u *backends.URL, server string) *Gate {
 	g := &Gate{url: u, refusals: map[credentials]*refusal{}, underWay: map[string]*attempt{}}
 	if u.Password != "" {
 		g.fallback = &secret.Login{User: u.User, Password: u.Password}
 	}
 
+	if gates := secret.SharedLogins(u); gates != nil {
+		shared, _ := gates.LoadOrStore([...]string{server, u.User, u.PasswordFile}, g)
+		return shared.(*Gate)
+	}
 	return g
 }
 
@@ -92,7 +95,7 @@ func (g *Gate) DoWith(ctx context.Context, server string, current secret.Login, 
 
 	wanted := credentials{Login: current, files: g.fingerprint()}
 	for first := true; ; first = false {
-		chosen, refused := g.choose(wanted)
+		chosen, refused := g.choose(ctx, wanted)
 		if refused != nil {
 			return refused
 		}
@@ -118,7 +121,7 @@ func (g *Gate) fingerprint() [sha256.Size]byte {
 }
 
 // choose returns what to send, or else the refusal to repeat.
-func (g *Gate) choose(wanted credentials) (credentials, error) {
+func (g *Gate) choose(ctx context.Context, wanted credentials) (credentials, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
@@ -128,7 +131,7 @@ func (g *Gate) choose(wanted credentials) (credentials, error) {
 		return wanted, nil
 	case g.fallback != nil && *g.fallback != wanted.Login:
 		return credentials{Login: *g.fallback, files: wanted.files}, nil
-	case time.Now().Before(last.until):
+	case !last.throttle.Allows(ctx):
 		return credentials{}, last.err
 	}
 
@@ -151,8 +154,8 @@ func (g *Gate) note(sent credentials, answer error) {
 		r = &refusal{}
 		g.refusals[sent] = r
 	}
-	r.err, r.until = answer, time.Now().Add(pauses[min(r.count, len(pauses)-1)])
-	r.count++
+	r.err = answer
+	r.throttle.Rejected()
 
 	if g.fallback != nil && *g.fallback == sent.Login {
 		g.fallback = nil
@@ -163,8 +166,8 @@ func (g *Gate) advanceSecondTry(c credentials) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	if r := g.refusals[c]; r != nil && r.count == 1 {
-		r.until = time.Time{}
+	if r := g.refusals[c]; r != nil {
+		r.throttle.SkipFirstDelay()
 	}
 }
 

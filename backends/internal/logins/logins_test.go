@@ -14,12 +14,14 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // account is a server with one password, and a host that logs in to it.
 type account struct {
 	t     *testing.T
+	ctx   context.Context
 	gate  *Gate
 	file  string
 	began time.Time
@@ -30,7 +32,7 @@ type account struct {
 }
 
 func newAccount(t *testing.T, atServer, onHost string) *account {
-	a := &account{t: t, file: filepath.Join(t.TempDir(), "db.pass"), began: time.Now(), password: atServer}
+	a := &account{t: t, ctx: t.Context(), file: filepath.Join(t.TempDir(), "db.pass"), began: time.Now(), password: atServer}
 	a.write(onHost)
 	a.gate = New(&backends.URL{User: "u", Password: onHost, PasswordFile: a.file})
 
@@ -44,7 +46,7 @@ func (a *account) write(password string) {
 }
 
 func (a *account) logIn() error {
-	return a.gate.Do(a.t.Context(), "server", func(as secret.Login) error {
+	return a.gate.Do(a.ctx, "server", func(as secret.Login) error {
 		at := time.Since(a.began).Truncate(5 * time.Second)
 		time.Sleep(10 * time.Millisecond)
 
@@ -155,5 +157,43 @@ func TestANewCertificateIsTriedAtOnce(t *testing.T) {
 
 	if len(a.refused) != 2 {
 		t.Errorf("the server refused %q", a.refused)
+	}
+}
+
+func TestOnlyTheSecondAttemptMovesUpWhenTheOldPasswordIsRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAccount(t, "old", "new")
+		a.keepTrying(15 * time.Second)
+
+		a.write("old")
+		a.keepTrying(5 * time.Second)
+
+		a.write("new")
+		a.password = "neither"
+		a.keepTrying(5 * time.Second)
+		a.wantRefused("new at 0s, new at 10s, old at 20s")
+	})
+}
+
+func TestARejectedPasswordIsRetriedBeforeADeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAccount(t, "new", "old")
+		a.ctx = backoff.WithDeadline(backoff.WithDeadline(a.ctx, 29*time.Second), 40*time.Second)
+
+		a.keepTrying(150 * time.Second)
+		a.wantRefused("old at 0s, old at 10s, old at 25s, old at 2m0s")
+	})
+}
+
+func TestAReopenedStoreSharesItsGates(t *testing.T) {
+	u := &backends.URL{User: "u", Password: "p"}
+	secret.ShareLogins(u)
+	copied := *u
+
+	if New(u) != New(&copied) || ForServer(u, "a") != ForServer(&copied, "a") {
+		t.Error("a second instance has its own gate")
+	}
+	if ForServer(u, "a") == ForServer(u, "b") {
+		t.Error("two servers share a gate")
 	}
 }

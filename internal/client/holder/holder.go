@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/full"
@@ -126,7 +127,7 @@ func persist[T any](ctx context.Context, limit time.Duration, f func(context.Con
 				why = err
 			}
 
-			if !isUnanswered(err) || !backends.Sleep(ctx, time.Second) {
+			if !isUnanswered(err) || !backends.Sleep(ctx, backoff.Limit(ctx, time.Second)) {
 				return value, why
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -74,6 +75,10 @@ func (l *Lease) renewLoop(ctx context.Context) {
 
 	due := l.lastSent() + every
 	for l.sleepUntil(ctx, due, max(every/4, time.Second)) && l.State() < Lost {
+		ctx := l.withDeadlines(ctx)
+
+		// The limit counts from before the request, because a request that times out has used up the delay already.
+		latest := l.options.Now() + backoff.Limit(ctx, l.Timing.TTL)
 		err := l.renew(ctx)
 
 		switch {
@@ -83,9 +88,17 @@ func (l *Lease) renewLoop(ctx context.Context) {
 			delays = firstDelays
 			due = l.lastSent() + every
 		default:
-			due = l.options.Now() + delays.Next()
+			due = min(l.options.Now()+delays.Next(), latest)
 		}
 	}
+}
+
+// withDeadlines adds the backoff deadlines of a renewal. The expiry matters to a job that continues after the Stop deadline.
+func (l *Lease) withDeadlines(ctx context.Context) context.Context {
+	deadlines, now := l.Deadlines(), l.options.Now()
+
+	ctx = backoff.WithDeadline(ctx, deadlines.Stop-now)
+	return backoff.WithDeadline(ctx, deadlines.Expiry-now)
 }
 
 // sleepUntil returns false if ctx ends first. It sleeps in steps, because Go's timers stop while the host is suspended and the

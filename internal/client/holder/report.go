@@ -3,9 +3,11 @@ package holder
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -30,6 +32,8 @@ type report struct {
 	*Lease
 	end     backends.End
 	endedAt time.Duration // on the boot clock
+
+	passwordRejected atomic.Bool
 }
 
 // delivery is the result of a try.
@@ -108,7 +112,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 // try repeats the request until it is answered, within the limit.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
-	result, err := persist(ctx, limit, func(ctx context.Context) (result delivery, err error) {
+	result, err := persist(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
 		end.At = new(time.Time)
 
@@ -117,8 +121,22 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 		return result, err
 	})
 
+	if errors.Is(err, backends.ErrLogin) {
+		r.passwordRejected.Store(true)
+	}
+
 	result.err = err
 	return result
+}
+
+// withDeadlines adds the backoff deadlines of a try that lasts for limit: the lease's expiry, and the end of the report.
+func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
+	if r.decidesRepeat() {
+		limit = max(limit, r.timeLeft())
+	}
+
+	ctx = backoff.WithDeadline(ctx, limit)
+	return backoff.WithDeadline(ctx, r.Deadlines().Expiry-r.options.Now())
 }
 
 // mayBeLate reports whether harm could come of it if the store never heard of this end.
@@ -134,11 +152,14 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 		return false
 	}
 
+	return (r.decidesRepeat() || errors.Is(err, backends.ErrThrottled)) && r.timeLeft() > 0
+}
+
+// decidesRepeat reports whether another host could repeat the job only because this report is missing.
+func (r *report) decidesRepeat() bool {
 	// After a signal, a standby takes over from a failure in any case.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
-	decidesRepeat := r.mayBeLate() && !shutDown
-
-	return (decidesRepeat || errors.Is(err, backends.ErrThrottled)) && r.timeLeft() > 0
+	return r.mayBeLate() && !shutDown
 }
 
 // leaving reports whether somebody waits for this process to exit.
@@ -155,6 +176,8 @@ func (r *report) timeLeft() time.Duration {
 		limit = o.Timeout
 	case r.leaving() || !r.mayBeLate():
 		limit = min(shortestReport, r.Deadlines().Expiry-r.endedAt)
+	case r.passwordRejected.Load(): // after an attempt just before the expiry, the next one is not due within shortestReport
+		limit = max(limit, shortestReport+backoff.Postponement)
 	}
 
 	return max(r.endedAt+limit-r.options.Now(), 0)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -49,6 +50,7 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 	}
 
 	end.Duration = max(now.Sub(granted.Grant().AcquiredAt), 0)
+	ctx = backoff.WithDeadline(ctx, limit)
 	_, err = persist(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
 
 	return end.Duration, err
@@ -60,6 +62,7 @@ func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
+	ctx = backoff.WithDeadline(ctx, limit)
 	value, err := Retry(ctx, limit, f)
 	if !backends.IsPermanent(err) || o.OnTerminal || errors.Is(err, backends.ErrVersion) {
 		return value, err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/client/waiting"
 )
 
@@ -56,6 +57,7 @@ func newWaiter(req backends.Request, o Options) *waiter {
 // loop returns nil if the errand has succeeded. Otherwise it returns the latest answer.
 func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
 	var answer waiting.Answer
+	retryCtx := ctx // after a failure, it has the deadline at which the run gives up
 
 	for {
 		step := w.next(answer, e)
@@ -74,8 +76,8 @@ func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
 				return withdrawn(e, latest)
 			}
 
-			answer = w.within(ctx, step, e.ask)
-			latest = answer.Err
+			answer = w.within(retryCtx, step, e.ask)
+			latest, retryCtx = answer.Err, ctx
 
 			if mayHoldLease := latest == nil || isUnanswered(latest); mayHoldLease && ctx.Err() != nil {
 				return withdrawn(e, latest, ctx.Err())
@@ -88,7 +90,10 @@ func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
 			if step.Leave {
 				e.leave()
 			}
-			backends.Sleep(ctx, min(w.delays.Next(), step.Until-w.Now()))
+			if step.Err != nil && step.Until != Forever {
+				retryCtx = backoff.WithDeadline(ctx, step.Until-w.Now())
+			}
+			backends.Sleep(ctx, min(backoff.Limit(retryCtx, w.delays.Next()), step.Until-w.Now()))
 			answer = waiting.Answer{}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"syscall"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // Contact is all that a run knows about whether its store answers. The zero value has sent nothing yet.
@@ -16,6 +18,8 @@ type Contact struct {
 	failure  error // of the latest try that has failed
 	failures int
 	worst    trouble
+
+	passwordRejected bool // by any try
 
 	downSince  time.Duration // the first of the latest requests that have failed in a row
 	erring     bool          // the latest of them had an error that is no outage, and the store has refused nothing since
@@ -41,6 +45,7 @@ func (c *Contact) Tried(err error, now time.Duration) {
 
 	c.answering, c.failure = false, err
 	c.failures++
+	c.passwordRejected = c.passwordRejected || errors.Is(err, backends.ErrLogin)
 
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):

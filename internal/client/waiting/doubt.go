@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/backoff"
 )
 
 // A run doubts a store that has answered it only for a few seconds; backends.Caution names the two doubts. The store then holds
@@ -34,8 +35,15 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
 
-	if m.HasRunID && answeredFor < ReportTime {
-		c.Unreported, settledAt = true, m.now+ReportTime-answeredFor
+	// The holder's password was probably rejected at the same time. If the holder made an attempt just before its lease
+	// expired, it authenticates later than this run.
+	reportTime := ReportTime
+	if m.Store.passwordRejected {
+		reportTime += backoff.Postponement
+	}
+
+	if m.HasRunID && answeredFor < reportTime {
+		c.Unreported, settledAt = true, m.now+reportTime-answeredFor
 	}
 
 	regroup := regroupTime

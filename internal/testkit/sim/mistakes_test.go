@@ -34,7 +34,7 @@ var mistakes = []mistake{
 	{"a run without a lock asks no other store", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
 	{"a success is reported only once", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
-	{"a standby hurries to repeat", StaysFinished, inWaiting, `«answeredFor < ReportTime» {`, `false`},
+	{"a standby hurries to repeat", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
 	{"waiters for the store lose their order", InOrder, inWaiting, `answeredFor < regroup`, `false`},

@@ -17,18 +17,14 @@ import (
 // errMustRead means that the key's document is not enough to decide a report.
 var errMustRead = errors.New("the store has to be read")
 
-// reportCall is one call of Report.
+// reportCall is one attempt of Report.
 type reportCall struct {
 	*held
 	end     backends.End
 	endedAt time.Duration // on the boot clock
+	via     route
 
-	// What the last decision saw and made.
-	d       *state.Document
-	at      state.Moment
-	ended   time.Time // by the store's clock
-	receipt full.Receipt
-	broken  *full.BrokenError
+	recorded // by the last decision
 }
 
 // Report implements full.Lease.
@@ -37,20 +33,27 @@ type reportCall struct {
 // read the store. A late one needs the pauses of many keys, to correct the ticks since the job's end. For a lease that is gone,
 // it needs the mark of its run id, and a record that says what became of it.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
-	c := &reportCall{held: l, end: end, endedAt: boottime.Now() - ago}
+	endedAt := boottime.Now() - ago
 
-	err := l.b.store.ChangeCached(ctx, l.key, c.decidePrompt)
-	if errors.Is(err, errMustRead) {
-		err = l.b.store.Change(ctx, l.key, l.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
+	r, err := l.release(ctx, end, func(ctx context.Context, via route) (recorded, error) {
+		c := &reportCall{held: l, end: end, endedAt: endedAt, via: via}
+		err := c.send(ctx)
+		return c.recorded, err
+	})
+	if err == nil && r.broken != nil {
+		return r.receipt, r.broken
+	}
+	return r.receipt, l.b.store.Explain("report the end of the job", err)
+}
+
+func (c *reportCall) send(ctx context.Context) error {
+	if c.via.backend == c.b { // the spare backend has no cached document
+		if err := c.b.store.ChangeCached(ctx, c.key, c.decidePrompt); !errors.Is(err, errMustRead) {
+			return err
+		}
 	}
 
-	if err == nil {
-		err = l.finish(ctx, end, c.ended, c.d, c.at)
-	}
-	if err == nil && c.broken != nil {
-		return c.receipt, c.broken
-	}
-	return c.receipt, l.b.store.Explain("report the end of the job", err)
+	return c.via.store.Change(ctx, c.key, c.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 }
 
 // begin starts a decision, and returns the report as of now.
@@ -82,6 +85,10 @@ func (c *reportCall) decidePrompt(d *state.Document, at state.Moment) error {
 }
 
 func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
+	if err := c.via.check(d); err != nil {
+		return err
+	}
+
 	report := c.begin(d, at)
 	if !c.leaseLives() {
 		return c.decideGone(ctx, report)
@@ -102,7 +109,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		return c.decideGoneFurther(report)
 	}
 
-	report.Known, err = archive.FindRecord(ctx, c.b.store, d, c.slot.Token, c.slot.At)
+	report.Known, err = archive.FindRecord(ctx, c.via.store, d, c.slot.Token, c.slot.At)
 	c.receipt.Repeated = c.end.Outcome != backends.NotStarted && d.RepeatedAfter(&c.slot)
 
 	switch known := report.Known; {

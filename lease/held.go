@@ -57,8 +57,8 @@ func (l *held) restoreTerms(d *state.Document) {
 
 // changeOrDisown changes the key's document for a request after which a lost lease needs nothing more. A report is none: its
 // holder has to show that it lives until the store has taken it, or a waiter would repeat the job.
-func (l *held) changeOrDisown(ctx context.Context, decide storage.Decision) error {
-	err := l.b.store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
+func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
+	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
 		return decide(d, at)
 	})
@@ -76,52 +76,54 @@ func (l *held) disown() {
 }
 
 func (l *held) Renew(ctx context.Context, ttl time.Duration) error {
-	return l.b.store.Explain("renew the lease", l.changeOrDisown(ctx, func(d *state.Document, at state.Moment) error {
+	return l.b.store.Explain("renew the lease", l.changeOrDisown(ctx, l.b.store, func(d *state.Document, at state.Moment) error {
 		return d.Renew(l.slot.Owner, l.slot.Token, ttl, at)
 	}))
 }
 
 func (l *held) Release(ctx context.Context, end backends.End) error {
-	var d *state.Document
-	var at state.Moment
-	err := l.changeOrDisown(ctx, func(current *state.Document, now state.Moment) error {
-		d, at = current, now
-		return d.Release(l.slot.Owner, l.slot.Token, end, l.b.store.Settings, at, storage.OutputName)
-	})
-
-	ended := at.Now
-	if errors.Is(err, backends.ErrLost) { // an earlier try may have released the lease, and only its answer was lost
-		rec, unanswered := archive.FindRecord(ctx, l.b.store, d, l.slot.Token, l.slot.At)
-		if rec != nil && rec.Outcome.Released() {
-			err, ended = nil, rec.EndedAt
-		}
-		err = cmp.Or(unanswered, err)
-	}
-
-	if err == nil {
-		err = l.finish(ctx, end, ended, d, at)
-	}
+	_, err := l.release(ctx, end, func(ctx context.Context, via route) (recorded, error) { return l.tryRelease(ctx, via, end) })
 	return l.b.store.Explain("release the lease", err)
 }
 
-// finish follows the write of d, which has recorded that the run ended at that time.
-func (l *held) finish(ctx context.Context, end backends.End, ended time.Time, d *state.Document, at state.Moment) error {
-	if s := l.b.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
+func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r recorded, err error) {
+	err = l.changeOrDisown(ctx, via.store, func(d *state.Document, at state.Moment) error {
+		if err := via.check(d); err != nil {
+			return err
+		}
+
+		r.d, r.at, r.ended = d, at, at.Now
+		return d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, storage.OutputName)
+	})
+
+	if errors.Is(err, backends.ErrLost) { // an earlier try may have released the lease, and only its answer was lost
+		rec, unanswered := archive.FindRecord(ctx, via.store, r.d, l.slot.Token, l.slot.At)
+		if rec != nil && rec.Outcome.Released() {
+			err, r.ended = nil, rec.EndedAt
+		}
+		err = cmp.Or(unanswered, err)
+	}
+	return r, err
+}
+
+// finish does what remains once the run's result is recorded. via is the backend whose connection is known to work.
+func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
+	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
 		if err := s.Sync(ctx); err != nil { // the run must not be started again after a power cut
 			return err
 		}
 	}
 
 	if end.At != nil {
-		*end.At = ended
+		*end.At = r.ended
 	}
 	l.disown()
 	l.b.queue.leaveQueue(ctx, l.slot.Owner)
 
 	if l.asked.Load() || end.Outcome == backends.Stopped {
-		_ = l.b.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token)) // if this fails, a later sweep deletes the request
+		_ = via.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token)) // if this fails, a later sweep deletes the request
 	}
-	l.b.store.SaveOutput(ctx, l.slot.Record(l.key), end.Output)
-	l.b.cleaner.AfterRecord(ctx, d, at)
+	via.store.SaveOutput(ctx, l.slot.Record(l.key), end.Output)
+	via.cleaner.AfterRecord(ctx, r.d, r.at)
 	return nil
 }

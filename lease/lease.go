@@ -40,6 +40,7 @@ type backend struct {
 	reports *history.Reports
 	owners  *owners
 	queue   *queue
+	spare   spare
 
 	rosters
 	journal
@@ -51,9 +52,12 @@ var (
 )
 
 // New returns the backend of a store. It does not use the network. Closing the backend closes the store.
-func New(s backends.Store, o backends.Options) backends.Backend {
+func New(s backends.Store, o backends.Options) backends.Backend { return newBackend(s, o).Public() }
+
+func newBackend(s backends.Store, o backends.Options) *backend {
 	store := storage.New(s, o)
 	b := &backend{store: store, legacy: legacy.NewGate(store), owners: newOwners(store), queue: newQueue(store)}
+	b.spare.options = o
 	b.journal = journal{client: store}
 	b.reports = history.New(store, b.legacy)
 	b.rosters = rosters{client: store, history: b.reports}
@@ -62,7 +66,7 @@ func New(s backends.Store, o backends.Options) backends.Backend {
 	store.BeforeRead = b.legacy.Upgrade
 	store.Owns = b.owners.has
 
-	return b.Public()
+	return b
 }
 
 // KeyName is the name of a key's document in the store. None is longer than 850 bytes, since object stores allow 1024.

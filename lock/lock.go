@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -63,7 +64,7 @@ func (e *innerSkip) Unwrap() error { return e.error }
 const connections = 10
 
 // Client uses one store. It is safe for concurrent use. All its runs share at most 10 connections to each server, and
-// renewals go before other requests.
+// renewals go before other requests. While a release goes unanswered, the client opens one more connection.
 type Client struct {
 	store  full.Backend
 	stores *storeset.Set // that store alone
@@ -81,12 +82,12 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 	}
 
 	options := backends.Options{Timeout: backends.DefaultTimeout, Connections: connections}
-	store, err := driver(u, options)
+	store, again, err := reopen.Open(driver, u, options)
 	if err != nil {
 		return nil, err
 	}
 
-	c := &Client{store: full.Of(lease.New(store, options)), pid: os.Getpid()}
+	c := &Client{store: full.Of(reopen.Enable(lease.New(store, options), again)), pid: os.Getpid()}
 	c.stores = storeset.New(storeset.Opened(storeset.Backend, c.store))
 	c.host, _ = os.Hostname()
 

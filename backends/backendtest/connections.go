@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // connections is the limit of the stores that a Driver opens, as in package lock.
@@ -19,6 +22,24 @@ const connections = 10
 func SparesConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	t.Run("a heartbeat needs no new connection", func(t *testing.T) { testFullServer(t, p, opened(t, open)) })
 	t.Run("a crowd shares a few connections", func(t *testing.T) { testCrowd(t, p, opened(t, open)) })
+	t.Run("a release bypasses dead connections", func(t *testing.T) { testDeadConnections(t, p, open) })
+}
+
+// testDeadConnections fills the store's connection pool, and silently drops all its connections before the release.
+func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
+	s := open()
+	b := reopen.Enable(lease.New(s, backends.Options{}), func() (backends.Store, error) { return open(), nil })
+	defer b.Close()
+	defer p.HangUp()
+
+	l := full.LeaseOf(granted(t, b, Request("dropped")))
+	_ = backends.Each(connections, func(int) error { _, _, err := s.Load(t.Context(), "k/dropped"); return err })
+	p.DropExisting()
+
+	if _, err := l.Report(Within(t, patience), backends.End{Outcome: backends.Succeeded}, 0); err != nil {
+		t.Fatal(err)
+	}
+	Release(t, Acquire(t, opened(t, open), "dropped"))
 }
 
 // testFullServer renews beside what else a holder does. The watches are so short that some end in the middle of a request.

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
 	"github.com/lockrun/lockrun/lease"
@@ -90,12 +91,12 @@ func Open(cfg *config.Config) (_ full.Backend, err error) {
 	secret.SetOrigin(u, st.Origin())
 
 	o := backends.Options{Keep: cfg.Keep, ReadOnly: cfg.ReadOnly, Timeout: cfg.BackendTimeout}
-	store, err := open(u, o)
+	store, again, err := reopen.Open(open, u, o)
 	if err != nil {
 		return nil, err
 	}
 
-	b := lease.New(store, o)
+	b := reopen.Enable(lease.New(store, o), again)
 	if !cfg.KeepLayout { // a large old file takes longer than the timeout of the first request
 		lease.Upgrade(context.Background(), b)
 	}

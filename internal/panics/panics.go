@@ -25,3 +25,10 @@ func Catch(report func(error)) {
 		report(&Bug{r})
 	}
 }
+
+// Resume continues a panic that Catch has caught in another goroutine. It does nothing for any other error.
+func Resume(err error) {
+	if bug, ok := errors.AsType[*Bug](err); ok {
+		panic(bug.what)
+	}
+}

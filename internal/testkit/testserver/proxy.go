@@ -34,6 +34,7 @@ type Proxy struct {
 type link struct {
 	client *net.TCPConn
 	server net.Conn
+	dead   bool   // nothing passes any more
 	losing *fault // the server's answers are lost until the next request
 }
 
@@ -97,6 +98,16 @@ func (p *Proxy) arm(f *fault) func() bool {
 
 // BlackHole discards all traffic on current and new connections, until Heal.
 func (p *Proxy) BlackHole() { p.set(func() { p.mute = true }) }
+
+// DropExisting permanently discards all traffic on the current connections, like a firewall that has lost its state. New
+// connections work.
+func (p *Proxy) DropExisting() {
+	p.set(func() {
+		for l := range p.links {
+			l.dead = true
+		}
+	})
+}
 
 // TurnAway closes each new connection until Heal, as a server at its limit does. The others go on working.
 func (p *Proxy) TurnAway() { p.set(func() { p.full = true }) }
@@ -192,7 +203,7 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 	for {
 		n, err := from.Read(buf)
 		pass, delay := false, time.Duration(0)
-		p.set(func() { pass, delay = n > 0 && passes(p, buf[:n]), p.delay })
+		p.set(func() { pass, delay = n > 0 && !l.dead && passes(p, buf[:n]), p.delay })
 		if pass {
 			time.Sleep(delay)
 			_, err = to.Write(buf[:n])

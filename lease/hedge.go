@@ -1,0 +1,162 @@
+package lease
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/lease/internal/state"
+)
+
+// A release is a hedged request: if the store does not respond promptly, a second attempt runs concurrently on a new
+// connection. The client cannot tell a dead connection from a slow server, so the first attempt keeps its whole timeout.
+//
+// Both attempts may reach the server. Each is a compare-and-swap of the key's document, so the later one conflicts and then
+// finds the record of the earlier one, exactly like a retry after a lost response.
+
+// hedgeDelay is how long the first attempt runs alone, unless that is more than a third of its timeout.
+const hedgeDelay = time.Second
+
+var (
+	errSuperseded   = backends.Permanent("the release has ended already", "")
+	errUnknownLease = backends.Permanent("the new connection leads to a store that has not granted this lease", "")
+)
+
+// route is how one attempt of a release reaches the store.
+type route struct {
+	*backend
+	minToken int64        // a document with an older token is rejected
+	over     *atomic.Bool // the release has its result; nil if there is only one attempt
+}
+
+// check returns an error if the attempt must not change d.
+func (r route) check(d *state.Document) error {
+	switch {
+	case r.over != nil && r.over.Load():
+		return errSuperseded
+	case d.Token < r.minToken: // for example, the kubeconfig selects another cluster by now
+		return errUnknownLease
+	}
+	return nil
+}
+
+// recorded is what a successful attempt has written or found.
+type recorded struct {
+	d       *state.Document
+	at      state.Moment
+	ended   time.Time // by the store's clock
+	receipt full.Receipt
+	broken  *full.BrokenError
+}
+
+// releaseAttempt records a run's result in the key's document. It must be safe to call concurrently.
+type releaseAttempt func(context.Context, route) (recorded, error)
+
+// release records the result, and then finishes the release on the connection that has responded.
+func (l *held) release(ctx context.Context, end backends.End, attempt releaseAttempt) (recorded, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	result := attemptResult{via: l.b}
+	if deadline, limited := ctx.Deadline(); limited && l.b.spare.open != nil && ctx.Err() == nil {
+		result = (&hedge{held: l, attempt: attempt}).run(ctx, deadline)
+	} else {
+		result.recorded, result.err = attempt(ctx, route{backend: l.b})
+	}
+
+	if result.err != nil {
+		return result.recorded, result.err
+	}
+	return result.recorded, l.finish(ctx, result.via, end, result.recorded)
+}
+
+type attemptResult struct {
+	recorded
+	via *backend
+	err error
+}
+
+// hedge is one release with up to two concurrent attempts.
+type hedge struct {
+	*held
+	attempt releaseAttempt
+	hedged  atomic.Bool // the second attempt has started
+	over    atomic.Bool
+}
+
+// run returns the result of the first attempt, or an earlier success of the second. The backend in the result stays open
+// until ctx ends.
+func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
+	defer h.over.Store(true)
+
+	// Cancelling ctx after run has returned must not reach the first attempt. Stores discard a connection when a request on
+	// it times out, and the next request of this process would otherwise use the same dead connection.
+	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	detach := context.AfterFunc(ctx, func() {
+		if time.Now().Before(deadline) {
+			cancelFirst()
+		}
+	})
+	defer detach()
+
+	results := make(chan attemptResult, 3) // one for each attempt, and one for a panic while closing the spare
+	onPanic := func(bug error) { results <- attemptResult{err: bug} }
+
+	second := time.AfterFunc(min(hedgeDelay, time.Until(deadline)/3), func() {
+		defer panics.Catch(onPanic)
+		h.second(ctx, results)
+	})
+	defer second.Stop()
+
+	go func() {
+		defer cancelFirst()
+		defer panics.Catch(onPanic)
+		results <- h.first(firstCtx)
+	}()
+
+	result := <-results
+	panics.Resume(result.err)
+	return result
+}
+
+// first uses the existing connections. It leaves a prompt failure to the caller. Once the second attempt has started, it
+// retries by itself, because returning would cancel that attempt.
+func (h *hedge) first(ctx context.Context) attemptResult {
+	result := attemptResult{via: h.b}
+
+	err := backends.UntilAnswered(ctx, func() error {
+		result.recorded, result.err = h.attempt(ctx, route{backend: h.b, over: &h.over})
+		if !h.hedged.Load() || h.over.Load() {
+			return nil
+		}
+		return result.err
+	})
+	if err != nil {
+		result.err = err
+	}
+	return result
+}
+
+// second uses a new connection. It reports only a success, because a server that rejects new connections may still
+// respond to the first attempt.
+func (h *hedge) second(ctx context.Context, results chan<- attemptResult) {
+	via, err := h.b.spare.get()
+	if err != nil {
+		return
+	}
+	defer h.b.spare.put()
+	h.hedged.Store(true)
+
+	result := attemptResult{via: via}
+	err = backends.UntilAnswered(ctx, func() (err error) {
+		result.recorded, err = h.attempt(ctx, route{backend: via, minToken: h.slot.Token, over: &h.over})
+		return err
+	})
+	if err == nil {
+		results <- result
+		<-ctx.Done()
+	}
+}

@@ -1,0 +1,55 @@
+package lease
+
+import (
+	"sync"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/reopen"
+)
+
+// spare is a second backend for the same store, with its own connection. It is open only while hedged releases use it.
+// Concurrent releases share it, so that a program with many leases does not flood a slow server with connections.
+type spare struct {
+	open    reopen.Func // nil if the store cannot be opened again
+	options backends.Options
+
+	mu      sync.Mutex
+	backend *backend
+	users   int
+}
+
+// SetReopen is for reopen.Enable.
+func (b *backend) SetReopen(open reopen.Func) { b.spare.open = open }
+
+// get returns the spare backend. After a success, the caller must call put.
+func (s *spare) get() (*backend, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.users == 0 {
+		store, err := s.open()
+		if err != nil {
+			return nil, err
+		}
+		s.backend = newBackend(store, s.options)
+	}
+
+	s.users++
+	return s.backend, nil
+}
+
+// put closes the spare backend after its last use, because an idle connection could be dead when it is next needed.
+func (s *spare) put() {
+	var unused *backend
+
+	s.mu.Lock()
+	s.users--
+	if s.users == 0 {
+		unused, s.backend = s.backend, nil
+	}
+	s.mu.Unlock()
+
+	if unused != nil {
+		_ = unused.Close() // the release has its result already
+	}
+}

@@ -94,7 +94,7 @@ func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 	}
 	secret.Trust(c, roots.Current)
 
-	text, err := os.ReadFile(file)
+	text, err := secret.ReadFile(file)
 	if err != nil {
 		return roots.Current, u.wrong("ca cannot be read: "+fileCause(err), "check the path and its permissions")
 	}
@@ -142,7 +142,7 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	const remedy = "both have to be readable PEM files that belong together"
 
 	var last atomic.Pointer[tls.Certificate]
-	first, unusable := tls.LoadX509KeyPair(cert, key)
+	first, unusable := loadKeyPair(cert, key)
 	switch {
 	case unusable == nil:
 		c.Certificates = []tls.Certificate{first}
@@ -176,6 +176,21 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	}
 
 	return nil
+}
+
+// loadKeyPair is tls.LoadX509KeyPair with bounded reads.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := secret.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+
+	key, err := secret.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+
+	return tls.X509KeyPair(cert, key)
 }
 
 func unusableFile(cause, remedy string) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
 )
 
@@ -192,6 +193,16 @@ func (p *postgresURL) silentOnTLS() bool {
 
 // config lets pgconn add libpq's variables and files. An sslmode other than "" overrules them.
 func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} { // pgconn reads these files without a limit
+		path, inURL := p.settings[name]
+		if !inURL {
+			path = os.Getenv(variableOf(name))
+		}
+		if err := secret.CheckSize(path); err != nil {
+			return nil, p.unusable(err)
+		}
+	}
+
 	var text strings.Builder
 	quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
 	for name, value := range p.settings {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // Transport reaches token services and metadata servers.
@@ -94,14 +95,16 @@ func CannotOpen(u *backends.URL, err error) error {
 	return err
 }
 
-// Unreadable reports whether path names a file that is missing, or that this user may not read.
-func Unreadable(path string) bool { return path != "" && unix.Access(path, unix.R_OK) != nil }
+// Unreadable reports whether path names a file that is missing or too large, or that this user may not read.
+func Unreadable(path string) bool {
+	return path != "" && (unix.Access(path, unix.R_OK) != nil || secret.CheckSize(path) != nil)
+}
 
 // TokenFile is a file with a token. Unlike the SDK's, it may end with a newline.
 type TokenFile string
 
 func (f TokenFile) GetIdentityToken() ([]byte, error) {
-	text, err := os.ReadFile(string(f))
+	text, err := secret.ReadFile(string(f))
 	return bytes.TrimSpace(text), err
 }
 

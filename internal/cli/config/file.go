@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/lockrun/lockrun/internal/home"
+	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -78,18 +78,12 @@ func readConfig(path string, named bool) *configFile {
 	return &configFile{problems: []Problem{{exitConfig, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), readHint(err))}}}
 }
 
+// maxFileSize limits config files and password files.
+const maxFileSize = 1 << 20
+
 // readBounded limits the size, in case the path is a huge or endless file.
 func readBounded(path string) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	const limit = 1 << 20
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if len(data) > limit {
-		err = errors.New("it is larger than 1 MiB; check the path")
-	}
+	data, err := secret.ReadAtMost(path, maxFileSize)
 	return string(data), err
 }
 
@@ -100,6 +94,10 @@ func readHint(err error) string {
 		return "; correct the path"
 	case errors.Is(err, os.ErrPermission):
 		return "; let this user read it"
+	case errors.Is(err, secret.ErrTooLarge):
+		return "; check the path"
+	case os.IsTimeout(err):
+		return "; check what provides it, or raise --backend-timeout"
 	}
 	return ""
 }

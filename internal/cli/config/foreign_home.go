@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/home"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 func (s *resolver) getenv(name string) string { return Variable(s.env, name) }
@@ -45,11 +46,11 @@ func (s *resolver) ignoredFileSetsBackend() bool {
 		return false
 	}
 
-	text, err := readWithin(s.ignoredFile, max(s.cfg.BackendTimeout, time.Second))
+	text, err := secret.ReadWithin(s.ignoredFile, maxFileSize, max(s.cfg.BackendTimeout, time.Second))
 	if err != nil {
 		return false
 	}
 
-	fileOnly := resolver{commandLine: commandLine{verb: s.verb}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, text)}}
+	fileOnly := resolver{commandLine: commandLine{verb: s.verb}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, string(text))}}
 	return fileOnly.written("backend") != ""
 }

@@ -194,8 +194,8 @@ func (s *resolver) readPassword(b namedBackend) string {
 	}
 
 	timeout := max(s.cfg.BackendTimeout, time.Second) // a busy disk is slower than a fast store
-	text, err := readWithin(b.passwordFile, timeout)
-	text = backends.TrimPassword(text)
+	data, err := secret.ReadWithin(b.passwordFile, maxFileSize, timeout)
+	text := backends.TrimPassword(string(data))
 
 	switch {
 	case err != nil:
@@ -214,30 +214,8 @@ func (s *resolver) readPassword(b namedBackend) string {
 // WithPassword returns a store of a crontab with its password, which a conversion does not read, if this user can read it.
 func (st Store) WithPassword() Store {
 	if st.PasswordFile != "" {
-		text, _ := readWithin(st.PasswordFile, time.Second) // the store will refuse the login
-		st.Password = backends.TrimPassword(text)
+		data, _ := secret.ReadWithin(st.PasswordFile, maxFileSize, time.Second) // the store will refuse the login
+		st.Password = backends.TrimPassword(string(data))
 	}
 	return st
-}
-
-// readWithin gives up on a pipe without a writer, or a file system that hangs. Neither can be interrupted, so the
-// reader stays behind until lockrun exits.
-func readWithin(path string, timeout time.Duration) (string, error) {
-	type result struct {
-		text string
-		err  error
-	}
-
-	read := make(chan result, 1)
-	go func() {
-		text, err := readBounded(path)
-		read <- result{text: text, err: err}
-	}()
-
-	select {
-	case r := <-read:
-		return r.text, r.err
-	case <-time.After(timeout):
-		return "", fmt.Errorf("timed out after %s; check what provides it, or raise --backend-timeout", ui.Duration(timeout))
-	}
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // azureVersion is the API version of requests that name none.
@@ -140,6 +141,10 @@ func sharedKey(account string, key []byte) backends.Sign {
 
 // azureToken asks the library's chain. It builds a new one each time, so that a replaced certificate is read.
 func azureToken(ctx context.Context) (token string, expiry time.Time, err error) {
+	if err := secret.CheckSize(os.Getenv(unreadableFile())); err != nil { // the library reads without a limit
+		return "", expiry, err
+	}
+
 	// Discovery would ask Microsoft about AZURE_AUTHORITY_HOST, which a private cloud cannot do.
 	options := azidentity.DefaultAzureCredentialOptions{DisableInstanceDiscovery: true}
 	options.Transport = &http.Client{Transport: cloudauth.Transport}

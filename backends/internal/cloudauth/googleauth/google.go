@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // Google adds a token for this scope. It is made with the credentials in file. If that is "", it looks for them like Google's
@@ -74,7 +75,7 @@ func findGoogle(named string) (a googleAccount, err error) {
 	if path == "" {
 		return a, nil
 	}
-	if a.text, err = os.ReadFile(path); err != nil {
+	if a.text, err = secret.ReadFile(path); err != nil {
 		return a, cloudauth.Mistake("the credentials cannot be read: "+err.Error(),
 			"name a readable file in GOOGLE_APPLICATION_CREDENTIALS")
 	}

@@ -8,8 +8,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockrun/lockrun/internal/secret"
 )
 
 // kubeconfig is one file of kubectl, or several that were merged.
@@ -84,7 +87,7 @@ func readContext(list, name string) (kubeEntry, error) {
 
 // add appends the entries of a file. Paths in it are relative to its folder.
 func (k *kubeconfig) add(file string) error {
-	text, err := os.ReadFile(file)
+	text, err := secret.ReadWithin(file, 64<<20, time.Minute) // it may embed the certificates of thousands of clusters
 	if err != nil {
 		return err
 	}
@@ -135,5 +138,5 @@ func pemOf(data, file string) ([]byte, error) {
 		return base64.StdEncoding.DecodeString(data)
 	}
 
-	return os.ReadFile(file)
+	return secret.ReadFile(file)
 }

@@ -48,7 +48,7 @@ func TestALateReportKeepsAStandbyFromRepeatingASuccess(t *testing.T) {
 	h.await("the lease has run out", func() bool { return job.stderr() != "" })
 	redis.Restart()
 
-	job.wants(0).says("lockrun: warning: the store does not answer: ", "goes on reporting")
+	job.wants(0).says("lockrun: warning: store unavailable: ", "goes on reporting")
 	standby.wants(76).silent()
 	latecomer.wants(76).silent()
 
@@ -81,5 +81,5 @@ func TestAWaitForTheStoreThatFailsPrintsOneLine(t *testing.T) {
 	h := newHost(t, nowhere, "").with("LOCKRUN_BACKEND_TIMEOUT=200ms")
 
 	h.lockrun(69, "--key", "k", "--schedule", "@yearly", "--wait", "1s", "--", "true").
-		says("lockrun: the store does not answer: cannot take the lease", "the command was not started")
+		says("lockrun: store unavailable: cannot take the lease", "the command was not started")
 }

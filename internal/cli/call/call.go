@@ -106,7 +106,7 @@ func StoreFailure(err error) string {
 	if !ofStore || failure.Permanent || errors.Is(err, backends.ErrLocal) {
 		return err.Error()
 	}
-	return "the store does not answer: " + err.Error()
+	return "store unavailable: " + err.Error()
 }
 
 // WriteResult writes the file of --result-file, if there is one.

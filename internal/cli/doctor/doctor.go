@@ -81,7 +81,11 @@ func (e *Exam) checkStore(role string, store *storeset.Member) {
 		return
 	}
 
-	offset, margin, err := e.measure(b)
+	var offset, margin time.Duration
+	err = e.connect(b, role)
+	if err == nil {
+		offset, margin, err = e.measure(b)
+	}
 	e.checkOpen(b.Name(), role, err)
 	if err == nil {
 		e.checkScope(b, role, store)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -152,6 +153,9 @@ func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 		var got struct{ Token string }
 		err := s.gate.Do(r.Context(), r.URL.Host, func(as secret.Login) error {
 			_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+loginPath, nil, object{"name": as.User, "password": as.Password}, &got)
+			if dial.IsTimeout(err) && !errors.As(err, new(*dial.Error)) {
+				return backends.Unreachable(r.Context(), r.URL.Host, dial.During(dial.Login, context.DeadlineExceeded))
+			}
 			return s.explain(err)
 		})
 		if err != nil {

@@ -56,13 +56,26 @@ func (b *buffer) add(from stream, text []byte) {
 	}
 }
 
-// addFirst is add for text that counts as the oldest.
-func (b *buffer) addFirst(from stream, text []byte) {
+// addFile adds text that was read back from a file. The order in which the streams were printed is unknown, so stdout goes
+// first and stderr last.
+func (b *buffer) addFile(from stream, text []byte) {
+	if from == stderrStream {
+		b.add(from, text)
+		return
+	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	b.chunks = slices.Insert(b.chunks, 0, chunk{from: from, text: string(text)})
 	b.held[from] += len(text)
+}
+
+func (b *buffer) clone() *buffer {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	return &buffer{size: b.size, chunks: slices.Clone(b.chunks), held: b.held}
 }
 
 func (b *buffer) excess() int { return b.held[stdoutStream] + b.held[stderrStream] - b.size }

@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -13,12 +14,16 @@ import (
 // file is a regular file that the command writes to by itself. Its output begins where the first write would have gone, and
 // ends at the offset of its descriptors. So in a log that others append to, only their lines in between are mistaken for it.
 type file struct {
-	stream  stream
-	reader  *os.File
-	writers []int // the descriptors that the command shares with us
-	appends bool
+	stream   stream
+	reader   *os.File
+	writers  []int // the descriptors that the command shares with us
+	appends  bool
+	reopened bool // the command writes through a descriptor of its own; see Tail.Log
 
-	start, size int64 // before the command
+	start, size, firstOffset int64 // before the command
+
+	mu       sync.Mutex // serializes readEnd
+	follower *follower  // nil unless everything that is appended counts as output
 }
 
 // ending is the end of the output in a file.
@@ -49,7 +54,8 @@ func openBack(o outlet, s stream, writers []*os.File) *file {
 		f.writers = append(f.writers, ui.FdOf(w))
 	}
 
-	f.start = f.offset()
+	f.firstOffset = f.offset()
+	f.start = f.firstOffset
 	if f.appends {
 		f.start = f.size
 	}
@@ -65,28 +71,40 @@ func (f *file) offset() (furthest int64) {
 	return furthest
 }
 
-// readEnd returns the last bytes that the command has written, up to limit. It closes the reader.
+// readEnd returns the last bytes that the command has written, up to limit.
 func (f *file) readEnd(limit int) ending {
-	defer f.reader.Close()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 
+	offset := f.offset() // before Stat, or a concurrent write would look like a truncation
 	info, err := f.reader.Stat()
 	if err != nil {
 		return ending{}
 	}
 
-	start, end := f.start, f.offset()
-	switch size := info.Size(); {
+	var disk unix.Statfs_t
+	err = unix.Fstatfs(ui.FdOf(f.reader), &disk)
+	return ending{text: f.text(info.Size(), offset, limit), fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
+}
+
+// text selects the command's output, given the file's current size and the offset of the shared descriptors.
+func (f *file) text(size, offset int64, limit int) []byte {
+	if f.follower != nil {
+		f.follower.update(size, limit)
+
+		// A command that writes through the shared descriptors is still captured after a truncation, as without a follower.
+		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
+			return f.follower.text
+		}
+	}
+
+	start, end := f.start, offset
+	switch {
 	case size < f.size || size < end: // it was truncated, by logrotate or by a write to /dev/stderr
 		start, end = 0, size
 	case size > f.size && !f.appends: // such a write does not move our offset
 		end = size
 	}
 
-	start = max(start, end-int64(limit))
-	text := make([]byte, max(end-start, 0))
-	n, _ := f.reader.ReadAt(text, start)
-
-	var disk unix.Statfs_t
-	err = unix.Fstatfs(ui.FdOf(f.reader), &disk)
-	return ending{text: text[:n], fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
+	return readRange(f.reader, start, end, limit)
 }

@@ -10,6 +10,7 @@ package output
 import (
 	"cmp"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/mattn/go-isatty"
@@ -23,6 +24,15 @@ const stallTime = 5 * time.Second
 
 // Tail is the output of a run. Until Capture is called it is empty, and its methods do nothing.
 type Tail struct {
+	// Follow makes everything that is appended to stdout or stderr count as output, if that stream is a log file.
+	Follow bool
+
+	// Log is the path of a log that the command opens itself, or "". If it is also lockrun's stdout or stderr, it is only
+	// captured with Follow, because the user did not direct the command's output through lockrun.
+	Log string
+
+	current atomic.Pointer[sources] // for SoFar
+
 	// These belong to the last try.
 	kept     *buffer
 	files    []*file
@@ -30,6 +40,12 @@ type Tail struct {
 	fullDisk bool
 
 	earlier []*pipe // a slow reader may still be busy with the pipe of an earlier try
+}
+
+// sources are where the output of one try is. Once Collect has added the files to the buffer, there are no files.
+type sources struct {
+	kept  *buffer
+	files []*file
 }
 
 // Capture returns stdout and stderr for the next try, and keeps the last size bytes that reach out and errs through them. If
@@ -40,7 +56,8 @@ func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Printer) (stdout, std
 	if t.kept == nil && isatty.IsTerminal(uintptr(ui.FdOf(out))) {
 		u.Notice("the command does not see the terminal, because --keep-output copies what it prints")
 	}
-	*t = Tail{kept: &buffer{size: size}, earlier: append(t.earlier, t.pipes...)}
+	t.earlier = append(t.earlier, t.pipes...)
+	t.kept, t.files, t.pipes, t.fullDisk = &buffer{size: size}, nil, nil, false
 
 	var outErr, errsErr error
 	hasOut, hasErrs := !supervise.WasClosed(1), !supervise.WasClosed(2)
@@ -63,6 +80,8 @@ func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Printer) (stdout, std
 	if err := cmp.Or(outErr, errsErr); err != nil {
 		u.Warn("cannot keep what the command prints: %v", err)
 	}
+
+	t.current.Store(&sources{kept: t.kept, files: t.files})
 	return stdout, stderr
 }
 
@@ -72,6 +91,17 @@ func sameFile(a, b *os.File) bool {
 	return errA == nil && errB == nil && os.SameFile(fa, fb)
 }
 
+// isLog reports whether f is the regular file at t.Log.
+func (t *Tail) isLog(f *os.File) bool {
+	opened, err := f.Stat()
+	if t.Log == "" || err != nil || !opened.Mode().IsRegular() {
+		return false
+	}
+
+	named, err := os.Stat(t.Log)
+	return err == nil && os.SameFile(opened, named)
+}
+
 // capture returns what the command gets in place of these descriptors of one file.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
@@ -79,7 +109,15 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 		return nil, nil
 	}
 
+	reopened := t.isLog(to[0])
+	if reopened && !t.Follow {
+		return to[0], nil
+	}
+
 	if f := openBack(place, s, to); f != nil {
+		if t.Follow && f.appends {
+			f.follower, f.reopened = newFollower(f.reader, f.size), reopened
+		}
 		t.files = append(t.files, f)
 		return to[0], nil
 	}
@@ -106,8 +144,12 @@ func (t *Tail) Collect() {
 		p.finish()
 	}
 
-	for _, f := range t.files {
-		t.keepEndOf(f)
+	if len(t.files) > 0 {
+		t.current.Store(nil)
+		for _, f := range t.files {
+			t.keepEndOf(f)
+		}
+		t.current.Store(&sources{kept: t.kept})
 	}
 
 	for _, p := range t.pipes {
@@ -120,10 +162,13 @@ func (t *Tail) Collect() {
 	}
 }
 
-// keepEndOf puts stdout first and stderr last, because the order in which they were printed is not known.
+// keepEndOf adds the end of a file to the buffer, and closes its reader.
 func (t *Tail) keepEndOf(f *file) {
 	read := make(chan ending, 1)
-	go func(size int) { read <- f.readEnd(size) }(t.kept.size)
+	go func(size int) {
+		defer f.reader.Close()
+		read <- f.readEnd(size)
+	}(t.kept.size)
 
 	var end ending
 	select {
@@ -132,11 +177,26 @@ func (t *Tail) keepEndOf(f *file) {
 	}
 
 	t.fullDisk = t.fullDisk || end.fullDisk
-	if f.stream == stdoutStream {
-		t.kept.addFirst(f.stream, end.text)
-	} else {
-		t.kept.add(f.stream, end.text)
+	t.kept.addFile(f.stream, end.text)
+}
+
+// SoFar returns the end of the current try's output. Unlike the other methods, it may be called from any goroutine. It blocks
+// while a disk hangs, and returns "" if the try ends during the call.
+func (t *Tail) SoFar() string {
+	from := t.current.Load()
+	if from == nil {
+		return ""
 	}
+
+	all := from.kept.clone()
+	for _, f := range from.files {
+		all.addFile(f.stream, f.readEnd(all.size).text)
+	}
+
+	if t.current.Load() != from { // Collect may have added a file to the buffer, or closed it
+		return ""
+	}
+	return all.String()
 }
 
 // Flush waits until the command's output is passed on, as the command itself would have had to. A signal ends the wait. A command

@@ -1,0 +1,47 @@
+package output
+
+import (
+	"bytes"
+	"os"
+)
+
+// anchorSize is how many bytes a follower compares to detect that a log was truncated and has grown again.
+const anchorSize = 256
+
+// follower reads what is appended to a log through any descriptor, including one that the command opened itself. It stops
+// for good when the log is truncated, and keeps what it had read until then.
+type follower struct {
+	log        *os.File
+	start, end int64  // the log's size before the command started, and at the last read
+	anchor     []byte // the bytes just before end
+	text       []byte // the result of the last read
+	truncated  bool
+}
+
+func newFollower(log *os.File, size int64) *follower {
+	return &follower{log: log, start: size, end: size, anchor: readRange(log, 0, size, anchorSize)}
+}
+
+// update reads up to limit bytes from the end of the log, whose current size is given.
+func (f *follower) update(size int64, limit int) {
+	if f.truncated {
+		return
+	}
+
+	text, anchor := readRange(f.log, f.start, size, limit), readRange(f.log, 0, size, anchorSize)
+
+	// Check after reading, to also detect a truncation during the read.
+	f.truncated = size < f.end || !bytes.Equal(f.anchor, readRange(f.log, 0, f.end, anchorSize))
+	if !f.truncated {
+		f.end, f.anchor, f.text = size, anchor, text
+	}
+}
+
+// readRange returns the last limit bytes between two offsets, or as many of them as can be read.
+func readRange(file *os.File, start, end int64, limit int) []byte {
+	start = max(start, end-int64(limit))
+	text := make([]byte, max(end-start, 0))
+
+	n, _ := file.ReadAt(text, start)
+	return text[:n]
+}

@@ -109,7 +109,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		}
 
 		last = try{number: n, startedAt: startedAt, Result: c.wait(tree)}
-		if c.Cfg.KeepOutput > 0 && last.Code != 0 { // nothing is kept of a success
+		if c.Cfg.LiveOutput || (c.Cfg.KeepOutput > 0 && last.Code != 0) { // otherwise the output is not stored
 			tree.AwaitFilters()
 		}
 		c.output.Collect()
@@ -214,6 +214,8 @@ func (c *command) job(try int, timeout time.Duration) supervise.Job {
 		job.Keep = lease.Files()
 	}
 	if c.Cfg.KeepOutput > 0 {
+		c.output.Follow = c.Cfg.LiveOutput
+		c.output.Log = crontab.LogPath(c.Cfg.ShellLine(), config.Variable(c.Env, "HOME"))
 		job.Stdout, job.Stderr = c.output.Capture(int(c.Cfg.KeepOutput), c.Out, c.Err, c.UI)
 	}
 

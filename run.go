@@ -46,6 +46,10 @@ func runOnce(c *call.Call, signals *call.Signals, series *catchup.Series) (*run.
 	r.Series = series
 	r.Observer = outcomeObserver{Observers: observers, call: c}
 
+	if c.Cfg.LiveOutput {
+		r.LiveOutput = &run.LiveOutput{Output: job.output.SoFar, FinalTimeout: c.Cfg.HookTimeout}
+	}
+
 	e := r.Do(job)
 	job.starter.Discard() // the guard of a job that has not started
 

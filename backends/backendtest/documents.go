@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 )
 
 // Opener opens the same store again, as another host would.
@@ -47,6 +48,7 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"first come, first served":  testQueue,
 	"a holder hears of a stop":  testStop,
 	"a forgotten key":           testForget,
+	"output snapshots":          func(t *testing.T, open Opener) { snapshottest.Lifecycle(t, opened(t, open), "k") },
 	"a long run is done":        testLongRun,
 	"an operator marks a run":   testOperatorsMark,
 	"a lost document":           testLostDocument,

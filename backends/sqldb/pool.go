@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/besteffort"
 )
 
 const (
@@ -216,7 +217,11 @@ func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 		defer cut()
 
 		rows, err := q(wire, c)
-		p.put(c, err)
+		if besteffort.Is(ctx) && isStatementError(err) {
+			p.put(c, nil) // the next renewal needs this connection if the server accepts no new one
+		} else {
+			p.put(c, err)
+		}
 		answered <- answer{rows: rows, err: err}
 	}()
 
@@ -235,6 +240,9 @@ func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 
 	return nil, ctx.Err()
 }
+
+// isStatementError reports whether the server rejected a statement and kept the connection open.
+func isStatementError(err error) bool { return codeOf(err) != "" && !codeOf(err).cut() }
 
 func (p *pool) leastTime(ctx context.Context) time.Duration {
 	p.mu.Lock()

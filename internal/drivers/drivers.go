@@ -46,3 +46,6 @@ var ByScheme = map[string]backends.OpenFunc{
 	"nats":            nats.Open,
 	"tls":             nats.Open, // as the tools of NATS write it
 }
+
+// keepOldVersions are the schemes of the stores whose servers retain every write until it is compacted or expires.
+var keepOldVersions = []string{"etcd", "kafka", "kubernetes"}

@@ -34,6 +34,7 @@ func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 		}
 		if u, err := urlOf(st); err == nil { // else opening it fails
 			m.Place = urlparams.Place(u)
+			m.KeepsOldVersions = slices.Contains(keepOldVersions, u.Scheme)
 		}
 		set.Add(m)
 	}

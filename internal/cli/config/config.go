@@ -55,6 +55,7 @@ type Config struct {
 
 	ExitCodes   map[string]int // by ExitCode.Name
 	KeepOutput  Size
+	LiveOutput  bool // implies KeepOutput > 0
 	ResultFile  string
 	MetricsFile string
 	Pushgateway string              // secret

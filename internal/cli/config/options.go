@@ -124,6 +124,8 @@ var Options = []Option{
 		Help: "exit with N instead of the code that has this name. Repeatable"},
 	{Name: "keep-output", at: func(c *Config) any { return &c.KeepOutput }, scope: ofRun, Arg: "SIZE", Def: "0",
 		Help: "keep the last SIZE bytes, at most 64KB, that a failed run printed. `lockrun logs` shows them"},
+	{Name: "live-output", at: func(c *Config) any { return &c.LiveOutput }, scope: ofRun, outer: true,
+		Help: "also store the end of the output while the job runs and after it succeeds, so that any host can read it. Implies `--keep-output 16KB`"},
 	{Name: "result-file", at: func(c *Config) any { return &c.ResultFile }, scope: ofRun, Arg: "FILE", Def: "none", outer: true,
 		Help: "write what happened to this file, as JSON"},
 	{Name: "metrics-file", at: func(c *Config) any { return &c.MetricsFile },

@@ -32,6 +32,7 @@ func (s *resolver) validate() {
 	s.validateAttempts()
 
 	s.fillDefaults()
+	s.resolveLiveOutput()
 	s.cautionEmbedded()
 	s.cautionSchedule()
 }
@@ -39,6 +40,17 @@ func (s *resolver) validate() {
 func (s *resolver) given(option string) bool { return s.chosen[option].level > fromDefault }
 
 func (s *resolver) flagged(option string) bool { return s.chosen[option].level == fromFlag }
+
+// defaultLiveOutputSize is the --keep-output that --live-output implies.
+const defaultLiveOutputSize = 16 << 10
+
+func (s *resolver) resolveLiveOutput() {
+	c := s.cfg
+	if c.LiveOutput && !s.given("keep-output") {
+		c.KeepOutput = defaultLiveOutputSize
+	}
+	c.LiveOutput = c.LiveOutput && c.KeepOutput > 0
+}
 
 // fillDefaults sets what depends on the host.
 func (s *resolver) fillDefaults() {

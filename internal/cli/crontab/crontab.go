@@ -96,7 +96,7 @@ func (f *filter) wrap(p *plan) string {
 		f.fail(p.line, "%s %v", ui.Quoted(p.flags.Last("schedule")), err)
 	}
 
-	command := p.text(p.extras(), p.errorLog())
+	command := p.text(p.extras(), p.logRedirection())
 	if len(command) > maxCommand {
 		command = p.text(nil, "")
 	}

@@ -97,7 +97,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	before, behind := command[:at], command[at:]
 
 	if inner, _ := f.unwrap(j); inner != nil { // whoever asks wants to see lockrun's answer
-		behind = errorsToLog().ReplaceAllString(behind, "")
+		behind = logSuffix().ReplaceAllString(behind, "")
 	}
 	changed := before + " " + strings.Join(options, " ") + behind
 
@@ -108,7 +108,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	return changed, input, nil
 }
 
-var errorsToLog = pattern(`^ 2>>\S+`)
+var logSuffix = pattern(`^ 2?>>\S+`)
 
 // gainsOptions reports whether a changed line gives these options to lockrun, and none of them to the job.
 func gainsOptions(was, is shellLine, options []string) bool {

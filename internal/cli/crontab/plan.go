@@ -3,7 +3,6 @@ package crontab
 import (
 	"cmp"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -171,15 +170,6 @@ func (p *plan) mailIsOff() bool {
 	return set && to == "" && p.Host.Cron != Supercronic // which logs all output
 }
 
-// errorLog returns the job's own log if lockrun's errors would reach nobody otherwise, or "".
-func (p *plan) errorLog() string {
-	lost := p.mailIsOff() || p.Host.NoMailer && p.Host.Cron != Supercronic
-	if lost && slices.Contains(shells, path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))) {
-		return p.script.log
-	}
-	return ""
-}
-
 // quoted splits the job's text into what goes into the quotes of -c, and what stays behind them.
 //
 // The command keeps its escapes and the input its place, so that cron treats both as before. The comment stays outside,
@@ -200,7 +190,7 @@ func (p *plan) quoted() (code, behind string) {
 // text returns the line behind its head. The quotes never put a backslash in front of a % or of another backslash.
 //
 // The key comes first, because cron makes the line the subject of its mails.
-func (p *plan) text(extras []string, log string) string {
+func (p *plan) text(extras []string, redirection string) string {
 	asked := maps.Clone(p.flags)
 	delete(asked, "key")
 	delete(asked, "schedule")
@@ -212,9 +202,5 @@ func (p *plan) text(extras []string, log string) string {
 	}
 
 	code, behind := p.quoted()
-	text += inQuotes(code)
-	if log != "" {
-		text += " 2>>" + log
-	}
-	return text + behind
+	return text + inQuotes(code) + redirection + behind
 }

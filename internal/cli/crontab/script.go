@@ -20,6 +20,7 @@ type script struct {
 
 	reads, writes, appends []string // files in redirections
 	log                    string   // gets the errors of the last command, and can be opened before the line starts
+	appendsBoth            bool     // the last command appends both stdout and stderr to log
 	output                 string   // gets them, or else the rest of what that command prints; as written
 	mute                   bool     // those errors go to /dev/null
 	background             bool     // something outlives the line
@@ -279,6 +280,7 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 	// An earlier command may make the log's folder.
 	works := slices.DeleteFunc(slices.Clone(r.commands), func(c command) bool { return c.substituted || slices.Contains(harmless, c.name()) })
 	if plainPath().MatchString(log) && logName().MatchString(log) && !moved && len(works) == 1 {
-		r.log = log
+		overwrites := func(n *syntax.Redirect) bool { return n.Op == syntax.RdrOut || n.Op == syntax.RdrAll }
+		r.log, r.appendsBoth = log, targets["1"] == log && !slices.ContainsFunc(last.Redirs, overwrites)
 	}
 }

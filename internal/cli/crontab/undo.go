@@ -38,8 +38,8 @@ func Undo(text string, o Options) (string, []Finding) {
 	return f.result(lines)
 }
 
-// wrappedLine matches what any release has written: the call, the word of -c, the log for errors, and what follows.
-var wrappedLine = pattern(`^((?:(?:[^\s'\\%]|'[^']*'|\\.)+[ \t]+)+?)-c[ \t]+((?:'[^']*'|\\')+|[\w+=.,:/@-]+)(?: 2>>([^\s%]+))?` +
+// wrappedLine matches what any release has written: the call, the word of -c, the redirection to a log, and what follows.
+var wrappedLine = pattern(`^((?:(?:[^\s'\\%]|'[^']*'|\\.)+[ \t]+)+?)-c[ \t]+((?:'[^']*'|\\')+|[\w+=.,:/@-]+)(?: (2?>>)([^\s%]+))?` +
 	`((?:[ \t]+#.*|%.*|[ \t]*))$`)
 
 // unwrap returns the job inside a line that is one call of lockrun with -c, and that call's flags. Otherwise it returns nil.
@@ -53,7 +53,7 @@ func (f *filter) unwrap(j *job) (*job, config.Flags) {
 	if m == nil {
 		return nil, nil
 	}
-	call, word, log, behind := m[1], m[2], m[3], m[4]
+	call, word, operator, log, behind := m[1], m[2], m[3], m[4], m[5]
 
 	words, _ := literalWords(unescape(call))
 	code, _ := literalWords(word)
@@ -73,6 +73,11 @@ func (f *filter) unwrap(j *job) (*job, config.Flags) {
 	}
 
 	f.readCommand(&inner)
+	if operator == ">>" {
+		if s := readScript(inner.forShell(f.Host.Cron), j.vars); s.log != log || !s.appendsBoth {
+			return nil, nil // the user added this redirection, and the job depends on it
+		}
+	}
 	return &inner, flags
 }
 

@@ -233,6 +233,8 @@ func (n *Narrator) Missed(step run.Step, err error) {
 		n.UI.Info("cannot write the run record: %v", err)
 	case run.CopyRecord:
 		n.UI.Warn("cannot copy the run to the --record store: %v (key %q)", err, n.Cfg.Key)
+	case run.SaveSnapshot:
+		n.UI.Info("--live-output: %v", err)
 	case run.ShareTicks:
 		n.UI.Info("cannot tell each store which ticks have run: %v", err)
 	}

@@ -48,6 +48,7 @@ const (
 	WriteRecord              // of a run that no release has recorded
 	CopyRecord               // to the record store
 	ShareTicks               // between the job's stores
+	SaveSnapshot             // or delete old snapshots; reported from any goroutine
 )
 
 // Silent is a Listener and an Observer that does nothing. Embed it to hear only a part.

@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
 // Run is one run. [New] makes it, and it is used once.
@@ -31,6 +32,8 @@ type Run struct {
 	Listener Listener
 	Observer Observer
 	Series   *catchup.Series // chooses the tick with --catch-up
+
+	LiveOutput *LiveOutput // nil disables output snapshots
 
 	// The rest is what the run has asked for, and what it got. Listeners and the job may read it.
 	Request backends.Request
@@ -49,6 +52,7 @@ type Run struct {
 	foundCrash  atomic.Bool
 	stopRequest atomic.Pointer[string] // who has asked the job to stop
 	wasFailed   func() bool            // see lookAtHealth; nil if nobody hears of a recovery
+	snapshots   *snapshot.Writer       // nil unless the job has started with LiveOutput
 }
 
 // Clock returns the time on the clock of the lease's deadlines, like boottime.Now.
@@ -79,7 +83,12 @@ func (r *Run) Do(job Job) (e Ending) {
 
 	r.lookAtHealth()
 
+	started := func() {
+		r.started()
+		r.startSnapshots()
+	}
 	ended := func(result Result) {
+		r.stopSnapshots()
 		hold.settle()
 		e = r.conclude(r.release(r.judge(result)))
 	}
@@ -87,8 +96,10 @@ func (r *Run) Do(job Job) (e Ending) {
 	if cameLate || r.Overdue() {
 		ended(Result{Cause: LeaseLost})
 	} else {
-		job.Work(r.started, ended)
+		job.Work(started, ended)
 	}
+
+	r.finishSnapshots(e)
 	return e
 }
 

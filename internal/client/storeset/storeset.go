@@ -39,6 +39,8 @@ type Member struct {
 	Place    string // which store it is, however its URL is written; "" leaves that to its name
 	Embedded bool   // it is the default store of this host and user
 
+	KeepsOldVersions bool // an overwritten document still takes up space on its server
+
 	open    func() (full.Backend, error)
 	mu      sync.Mutex
 	backend full.Backend

@@ -1,0 +1,66 @@
+package run
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/snapshot"
+)
+
+// LiveOutput enables the output snapshots of a run.
+type LiveOutput struct {
+	Output       func() string // returns the end of the output so far; called concurrently with Job.Work
+	FinalTimeout time.Duration // limits the final snapshot and the cleanup after the release
+}
+
+// startSnapshots does nothing unless the run has the main store's token, which names the snapshot.
+func (r *Run) startSnapshots() {
+	if r.LiveOutput == nil || r.Lease == nil || r.Outage != nil {
+		return
+	}
+
+	main := r.Stores.Main()
+	store, err := main.Open()
+	if err != nil {
+		r.Listener.Missed(SaveSnapshot, err)
+		return
+	}
+
+	rec := r.SoFar()
+	r.snapshots = &snapshot.Writer{
+		Store: store, KeepsOldVersions: main.KeepsOldVersions, Lease: r.Lease,
+		Run: snapshot.Snapshot{Key: rec.Key, Token: rec.Token, Holder: rec.Holder, Host: rec.Host, RunID: rec.RunID, StartedAt: rec.StartedAt},
+
+		Age:     func() time.Duration { return r.clock() - r.Lease.AskedAt },
+		Output:  r.LiveOutput.Output,
+		OnError: func(err error) { r.Listener.Missed(SaveSnapshot, err) },
+	}
+	r.snapshots.Start()
+}
+
+func (r *Run) stopSnapshots() {
+	if r.snapshots != nil {
+		r.snapshots.Stop()
+	}
+}
+
+// finishSnapshots runs last, so that it delays neither the next holder nor the hooks. It does not contact a store that has
+// just failed to confirm the release.
+func (r *Run) finishSnapshots(e Ending) {
+	if r.snapshots == nil || e.ReleasedAt.IsZero() {
+		return
+	}
+
+	err := r.shutdown.Hurry(func(ctx context.Context) error {
+		_, err := holder.Call(ctx, r.LiveOutput.FinalTimeout, func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, r.snapshots.Finish(ctx, e.Outcome == backends.Succeeded, e.Job.Output)
+		})
+		return err
+	})
+	if err != nil {
+		r.unanswered = true // closing the store could hang as well
+		r.Listener.Missed(SaveSnapshot, err)
+	}
+}

@@ -113,6 +113,9 @@ func parseSize(text string) (Size, error) {
 
 func (s *resolver) putExitCode(pair string) error {
 	name, text, _ := strings.Cut(pair, "=")
+	if jobCode, err := strconv.ParseUint(name, 10, 8); err == nil && jobCode != 0 && text == "0" {
+		return s.numericExitName(int(jobCode))
+	}
 	if names := ExitNames(s.codes); !slices.Contains(names, name) {
 		return fmt.Errorf("is not NAME=N with one of these names: %s", strings.Join(names, ", "))
 	}
@@ -122,6 +125,17 @@ func (s *resolver) putExitCode(pair string) error {
 	}
 	s.cfg.ExitCodes[name] = int(code)
 	return nil
+}
+
+// numericExitName returns the error for --exit-code CODE=0, which shows how to treat that code as a success.
+func (s *resolver) numericExitName(code int) error {
+	remedy := fmt.Sprintf("to treat the command's exit code %d as success, use -c 'COMMAND || { code=$?; [ $code = %[1]d ] || exit $code; }'", code)
+	for _, own := range s.codes {
+		if own.Code == code {
+			remedy = fmt.Sprintf("for lockrun's exit code %d, use %s=0; %s", code, own.Name, remedy)
+		}
+	}
+	return errors.New("needs the name of one of lockrun's own exit codes, not a number; " + remedy)
 }
 
 // ExitNames returns the sorted names of the codes.

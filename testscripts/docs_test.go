@@ -402,8 +402,8 @@ func (d *document) monitoring() {
 
 	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
 		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)
-	if posts.Load() != 2 {
-		d.t.Errorf("the chat has %d messages about two failed runs", posts.Load())
+	if posts.Load() != 4 {
+		d.t.Errorf("the chat has %d messages about the test alert, its recovery and two failed runs", posts.Load())
 	}
 	if text, err := os.ReadFile(mail); err != nil || !strings.Contains(string(text), "\nSubject: lockrun: nightly failed on ") {
 		d.t.Errorf("the mail is %q, %v", text, err)

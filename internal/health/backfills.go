@@ -83,7 +83,7 @@ func failedBackfills(runs, running []backends.Record) (failed []backends.Record)
 // mostFailedBackfills limits what Decisive returns, since each renewal writes those records again.
 const mostFailedBackfills = 4
 
-// Decisive returns the few runs that a judgement needs, however many backfills follow them. One may appear twice.
+// Decisive returns the few runs that a judgement needs, however many backfills or marks follow them. One may appear twice.
 func Decisive(runs []backends.Record) []backends.Record {
 	needed := failedBackfills(runs, nil)
 	needed = needed[:min(len(needed), mostFailedBackfills)]
@@ -92,6 +92,9 @@ func Decisive(runs []backends.Record) []backends.Record {
 		needed = append(needed, *r)
 	}
 	if i := slices.IndexFunc(runs, func(r backends.Record) bool { return !IsBackfill(&r) }); i >= 0 {
+		needed = append(needed, runs[i])
+	}
+	if i := slices.IndexFunc(runs, func(r backends.Record) bool { return !IsBackfill(&r) && JobRan(&r) }); i >= 0 {
 		needed = append(needed, runs[i])
 	}
 

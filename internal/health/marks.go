@@ -13,3 +13,6 @@ func IsMark(r *backends.Record) bool {
 
 // IsUndoneMark reports whether a record is a mark that was taken back. Only the history still shows it.
 func IsUndoneMark(r *backends.Record) bool { return IsMark(r) && reason.IsUndone(r.Reason) }
+
+// JobRan reports whether a record belongs to a run that started its job, unlike a mark or a refusal.
+func JobRan(r *backends.Record) bool { return r.Outcome.Started() && !IsMark(r) }

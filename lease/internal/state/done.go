@@ -39,6 +39,11 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	d.noteSchedule(id, rec.Schedule, rec.Zone)
 	d.countAttempts(id, 0, at.Now, at)
 
+	if mark := d.Runs[id]; mark.Attempts > 0 {
+		mark.Declared = mark.Done
+		d.SetMark(id, mark)
+	}
+
 	d.Did = "marked as done by " + rec.Holder
 	return nil
 }
@@ -61,8 +66,10 @@ func (d *Document) ForgetDone(id string, at Moment) (blank Mark) {
 	blank = Mark{Rev: d.NextRev(at), At: at.Now}
 
 	mark := blank
-	if d.Log.undoMark(id) {
+	hadRecord := d.Log.undoMark(id) // release 1.3.0 does not set Mark.Declared
+	if hadRecord || d.Runs[id].isDeclared() {
 		mark = d.Runs[id]
+		mark.Declared = time.Time{}
 		mark.Rev, mark.At, mark.Done = blank.Rev+1, blank.At, time.Time{} // so that it replaces the blank copies
 	}
 
@@ -71,26 +78,29 @@ func (d *Document) ForgetDone(id string, at Moment) (blank Mark) {
 	return blank
 }
 
-// undoMark notes in the record of an operator's mark that it no longer counts. It reports false if the last success of the run
-// id was a real one, or has left the document.
+// undoMark notes in each of the document's copies of an operator's mark that it no longer counts. It reports false if the
+// last success of the run id was a real one, or is no longer among the recent records.
 func (g *Log) undoMark(id string) bool {
-	for i, line := range slices.Backward(g.Recent) {
-		rec := ParseRecord(line)
-		if rec.RunID != id || rec.Outcome != backends.Succeeded {
-			continue
-		}
-		if !health.IsMark(&rec) || health.IsUndoneMark(&rec) {
-			return false
-		}
+	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 
-		rec.Reason = reason.Undone(rec.Reason)
-		g.Recent[i] = rewrite(line, rec)
-
-		if g.Good != nil && g.Good.Owner == rec.Owner {
-			g.Good = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
-		}
-		return true
+	records := slices.Concat(g.Records(), g.PinnedOnly())
+	i := slices.IndexFunc(records, isSuccess)
+	if i < 0 || !health.IsMark(&records[i]) || health.IsUndoneMark(&records[i]) {
+		return false
 	}
 
-	return false
+	mark := records[i]
+	isCopy := func(line string) bool { return sameRecord(ParseRecord(line), mark) }
+
+	mark.Reason = reason.Undone(mark.Reason)
+	recent := slices.IndexFunc(g.Recent, isCopy)
+	if recent >= 0 {
+		g.Recent[recent] = rewrite(g.Recent[recent], mark)
+	}
+	g.Pinned = slices.DeleteFunc(g.Pinned, isCopy)
+
+	if g.Good != nil && g.Good.Owner == mark.Owner {
+		g.Good = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
+	}
+	return recent >= 0
 }

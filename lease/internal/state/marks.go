@@ -21,8 +21,15 @@ type Mark struct {
 	Schedule string `json:"schedule,omitempty"` // of the success, or else of the last attempt
 	Zone     string `json:"zone,omitempty"`
 	Failed   int    `json:"failed,omitempty"` // the last attempt that no standby may repeat
-	unknown  unknown
+
+	// Declared equals Done if an operator set the done-mark of a run id that had attempts. It is a time and not a flag,
+	// because an earlier release preserves it while it changes Done.
+	Declared time.Time `json:"declared,omitzero"`
+
+	unknown unknown
 }
+
+func (m Mark) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
 // Started reports whether the run id is done, or has an attempt counted. Either may keep it from running again.
 func (m Mark) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
@@ -150,6 +157,9 @@ func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) in
 	mark.Attempts = max(0, mark.Attempts+n)
 	if mark.Done.IsZero() {
 		mark.Done = done
+	}
+	if !done.IsZero() {
+		mark.Declared = time.Time{}
 	}
 
 	d.SetMark(id, mark)
@@ -321,7 +331,7 @@ func (d *Document) Schedules() (all Schedules) {
 func (all Schedules) Foldable(id string, mark Mark, at Moment) bool {
 	tick, isTick := TickOf(id)
 	tooManyAttempts := mark.Done.IsZero() && mark.Attempts > mostInRanges
-	if !isTick || mark.unknown != "" || tooManyAttempts {
+	if !isTick || mark.unknown != "" || mark.isDeclared() || tooManyAttempts { // a range cannot store these
 		return false
 	}
 	if mark.Schedule != "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"regexp"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -69,10 +70,16 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
 		c.UI.Alarm("no job has run with the key %q on %s; the mark counts only for runs with this very key, run id and store", key, set.Name())
+	} else if marked.NeverStarted {
+		c.UI.Alarm("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
+			show.Then("; if the run id is mistyped, undo the mark", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	}
 	warnOfOddTick(c, marked)
 	return nil
 }
+
+// timeLike matches the usual ways to write a date or a time of day, and a time in the basic format of ISO 8601.
+var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}T\d{4})|(^| )\d\d?:\d\d`)
 
 // warnOfOddTick speaks of a mark that may not be the one that was meant.
 func warnOfOddTick(c *Call, marked storeset.Marked) {
@@ -86,5 +93,8 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
 		c.UI.Alarm("the store knows no schedule of %q, so the run id counts as it is written; if it is a tick, mark %s too", key, asTick)
+	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
+		c.UI.Alarm("the run id %q looks like a time but is not a tick, so the mark does not stop a scheduled run; "+
+			"to mark a tick, write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
 	}
 }

@@ -28,8 +28,9 @@ type Marked struct {
 	RunID    string // as the job's runs name it
 	Schedule string // of which it is a tick; "" if the stores know none
 
-	Ahead   bool                // the tick has not come yet
-	Already *backends.DoneError // not nil if each store had it as done, so that nothing has changed
+	NeverStarted bool                // RunID is not a tick, and no attempt of it is known
+	Ahead        bool                // the tick has not come yet
+	Already      *backends.DoneError // not nil if each store had it as done, so that nothing has changed
 }
 
 // MarkDone marks a run id as succeeded in all stores. It refuses with *backends.HeldError while that run holds the key, and
@@ -57,8 +58,11 @@ func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 		Outcome: backends.Succeeded, Reason: reason.Marked(r.Reason),
 		Holder: r.By, Host: r.Host, PID: r.PID, Owner: backends.NewOwner()}
 
-	already, err := v.markEverywhere(ctx, mark)
-	return Marked{RunID: name.id, Schedule: name.schedule, Ahead: name.tick.After(entries[0].At), Already: already}, err
+	marked := Marked{RunID: name.id, Schedule: name.schedule, Ahead: name.tick.After(entries[0].At)}
+	marked.NeverStarted = name.schedule == "" && s.neverStarted(ctx, entries, r.Key, name.id)
+
+	marked.Already, err = v.markEverywhere(ctx, mark)
+	return marked, err
 }
 
 // entriesOf returns what each store that answers knows of a key.

@@ -1,0 +1,34 @@
+package storeset
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/health"
+)
+
+// neverStarted reports whether no attempt of a run id is known. It reports false if the main store does not respond.
+//
+// entries have only the last few runs. The count of attempts outlives them, and a probe that permits one attempt returns it.
+func (s *Set) neverStarted(ctx context.Context, entries []*backends.Entry, key, runID string) bool {
+	isAttempt := func(r backends.Record) bool { return r.RunID == runID && health.JobRan(&r) }
+	for _, e := range entries {
+		if slices.ContainsFunc(e.Recent, isAttempt) {
+			return false
+		}
+	}
+
+	store, err := s.Main().Open()
+	if err != nil {
+		return false
+	}
+
+	probe := backends.Request{Key: key, RunID: runID, Owner: backends.NewOwner(), Slots: 1, Attempts: 1}
+	err = holder.Probe(ctx, store, probe, holder.Options{Timeout: s.Timeout})
+
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+	return err == nil || (isHeld && !held.SameRun)
+}

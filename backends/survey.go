@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Surveyor reads a store of any size, a few keys at a time. It does not write.
@@ -64,7 +66,13 @@ type Entry struct {
 	Began  time.Time   // when the key was first used, or last forgotten; zero if that is not known
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule
 	Drains []PauseRule // of all hosts: the last that have ended, oldest first, and then the others
+
+	//lint:ignore U1000 package unresolved reaches it through a promoted method
+	hiddenUnresolved
 }
+
+// hiddenUnresolved holds a key's unresolved runs for lockrun's own reports. It adds no exported name.
+type hiddenUnresolved = unresolved.Hidden
 
 // Running returns the leases whose jobs have not ended.
 func (e *Entry) Running() []State {

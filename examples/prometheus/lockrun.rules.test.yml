@@ -769,3 +769,18 @@ tests:
             exp_annotations:
               summary: 'k: the job has lost hosts, and has 1 left'
               description: 'lockrun hosts tells which are silent or drained. Retire one with lockrun forget --host NAME.'
+
+  - name: "an unresolved run alerts across a missed scrape, until it is resolved"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_unresolved_runs{key="k"}', values: '0x5 1x20 stale 1x20 0x10'}
+      - {series: 'lockrun_unresolved_runs{key="reported-late"}', values: '0x25 1 1 0x30'}
+    alert_rule_test:
+      - eval_time: 27m
+        alertname: LockrunUnresolved
+        exp_alerts:
+          - exp_labels: {severity: warning, key: k}
+            exp_annotations:
+              summary: 'k: 1 of its runs may be half done, with no attempt left'
+              description: 'lockrun check lists each unresolved run, with the commands to retry it or mark it as done.'
+      - {eval_time: 51m, alertname: LockrunUnresolved, exp_alerts: []}

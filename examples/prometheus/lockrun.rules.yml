@@ -83,6 +83,15 @@ groups:
           summary: '{{ $labels.key }}: no host has started {{ $value }} of its ticks'
           description: 'lockrun history --outcome missed {{ $labels.key }} tells which. lockrun retry KEY --run-id TIME runs one of them.'
 
+      - alert: LockrunUnresolved
+        # The delay leaves time for a host to report a success after an outage of the store.
+        expr: max by (key) (last_over_time(lockrun_unresolved_runs[5m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.key }}: {{ $value }} of its runs may be half done, with no attempt left'
+          description: 'lockrun check lists each unresolved run, with the commands to retry it or mark it as done.'
+
       - alert: LockrunContention
         # Hosts that start the same run at the same time do not count. --metrics-file cannot tell, so there all skips do.
         expr: |

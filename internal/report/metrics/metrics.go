@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Set holds the metrics of all jobs. A job is a key, or a group of keys. The zero value is ready.
@@ -36,7 +37,7 @@ type series struct {
 // gauges describe the present. Each reading of the store sets them anew.
 type gauges struct {
 	held, waiters                     uint32
-	hosts, missed                     uint32
+	hosts, missed, unresolved         uint32
 	expiresAt                         float64
 	markedAt                          float64 // of lockrun done, which forget can undo
 	read, unhealthy, paused, hasHosts bool
@@ -143,6 +144,7 @@ func (g *gauges) add(e *backends.Entry, good bool) {
 	g.unhealthy = g.unhealthy || !good
 	g.paused = g.paused || health.PauseOf(e) != nil
 	g.waiters += uint32(len(e.States[0].Queue))
+	g.unresolved += uint32(len(unresolved.Of(e)))
 
 	if last := e.LastSuccess(); last != nil && health.IsMark(last) {
 		g.markedAt = max(g.markedAt, seconds(last.EndedAt))

@@ -10,21 +10,22 @@ import (
 
 // ofStore says how each metric that follows from a store is read from a job.
 var ofStore = map[*Family]func(*printer, *series){
-	runs:         (*printer).runs,
-	waitTime:     func(p *printer, s *series) { s.wait.samples(waitTime, p.sample) },
-	holdTime:     func(p *printer, s *series) { s.hold.samples(holdTime, p.sample) },
-	takeovers:    func(p *printer, s *series) { p.value(float64(s.takeovers)) },
-	blockedRuns:  func(p *printer, s *series) { p.value(float64(s.blocked)) },
-	healthy:      func(p *printer, s *series) { p.value(oneIf(!s.unhealthy)) },
-	paused:       func(p *printer, s *series) { p.value(oneIf(s.paused)) },
-	jobHosts:     func(p *printer, s *series) { p.value(float64(s.hosts)) },
-	missedTicks:  func(p *printer, s *series) { p.value(float64(s.missed)) },
-	lastSuccess:  func(p *printer, s *series) { p.valueIf(s.lastSuccess() > 0, s.lastSuccess()) },
-	lastRun:      (*printer).lastRuns,
-	lastExitCode: func(p *printer, s *series) { p.valueIf(s.exitedAt > 0, float64(s.exitCode)) },
-	held:         func(p *printer, s *series) { p.value(float64(s.held)) },
-	expires:      func(p *printer, s *series) { p.valueIf(s.held > 0, s.expiresAt) },
-	waiters:      func(p *printer, s *series) { p.value(float64(s.waiters)) },
+	runs:           (*printer).runs,
+	waitTime:       func(p *printer, s *series) { s.wait.samples(waitTime, p.sample) },
+	holdTime:       func(p *printer, s *series) { s.hold.samples(holdTime, p.sample) },
+	takeovers:      func(p *printer, s *series) { p.value(float64(s.takeovers)) },
+	blockedRuns:    func(p *printer, s *series) { p.value(float64(s.blocked)) },
+	healthy:        func(p *printer, s *series) { p.value(oneIf(!s.unhealthy)) },
+	paused:         func(p *printer, s *series) { p.value(oneIf(s.paused)) },
+	jobHosts:       func(p *printer, s *series) { p.value(float64(s.hosts)) },
+	missedTicks:    func(p *printer, s *series) { p.value(float64(s.missed)) },
+	unresolvedRuns: func(p *printer, s *series) { p.value(float64(s.unresolved)) },
+	lastSuccess:    func(p *printer, s *series) { p.valueIf(s.lastSuccess() > 0, s.lastSuccess()) },
+	lastRun:        (*printer).lastRuns,
+	lastExitCode:   func(p *printer, s *series) { p.valueIf(s.exitedAt > 0, float64(s.exitCode)) },
+	held:           func(p *printer, s *series) { p.value(float64(s.held)) },
+	expires:        func(p *printer, s *series) { p.valueIf(s.held > 0, s.expiresAt) },
+	waiters:        func(p *printer, s *series) { p.value(float64(s.waiters)) },
 }
 
 // Names returns the names of the metrics that a Set has.

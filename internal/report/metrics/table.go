@@ -46,6 +46,8 @@ var (
 		help: "Hosts that take part in the scheduled job, and are neither silent nor drained."}
 	missedTicks = &Family{Name: "lockrun_missed_ticks", kind: "gauge",
 		help: "Ticks in the job's history that no host has started."}
+	unresolvedRuns = &Family{Name: "lockrun_unresolved_runs", kind: "gauge",
+		help: "Ticks and run ids whose last permitted attempt was interrupted, and that are not done."}
 	lastSuccess = &Family{Name: "lockrun_last_success_timestamp_seconds", kind: "gauge",
 		help: "When the last successful run ended, by the clock of the backend."}
 	lastRun = &Family{Name: "lockrun_last_run_timestamp_seconds", kind: "gauge",
@@ -63,7 +65,7 @@ var (
 // Families lists all metrics, in the order in which they are written.
 var Families = []*Family{
 	runs, acquireTime, waitTime, holdTime, renewFailures, releaseFailures, takeovers, fallbacks, blockedRuns,
-	healthy, paused, jobHosts, missedTicks, lastSuccess, lastRun, lastExitCode, held, expires, waiters,
+	healthy, paused, jobHosts, missedTicks, unresolvedRuns, lastSuccess, lastRun, lastExitCode, held, expires, waiters,
 }
 
 // familyOf returns the metric of a sample's name, or nil if that is a newer lockrun's.

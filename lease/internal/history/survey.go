@@ -40,6 +40,9 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 				return err
 			}
 		}
+		if err := r.readUnresolved(ctx, snapshots, entries); err != nil {
+			return err
+		}
 		if err := r.readRosters(ctx, snapshots, entries); err != nil {
 			return err
 		}

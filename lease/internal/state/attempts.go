@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -44,6 +45,7 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 
 	if l.RunID != "" {
 		d.countAttempts(l.RunID, n, done, at)
+		d.removeFinalAttempts(l, o)
 	} else {
 		d.countInSlot(l.N, n)
 	}
@@ -174,7 +176,8 @@ func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Recor
 		return new(l.CrashRecord(d.Key, at))
 	}
 
-	return d.Log.Newest(func(rec backends.Record) bool {
+	recent := d.Log.Newest(func(rec backends.Record) bool {
 		return rec.RunID == r.RunID && rec.Attempt == n && rec.Outcome != backends.NotStarted
 	})
+	return cmp.Or(recent, d.finalAttemptRecord(r.RunID, n))
 }

@@ -50,6 +50,8 @@ type Document struct {
 
 	SlotStarts map[int]int `json:"slot_starts,omitempty"` // Starts, for the other slots
 
+	FinalAttempts []FinalAttempt `json:"final_attempts,omitempty"` // oldest first; see unresolved.go
+
 	RulesSeen   time.Time  `json:"rules,omitzero"` // PauseRules.Changed, when they were last copied
 	Used        time.Time  `json:"used,omitzero"`  // see noteLastUse
 	Rules       PauseRules `json:"-"`              // the store's, if they were read with the document
@@ -165,6 +167,9 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 	for i := range d.Slots {
 		f(reflect.TypeFor[Slot](), &d.Slots[i].unknown, element(tree, "slots", i))
+	}
+	for i := range d.FinalAttempts {
+		f(reflect.TypeFor[FinalAttempt](), &d.FinalAttempts[i].unknown, element(tree, "final_attempts", i))
 	}
 	for id, mark := range d.Runs {
 		mark.visit(member(member(tree, "runs"), id), f)

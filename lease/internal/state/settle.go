@@ -10,11 +10,13 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle brings the key's ledger up to date. It comes before each rule, while the document still shows the leases and pauses
+// Settle brings the key's ledger and final attempts up to date. It comes before each rule, while the document still shows the leases and pauses
 // since its last write, and again after it.
 //
 // An earlier release writes without it. Its runs are then entered from their records, as far as the document has those.
 func (d *Document) Settle(at Moment) {
+	d.updateFinalAttempts(at)
+
 	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) { // a new ledger needs the store's past pauses
 		d.Ledger = Ledger{}
 		return

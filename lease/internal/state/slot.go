@@ -51,6 +51,8 @@ type Terms struct {
 	About     string `json:"about,omitempty"`
 	TraceID   string `json:"trace_id,omitempty"`
 
+	MaxAttempts int `json:"max_attempts,omitempty"` // backends.Request.Attempts
+
 	// LockDelay moves the slot's Hold. HoldAtLeast is only stored with it, so that a release can put the Hold back.
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
@@ -62,6 +64,7 @@ type Terms struct {
 
 func termsOf(r backends.Request) Terms {
 	t := Terms{Limit: r.Slots, Zone: r.Zone, Stoppable: r.Stoppable, About: r.About, TraceID: r.TraceID, With: r.With, Job: r.Job}
+	t.MaxAttempts = r.Attempts
 	if r.LockDelay > 0 {
 		t.LockDelay, t.HoldAtLeast = r.LockDelay, r.HoldAtLeast
 	}

@@ -1,0 +1,65 @@
+package history
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/lease/internal/storage"
+)
+
+// readUnresolved adds the unresolved runs to entries, if ctx requests them.
+//
+// A host of an earlier release may have resolved a run and then archived its mark, so the marks that have left a key's
+// document are read too. Keys without an interrupted final attempt need no request.
+func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
+	if !unresolved.Requested(ctx) {
+		return nil
+	}
+
+	if err := r.restoreFinalMarks(ctx, snapshots); err != nil {
+		return err
+	}
+	for i, s := range snapshots {
+		unresolved.Set(entries[i], s.Unresolved(s.at))
+	}
+	return nil
+}
+
+// restoreFinalMarks adds the archived marks of their final attempts to snapshots.
+func (r *reporter) restoreFinalMarks(ctx context.Context, snapshots []*snapshot) error {
+	type lookup struct {
+		*snapshot
+		runID string
+		keep  backends.Keep
+	}
+
+	lookups := map[string][]lookup{} // by document name
+	for _, s := range snapshots {
+		keep := s.Retention(r.store.Settings)
+		for _, a := range s.FinalAttempts {
+			if _, known := s.Runs[a.RunID]; known {
+				continue
+			}
+			for _, name := range storage.ArchiveNames(s.Key, a.RunID, keep.DoneAge, s.at) {
+				lookups[name] = append(lookups[name], lookup{s, a.RunID, keep})
+			}
+		}
+	}
+
+	v, err := r.reader.Load(ctx, slices.Sorted(maps.Keys(lookups))...)
+	if err != nil {
+		return err
+	}
+
+	for _, item := range v.Items {
+		for _, l := range lookups[item.Name] {
+			if mark, found := storage.ArchivedMark(item, l.runID); found && l.Retains(mark, l.keep, l.at) {
+				l.RestoreMark(l.runID, mark)
+			}
+		}
+	}
+	return nil
+}

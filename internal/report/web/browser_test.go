@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
@@ -22,8 +23,23 @@ func TestInChromium(t *testing.T) {
 	mux.HandleFunc("/live/news", func(http.ResponseWriter, *http.Request) { run(t, store, "fresh-trouble", backends.Failed) })
 	mux.HandleFunc("/live/die", func(http.ResponseWriter, *http.Request) { store.dead.Store(true) })
 	mux.HandleFunc("/live/recover", func(http.ResponseWriter, *http.Request) { store.dead.Store(false) })
+	mux.Handle("/output/", printingJob(t))
 	s := httptest.NewServer(mux)
 	defer s.CloseClientConnections()
 	link := newestRun(t, get(t, page, "/job?key=supplier-invoices").Body.String())
 	testserver.Browser(t, "testdata/browser.js", s.URL+"/ops/lockrun/", link, os.Getenv("LOCKRUN_TEST_PICTURES"))
+}
+
+// printingJob serves the page of a running job with a snapshot. A request for /output/print updates the snapshot.
+func printingJob(t *testing.T) http.Handler {
+	output := strings.Repeat("imported 500 rows\n", 40) + strings.Repeat("x", 300) + "\n"
+
+	store := newSnapshotStore()
+	_, save := store.start(t)
+	save(output)
+
+	mux := http.NewServeMux()
+	mux.Handle("/", New(t.Context(), optionsFor(store)))
+	mux.HandleFunc("/output/print", func(http.ResponseWriter, *http.Request) { save(output + "waiting for <table> orders\n") })
+	return mux
 }

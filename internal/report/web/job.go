@@ -108,7 +108,8 @@ func (j *Job) addRunning(e *backends.Entry) {
 	j.Queue = append(j.Queue, e.States[0].Queue...)
 
 	for _, s := range e.Running() {
-		held := &backends.Record{Key: s.Key, About: s.About, Holder: s.Holder, Outcome: running, StartedAt: *s.AcquiredAt, EndedAt: e.At}
+		held := &backends.Record{Key: s.Key, About: s.About, Holder: s.Holder, Token: s.Token, Outcome: running,
+			StartedAt: *s.AcquiredAt, EndedAt: e.At}
 		if s.Job != "" {
 			held.Reason = reason.For(s.Job)
 		}

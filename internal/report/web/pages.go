@@ -38,6 +38,9 @@ type Page struct {
 
 	Run, Before, After *backends.Record
 	Beside             template.HTML // what else ran on its host
+
+	Snapshots   []ShownSnapshot
+	SnapshotErr error
 }
 
 // Count is the number of runs with one outcome.

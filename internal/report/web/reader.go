@@ -20,7 +20,7 @@ const (
 	scanInterval = 50 * time.Second // between looks for new refusals, so that a scrape each minute has them
 )
 
-// View is an immutable snapshot of a store.
+// View is an immutable copy of a store's state.
 type View struct {
 	Store string
 	At    time.Time // of the last answer, by the store's clock; zero before the first
@@ -43,6 +43,8 @@ type reader struct {
 	feed    survey.Feed
 	wanted  chan struct{} // requests a poll
 	latest  atomic.Pointer[result]
+
+	snapshots snapshotCache
 }
 
 // result is what a poll publishes.
@@ -55,6 +57,7 @@ type result struct {
 func newReader(o Options) *reader {
 	// With the default timeout, a dead store then shows within 10 seconds, the poll interval included.
 	r := &reader{o: o, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
+	r.snapshots.timeout = r.timeout
 	r.feed = survey.Feed{
 		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
 		First:     firstDepth, Rescan: scanInterval, Hosts: true,
@@ -93,6 +96,7 @@ func (r *reader) run(ctx context.Context) {
 
 func (r *reader) close() {
 	if r.source != nil {
+		r.snapshots.detach()
 		_ = r.source.Close() // nothing was written
 		r.source = nil
 	}
@@ -108,7 +112,7 @@ func (r *reader) request() *result {
 	return latest
 }
 
-// view returns the latest snapshot. If that is stale, it first waits for the next poll.
+// view returns the latest View. If that is stale, it first waits for the next poll.
 func (r *reader) view(ctx context.Context) *View {
 	if latest := r.request(); time.Now().After(latest.expires) {
 		select {
@@ -151,6 +155,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 	}
 
 	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), fleet: hosts, acts: acts, groups: r.o.Groups, metrics: r.metrics.End()}
+	r.snapshots.reset(r.source)
 	r.cache.tidy(r.feed.Gone)
 	for name, j := range jobs {
 		j.addRecords(r.cache[bucket{job: name}])

@@ -3,8 +3,9 @@
 // The page is read-only. It is rendered on the server, charts included, so it works without JavaScript. Links are relative and only
 // the last element of a path counts, so it also works behind a proxy and under any prefix.
 //
-// Requests never query the store. One reader polls it for all viewers, at most every 5 seconds and only on demand (reader.go). It
+// One reader polls the store for all viewers, at most every 5 seconds and only on demand (reader.go). It
 // fetches new records and caches the rest (cache.go). job.go puts each job's health into words, and pages.go and lane.go render it.
+// A request itself reads only the output snapshots that its page shows (snapshots.go).
 package web
 
 import (
@@ -106,6 +107,8 @@ func pointToMetrics(w http.ResponseWriter, name string) {
 // page renders an HTML page.
 func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
 	p := newPage(s.reader.view(r.Context()), name, r.URL.Query())
+	p.loadSnapshots(r.Context(), &s.reader.snapshots)
+
 	var b bytes.Buffer
 	if err := s.pages.ExecuteTemplate(&b, p.Name+".html", p); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

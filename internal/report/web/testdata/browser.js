@@ -60,9 +60,22 @@ async function watch(browser) {
   }
 }
 
+// readOutput scrolls up in a running job's output, and expects to stay there when a new snapshot arrives.
+async function readOutput(browser) {
+  const page = await browser.newPage({viewport: {width: 380, height: 900}}), base = new URL('/output/', url).href;
+  page.setDefaultTimeout(patience);
+  await page.goto(base + 'job?key=k');
+  await page.evaluate(() => { document.querySelector('.tail').scrollTop = -100; });
+  await page.request.get(base + 'print');
+  await says(page, 'after a new snapshot', 'waiting for <table> orders');
+  if (await page.evaluate(() => document.querySelector('.tail').scrollTop) !== -100) wrong.push('a refresh scrolled the output');
+  if (await page.evaluate(() => document.documentElement.scrollWidth) > 380) wrong.push('the output is wider than a phone');
+  await page.close();
+}
+
 async function main() {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
-  const watched = watch(browser); // it mostly waits for the next poll
+  const watched = Promise.all([watch(browser), readOutput(browser)]); // they mostly wait for the next poll
   const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // axe is not part of the page
   for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=search-index'], ['run', run]]) {
     await page.goto(url + path);

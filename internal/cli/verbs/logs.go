@@ -2,6 +2,7 @@ package verbs
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
@@ -10,27 +11,48 @@ import (
 
 var logsRow = &config.Verb{
 	Name: "logs", Args: "KEY", MinArgs: 1, MaxArgs: 1,
-	Help: "show the last output of a failed run",
-	Long: "It shows the newest run that kept some (see --keep-output), or the one with this token.",
+	Help: "show the stored output of a run",
+	Long: "By default it prints the output of the newest failed run (see --keep-output), or if there is none, the newest snapshot " +
+		"(see --live-output). It exits 1 if there is no output.",
 
 	Access: config.Reads, Since: config.SecondRelease,
-	Options: "token",
+	Options: "token latest",
+	Check:   checkLogs,
 }
 
-// doLogs prints the last output of a run that did not succeed.
+func checkLogs(in *config.Input) {
+	switch {
+	case in.Latest && in.Flagged("token"):
+		in.Reject("--latest and --token each select a run; use only one of them")
+	case in.Latest:
+		in.Token = 0 // the flag overrides LOCKRUN_TOKEN
+	}
+}
+
+// doLogs prints a run's output on stdout, and identifies the run on stderr.
 func doLogs(c *Call) error {
 	return c.show(withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *show.Page) (bool, error) {
-		found, bare, err := show.Logs(ctx, from, cfg, p)
-
-		switch {
-		case err != nil:
-		case found && bare != nil:
-			c.UI.Warn("this output is of an earlier run; the last failure kept none: %s", show.WhereOutputIs(bare))
-		case bare != nil:
-			c.UI.Err("no output was kept for %q: %s", cfg.Keys[0], show.WhereOutputIs(bare))
-		case !found:
-			c.UI.Err("no output was kept for %q; to keep what failed runs print, use --keep-output 16KB", cfg.Keys[0])
+		log, err := show.FindLog(ctx, from, show.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest})
+		if err != nil {
+			return false, err
 		}
-		return found, err
+		if log.Output == "" {
+			c.UI.Err("%s", log.WhyEmpty())
+			return false, nil
+		}
+
+		// The caption comes last, so that long output does not scroll it off the screen.
+		fmt.Fprint(p.Untrusted(), log.Output)
+		_ = p.Flush() // c.show flushes again, and reports the error
+
+		switch caption, essential := log.Caption(); {
+		case log.Incomplete != nil:
+			c.UI.Warn("%s; newer output may exist: %v", caption, log.Incomplete)
+		case essential:
+			c.UI.Announce("%s", caption)
+		default:
+			c.UI.Notice("%s", caption)
+		}
+		return true, nil
 	})
 }

@@ -35,6 +35,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 	}
 
 	fleet := roster.Fleet{}
+	snapshots := snapshotQuoter{from: from, room: p.terminal}
 	for e, err := range from.Survey(ctx, sel) {
 		if err != nil {
 			return found, err
@@ -60,7 +61,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 			continue
 		}
 
-		lines := append(heading(e.Key, v.About, text), facts(e, v, AdviserFor(cfg), p.terminal)...)
+		lines := append(heading(e.Key, v.About, text), facts(e, v, snapshots.quote(ctx, e, v), AdviserFor(cfg), p.terminal)...)
 		fmt.Fprintln(p, strings.Join(oneLineEach(lines), "\n"+indent))
 	}
 

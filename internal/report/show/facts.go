@@ -16,7 +16,8 @@ import (
 const indent = "    "
 
 // facts returns what an operator needs to know about a job in trouble, and what to do. With room, it has more of the output.
-func facts(e *backends.Entry, v health.Verdict, advise Adviser, room bool) (all []string) {
+// snapshot has the lines that quote the snapshot of a slow or crashed run.
+func facts(e *backends.Entry, v health.Verdict, snapshot []string, advise Adviser, room bool) (all []string) {
 	j := Job{Verdict: v, Key: e.Key, States: e.States, Ticks: e.Ticks}
 	for _, r := range slices.Concat(e.Records, e.Recent) {
 		j.Records = append(j.Records, &r)
@@ -24,13 +25,15 @@ func facts(e *backends.Entry, v health.Verdict, advise Adviser, room bool) (all 
 
 	switch {
 	case v.Health == health.Failed:
-		all = failureFacts(withOutput(v.Last, e.Records), room)
+		all = failureFacts(withOutput(v.Last, e.Records), snapshot, room)
 		all = append(all, leaseFacts(j, e.At)...)
 	case v.Health == health.Slow && v.Overdue != nil:
 		all = []string{fmt.Sprintf("its last heartbeat was %s", ago(*v.Overdue.RenewedAt, e.At)), leaseEnd(*v.Overdue)}
+		all = append(all, snapshot...)
 	case v.Health == health.Slow:
 		l := health.Oldest(health.OwnRuns(e))
 		all = []string{fmt.Sprintf("it runs on %s as process %d", l.Holder, l.PID)}
+		all = append(all, snapshot...)
 	case v.Health == health.Late && !v.NeverFinishes():
 		all = lateFacts(j)
 	}
@@ -92,7 +95,7 @@ func withOutput(run *backends.Record, records []backends.Record) *backends.Recor
 	return run
 }
 
-func failureFacts(r *backends.Record, room bool) (all []string) {
+func failureFacts(r *backends.Record, snapshot []string, room bool) (all []string) {
 	if sign := lastSign(r); sign != "" {
 		all = append(all, sign+"; nobody knows how far it came")
 	}
@@ -103,7 +106,7 @@ func failureFacts(r *backends.Record, room bool) (all []string) {
 		all = append(all, wrapped("reason: "+why)...)
 	}
 
-	quote := quoted(r.Output, "it printed", "lockrun logs", room)
+	quote := append(quoted(r.Output, "it printed", "lockrun logs", room), snapshot...)
 	if quote == nil && r.Outcome.Started() {
 		quote = wrapped("no output was kept: " + WhereOutputIs(r))
 	}

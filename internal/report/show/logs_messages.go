@@ -1,0 +1,77 @@
+package show
+
+import (
+	"fmt"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// Caption identifies the run that printed l.Output, which must not be empty. essential is true if the output would mislead
+// without the caption, because it is a snapshot or a newer run exists.
+func (l *Log) Caption() (text string, essential bool) {
+	text = "output of the run that " + describeRun(l.run)
+	if l.snapshot != nil {
+		text += "; captured " + ago(l.snapshot.CapturedAt, l.now)
+	}
+
+	newest := l.newest()
+	if newest == nil || byStart(*newest, *l.run) <= 0 {
+		return text, l.snapshot != nil
+	}
+
+	if failure := l.first(isFailure); !l.query.namesRun() && failure != nil && failure.Output == "" && byStart(*failure, *l.run) > 0 {
+		text += "; a newer failure kept no output (" + WhereOutputIs(failure) + ")"
+	}
+	return text + "; the latest run " + describeRun(newest), true
+}
+
+// WhyEmpty explains why l has no output, and where to look instead.
+func (l *Log) WhyEmpty() string {
+	key, failure := l.query.Key, l.first(isFailure)
+
+	switch {
+	case l.run != nil:
+		return fmt.Sprintf("no output was kept for the run of %q that %s; %s", key, describeRun(l.run), l.remedy(l.run))
+	case l.query.Token != 0:
+		return fmt.Sprintf("no run of %q has token %d; see lockrun history", key, l.query.Token)
+	case len(l.runs) == 0:
+		return fmt.Sprintf("no output was kept for %q: this store has no run of that key; see lockrun status", key)
+	case failure != nil && byStart(*failure, *l.newest()) == 0:
+		return fmt.Sprintf("no output was kept for %q: %s", key, WhereOutputIs(failure))
+	}
+	return fmt.Sprintf("no output was kept for %q: its latest run %s; %s", key, describeRun(l.newest()), l.remedy(l.newest()))
+}
+
+// remedy is true with or without --live-output, because the store does not record whether a run had that option.
+func (l *Log) remedy(r *backends.Record) string {
+	switch {
+	case l.snapshot != nil:
+		return "it had printed nothing by " + utc(l.snapshot.CapturedAt)
+	case r.Outcome == backends.NotStarted:
+		return "lockrun history shows why"
+	case r.Outcome == backends.Succeeded:
+		return "the output of recent successes is kept only with --live-output"
+	case r.Outcome == stillRunning, r.Outcome == missedHeartbeat, EndIsUnknown(r):
+		return "an unfinished run has output only with --live-output, after its first snapshot"
+	}
+	return WhereOutputIs(r)
+}
+
+// describeRun completes a sentence whose subject is a run.
+func describeRun(r *backends.Record) string {
+	outcome := r.Outcome.Traits().Phrase
+
+	switch {
+	case r.Outcome == stillRunning:
+		outcome = "is still running"
+	case r.Outcome == missedHeartbeat:
+		outcome = "has missed a heartbeat"
+	case r.Outcome == unrecorded:
+		outcome = "is no longer in the history"
+	case r.Outcome == backends.NotStarted:
+		outcome = "could not start its command"
+	case r.Outcome == backends.Failed && r.ExitCode != nil:
+		outcome = fmt.Sprintf("failed with exit code %d", *r.ExitCode)
+	}
+	return fmt.Sprintf("started at %s on %s and %s", utc(r.StartedAt), r.Holder, outcome)
+}

@@ -46,14 +46,14 @@ func TestChallenge(t *testing.T) {
 	check(first, lock, patience, "stops within")
 }
 
-func TestUpdateReplacesEveryTableOfTheReadme(t *testing.T) {
-	before, err := os.ReadFile("README.md")
+func TestUpdateReplacesEveryTableOfTheResults(t *testing.T) {
+	before, err := os.ReadFile("results.md")
 	must(t, err)
-	file := filepath.Join(t.TempDir(), "README.md")
+	file := filepath.Join(t.TempDir(), "results.md")
 	must(t, os.WriteFile(file, before, 0o644))
 	for name := range parts {
 		table := "<!--" + name + "-->\nnew figures\n\n"
-		must(t, updateReadme(file, table))
+		must(t, updateResults(file, table))
 		after, err := os.ReadFile(file)
 		must(t, err)
 		if !strings.Contains(string(after), table) || strings.Count(string(after), "\n\n") != strings.Count(string(before), "\n\n") {

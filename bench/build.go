@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -46,4 +47,15 @@ func timeInClone(t tb, dir, line string) time.Duration {
 		t.Fatalf("%s: %v: %s", line, err, out)
 	}
 	return time.Since(began)
+}
+
+// measureSize prints the size of the binary.
+func measureSize(b *bench) {
+	b.header("build", "size")
+
+	b.row("`make build`, with all stores", func(t tb) string {
+		info, err := os.Stat(b.lockrun)
+		must(t, err)
+		return fmt.Sprintf("%.0f MB", float64(info.Size())/1e6)
+	})
 }

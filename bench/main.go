@@ -1,4 +1,4 @@
-// Command bench measures lockrun and its peers on real servers, and prints the tables of bench/README.md.
+// Command bench measures lockrun and its peers on real servers, and prints the tables of bench/results.md.
 // Run it on Linux, from the root of the repository:
 //
 //	make bench BENCHFLAGS='-only goals -match handover'
@@ -54,8 +54,8 @@ var (
 
 // The tables, in the order in which they are printed. The slow ones run only on request.
 const (
-	usualParts = "goals,previous,stores,trips,peers,faults,keys,fleet,output"
-	slowParts  = "build,reads,disk,growth"
+	usualParts = "goals,previous,stores,trips,peers,faults,keys,fleet,output,live,live-trips,size"
+	slowParts  = "build,reads,disk,growth,live-space,live-disk"
 )
 
 var parts = map[string]func(*bench){
@@ -72,6 +72,12 @@ var parts = map[string]func(*bench){
 	"reads":    measureReads,
 	"disk":     measureDisk,
 	"growth":   measureGrowth,
+	"size":     measureSize,
+
+	"live":       measureLiveOutput,
+	"live-trips": measureLiveTrips,
+	"live-space": measureLiveSpace,
+	"live-disk":  measureLiveDisk,
 }
 
 func newBench() *bench {
@@ -84,7 +90,7 @@ func main() {
 	flag.BoolFunc("quick", "use small counts, to check that everything works", func(string) error { b.sizes = quick; return nil })
 	flag.TextVar(b.match, "match", b.match, "measure only the rows that match this `regexp`")
 	only := flag.String("only", usualParts, "the `tables` to print; there are also "+slowParts)
-	update := flag.Bool("update", false, "also write the tables into bench/README.md")
+	update := flag.Bool("update", false, "also write the tables into bench/results.md")
 	flag.Parse()
 
 	os.Exit(testserver.WithoutClouds(func() int {
@@ -117,7 +123,7 @@ func (b *bench) run(names []string, update bool) error {
 		if !update {
 			continue
 		}
-		if err := updateReadme("bench/README.md", report.String()); err != nil {
+		if err := updateResults("bench/results.md", report.String()); err != nil {
 			return err
 		}
 	}
@@ -128,8 +134,8 @@ func (b *bench) run(names []string, update bool) error {
 	return nil
 }
 
-// updateReadme replaces each paragraph of the file that starts with the same line as a paragraph of the report.
-func updateReadme(file, report string) error {
+// updateResults replaces each paragraph of the file that starts with the same line as a paragraph of the report.
+func updateResults(file, report string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err

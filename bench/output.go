@@ -13,34 +13,43 @@ import (
 const (
 	gigabyte = 1_000_000_000
 
-	// copyingRelease is 1.2.0. Its --keep-output copied everything through a pipe, and did nothing for what a job leaves behind.
-	copyingRelease = "d342b91"
+	// In copyingRelease, --keep-output copied everything through a pipe, and did nothing for what a job leaves behind.
+	copyingRelease = "1.2.0"
 )
+
+// destinations are the places that a job can print to, each with its line for newPrinter.
+var destinations = []struct{ name, line string }{
+	{"a file", `"$@" >"$0/out"`},
+	{"a pipe", `set -o pipefail; "$@" | cat >/dev/null`},
+	{"`/dev/null`", `"$@" >/dev/null`},
+}
 
 // measureOutput prints what --keep-output costs a job that prints much.
 func measureOutput(b *bench) {
 	b.header("with `--keep-output 16KB`", "lockrun", "the other", "ratio", "goal")
 
-	for _, to := range []struct{ name, line string }{
-		{"a file", `"$@" >"$0/out"`},
-		{"a pipe", `set -o pipefail; "$@" | cat >/dev/null`},
-		{"`/dev/null`", `"$@" >/dev/null`},
-	} {
-		b.row("1 GB into "+to.name+", against 1.2.0", func(t tb) string {
+	for _, to := range destinations {
+		b.row("1 GB into "+to.name+", against "+copyingRelease, func(t tb) string {
 			ours, theirs := newPrinter(t, b.lockrun, to.line, gigabyte), newPrinter(t, earlierProgram(t), to.line, gigabyte)
 			return race(b.handovers, ours.print, theirs.print, 1.2)
 		})
 	}
 
+	b.peakMemoryRow()
+}
+
+// peakMemoryRow shows whether lockrun's memory grows with the amount of output.
+func (b *bench) peakMemoryRow(options ...string) {
 	b.row("peak memory with 1 GB into a pipe, against 100 MB", func(t tb) string {
 		const line = `"$@" | cat >/dev/null`
-		much, little := newPrinter(t, b.lockrun, line, gigabyte).peak(), newPrinter(t, b.lockrun, line, gigabyte/10).peak()
+		much := newPrinter(t, b.lockrun, line, gigabyte, options...).peak()
+		little := newPrinter(t, b.lockrun, line, gigabyte/10, options...).peak()
 		return cells(megabytes(much), megabytes(little), atMost(much, little, 1.2))
 	})
 }
 
 func earlierProgram(t tb) string {
-	at := slices.IndexFunc(releases.All, func(r releases.Release) bool { return r.Commit == copyingRelease })
+	at := slices.IndexFunc(releases.All, func(r releases.Release) bool { return r.Version == copyingRelease })
 	return programOf(t, releases.All[at])
 }
 
@@ -52,10 +61,11 @@ type printer struct {
 }
 
 // newPrinter takes a line of bash that runs "$@", and has a folder in $0.
-func newPrinter(t tb, program, line string, size int) printer {
+func newPrinter(t tb, program, line string, size int, options ...string) printer {
 	dir := tempDir(t)
 	job := fmt.Sprintf(`head -c %d /dev/zero && cat /proc/$PPID/status >"$0/status"`, size)
-	wrapped := lockrunOn(t, program, storeURL(t, "SQLite"), "--keep-output", "16KB").around("/bin/sh", "-c", job, dir)
+	options = append([]string{"--keep-output", "16KB"}, options...)
+	wrapped := lockrunOn(t, program, storeURL(t, "SQLite"), options...).around("/bin/sh", "-c", job, dir)
 
 	return printer{t: t, dir: dir, run: timed(t, wrapper{"bash", "-c", line, dir}.around(wrapped...), 1, 0)}
 }

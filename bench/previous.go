@@ -13,7 +13,7 @@ const worse = 1.05
 // comparePrevious lets today's lockrun and the newest release take turns. Unlike a figure from an earlier run, that does not
 // depend on the machine.
 func comparePrevious(b *bench) {
-	b.header("case", "today", "release "+releases.Latest().Commit, "ratio", "goal")
+	b.header("case", "today", "release "+releases.Latest().Version, "ratio", "goal")
 
 	for _, store := range []string{"SQLite", "Redis", "PostgreSQL", "etcd"} {
 		b.againstPrevious("a run on "+store, b.runs, func(t tb, program string) sampler {

@@ -15,15 +15,7 @@ func measureTrips(b *bench) {
 			w := startWire(t, hostOf(t, direct), 0)
 			run := wholeRun(t, lockrunOn(t, b.lockrun, strings.Replace(direct, hostOf(t, direct), w.addr, 1)))
 
-			trips := func(runs int) string {
-				var counts []int64
-				for range runs {
-					w.trips.Store(0)
-					run()
-					counts = append(counts, w.trips.Load())
-				}
-				return fmt.Sprint(median(counts))
-			}
+			trips := func(runs int) string { return fmt.Sprint(w.medianTrips(runs, run)) }
 
 			first, usual := trips(1), trips(9)
 			output(t, b.lockrun, "pause", "--backend", direct, "--prefix", "other")
@@ -31,4 +23,15 @@ func measureTrips(b *bench) {
 			return cells(first, usual, trips(9))
 		})
 	}
+}
+
+// medianTrips calls run repeatedly, and returns the median number of round trips per call.
+func (w *wire) medianTrips(runs int, run sampler) int64 {
+	var counts []int64
+	for range runs {
+		w.trips.Store(0)
+		run()
+		counts = append(counts, w.trips.Load())
+	}
+	return median(counts)
 }

@@ -18,12 +18,13 @@ import (
 
 // Release is a commit that people use.
 type Release struct {
-	Commit string
-	Layout int  // of what it stores; hosts can share a store if theirs is the same
-	Fleet  bool // it has the queue, ranges of ticks, stop, --standby and crontab
-	Ledger bool // it has the ledger of ticks, shared pauses and hosts
-	Keys   bool // it has --with, --lock-delay, --pause-after, late reports and crontab --adopt
-	Ends   bool // it counts a job that ends without its lease, warns of a second start, and has crontab --to
+	Version string
+	Commit  string
+	Layout  int  // of what it stores; hosts can share a store if theirs is the same
+	Fleet   bool // it has the queue, ranges of ticks, stop, --standby and crontab
+	Ledger  bool // it has the ledger of ticks, shared pauses and hosts
+	Keys    bool // it has --with, --lock-delay, --pause-after, late reports and crontab --adopt
+	Ends    bool // it counts a job that ends without its lease, warns of a second start, and has crontab --to
 
 	systemFile string // the variable with the path of the host's config file
 }
@@ -35,13 +36,13 @@ const (
 
 // All has the releases, oldest first. Add each new one here.
 var All = []Release{
-	{Commit: "73b7790", Layout: 0, systemFile: "main.systemConfig"},
-	{Commit: "388f6f7", Layout: 1, systemFile: inConfig},
-	{Commit: "ee1233c", Layout: 1, Fleet: true, systemFile: inConfig},
-	{Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
-	{Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
-	{Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
-	{Commit: "3f57808", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
+	{Version: "0.1.0", Commit: "73b7790", Layout: 0, systemFile: "main.systemConfig"},
+	{Version: "0.2.0", Commit: "388f6f7", Layout: 1, systemFile: inConfig},
+	{Version: "0.3.0", Commit: "ee1233c", Layout: 1, Fleet: true, systemFile: inConfig},
+	{Version: "1.0.0", Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
+	{Version: "1.1.0", Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
+	{Version: "1.2.0", Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
+	{Version: "1.3.0", Commit: "3f57808", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
 }
 
 // Latest returns the newest release.

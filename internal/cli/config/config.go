@@ -65,6 +65,7 @@ type Config struct {
 	HookTimeout time.Duration       // for each observer, and for all of them together at the end
 
 	Token     int64         // unlock, renew, release, logs, stop
+	Latest    bool          // logs
 	Status    *int          // release
 	Force     bool          // unlock, crontab
 	WhilePID  int           // acquire

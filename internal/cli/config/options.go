@@ -145,6 +145,8 @@ var Options = []Option{
 		Help: "how long hooks, pings and traces may take"},
 	{Name: "token", at: func(c *Config) any { return &c.Token }, scope: ofHolder, Arg: "N", min: 1, outer: true, notInFile: true,
 		Help: "token of the lease or run"},
+	{Name: "latest", at: func(c *Config) any { return &c.Latest }, flagOnly: true,
+		Help: "show the newest run's output, whether it is running, succeeded, failed or crashed"},
 	{Name: "status", at: func(c *Config) any { return &c.Status },
 		Arg: "N", Def: "0", flagOnly: true,
 		Help: "exit code of the script. Any but 0 records a failure, so the run id can run again"},

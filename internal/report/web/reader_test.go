@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/snapshot"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -19,6 +20,7 @@ import (
 type flaky struct {
 	backends.Backend
 	backends.Surveyor
+	snapshot.Reader
 	polls atomic.Int32
 	dead  atomic.Bool
 }
@@ -35,6 +37,7 @@ func (m *flaky) Now(ctx context.Context) (time.Time, error) {
 func newFlaky() (*flaky, Options) {
 	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
 	m.Surveyor = m.Backend.(backends.Surveyor)
+	m.Reader = m.Backend.(snapshot.Reader)
 	o := optionsFor(m)
 	o.Timeout = 5 * time.Second
 	return m, o

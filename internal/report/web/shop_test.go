@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
 // shop is a store with a week of a shop's jobs, believable enough to judge the page by. It is a Source.
@@ -28,6 +29,10 @@ const shopStore = "redis://leases.internal:6379/2"
 func (s *shop) Name() string                           { return shopStore }
 func (s *shop) Close() error                           { return nil }
 func (s *shop) Now(context.Context) (time.Time, error) { return s.now, nil }
+
+func (s *shop) SnapshotTokens(context.Context, string) ([]int64, error) { return nil, nil }
+
+func (s *shop) Snapshot(context.Context, string, int64) (*snapshot.Snapshot, error) { return nil, nil }
 
 func (s *shop) Records(context.Context, backends.Query, backends.Selection) iter.Seq2[backends.Record, error] {
 	return func(func(backends.Record, error) bool) {} // the page only asks for what operators did

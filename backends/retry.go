@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/backoff"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/jitter"
 )
 
@@ -28,7 +29,7 @@ func UntilAnswered(ctx context.Context, f func() error) error {
 
 // Within calls f with a context that ends after d.
 func Within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, d)
+	ctx, cancel := dial.WithTimeout(ctx, d)
 	defer cancel()
 	return f(ctx)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
@@ -97,7 +98,7 @@ var ErrNoAnswer = errors.New("the store did not answer in time")
 // Call calls f, and returns soon after ctx has ended or the limit has passed, even if a client library hangs. A panic becomes
 // an error.
 func Call[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := dial.WithTimeout(ctx, limit)
 	defer cancel()
 
 	return detached(ctx, 100*time.Millisecond, f)

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/dial"
 )
 
 // waiter is the one loop in which a run waits. Package waiting chooses each step, and the waiter carries it out.
@@ -147,7 +148,14 @@ func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.
 		return do(ctx, step)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, step.Until-w.Now())
+	withTimeout := context.WithTimeout
+	if step.Do == waiting.Ask { // DNS lookups extend a request, but not the wait for a key
+		withTimeout = dial.WithTimeout
+		usedBefore := dial.AllowanceUsed(ctx)
+		defer func() { w.seen.ExtendTimeout(dial.AllowanceUsed(ctx) - usedBefore) }()
+	}
+
+	ctx, cancel := withTimeout(ctx, step.Until-w.Now())
 	defer cancel()
 
 	return do(ctx, step)

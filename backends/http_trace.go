@@ -54,7 +54,7 @@ func (t *requestTrace) attribute(transport *http.Transport, r *http.Request, err
 		}
 	}
 
-	err = dial.During(dial.Connect, t.dial.Attribute(err))
+	err = dial.During(dial.Connect, t.dial.Attribute(r.Context(), err))
 	if transport.Proxy == nil {
 		return err
 	}

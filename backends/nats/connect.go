@@ -84,8 +84,8 @@ func (c *client) keys() ([]nats.Option, error) {
 		return nil, nil
 	}
 
-	text, err := os.ReadFile(file)
-	key := nats.UserCredentials(file)
+	text, err := secret.ReadFile(file)
+	key := nats.UserCredentialBytes(text)
 	if err == nil && !strings.Contains(string(text), "JWT") {
 		key, err = nats.NkeyOptionFromSeed(file)
 	}
@@ -189,7 +189,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		return nil, explain(ctx, server, trace.Attribute(ctx.Err()))
+		return nil, explain(ctx, server, trace.Attribute(ctx, ctx.Err()))
 	}
 
 	if backends.IsHangUp(err) {
@@ -197,7 +197,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 			Remedy: "check whether the port needs TLS or handshake_first=true, and the server's log"}
 	}
 
-	return conn, explain(ctx, server, trace.Attribute(err))
+	return conn, explain(ctx, server, trace.Attribute(ctx, err))
 }
 
 // explain says in plain words why there is no answer.

@@ -76,7 +76,7 @@ func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]an
 		return nil, rejected.cause
 	}
 	if err != nil && !refused(err, "") {
-		return nil, server.trace.Attribute(err)
+		return nil, server.trace.Attribute(ctx, err)
 	}
 
 	answers := make([]any, len(sent))

@@ -2,8 +2,6 @@ package redis
 
 import (
 	"cmp"
-	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -170,7 +168,7 @@ func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login,
 		return []login{{url: own, name: s.login.name}, {url: u, name: s.login.name}}, nil
 	}
 
-	text, err := readWithin(own.PasswordFile, max(timeout, time.Second))
+	text, err := secret.ReadWithin(own.PasswordFile, 1<<20, max(timeout, time.Second))
 	if err != nil {
 		return nil, u.Wrong("sentinel_password_file cannot be read: "+err.Error(), example)
 	}
@@ -178,22 +176,4 @@ func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login,
 	own.Password = backends.TrimPassword(string(text))
 	secret.InheritLogins(own, u)
 	return []login{{url: own, name: s.login.name, optional: true}}, nil
-}
-
-// readWithin gives up on a pipe without a writer, or a file system that hangs.
-func readWithin(path string, timeout time.Duration) ([]byte, error) {
-	var text []byte
-	var err error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		text, err = os.ReadFile(path)
-	}()
-
-	select {
-	case <-done:
-		return text, err
-	case <-time.After(timeout):
-		return nil, fmt.Errorf("timed out after %v", timeout)
-	}
 }

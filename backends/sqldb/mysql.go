@@ -53,7 +53,7 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 	}
 	raw, err := connector.Connect(ctx)
 	if err != nil {
-		return nil, dial.During(dial.Login, trace.Attribute(mysqlError(err)))
+		return nil, dial.During(dial.Login, trace.Attribute(ctx, mysqlError(err)))
 	}
 	return &mysqlConn{raw, settings + galera + "; "}, nil
 }

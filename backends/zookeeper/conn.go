@@ -89,7 +89,7 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 			if ctx.Err() == context.Canceled {
 				return nil, ctx.Err()
 			}
-			c.end(c.trace.Attribute(ctx.Err()))
+			c.end(c.trace.Attribute(ctx, ctx.Err()))
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"net"
 	"sync"
-	"sync/atomic"
+	"time"
 )
 
 // Step is one stage of setting up a connection.
@@ -60,7 +60,14 @@ func During(step Step, err error) error {
 // Trace records the steps in progress. Most client libraries connect in the background and return only the context's error when
 // a request times out, so the step has to be added afterwards. The zero value is ready for concurrent use.
 type Trace struct {
-	active [Login + 1]atomic.Int32
+	mu    sync.Mutex
+	steps [Login + 1]span
+}
+
+// span is the latest period during which at least one connection was at a step.
+type span struct {
+	active       int
+	began, ended time.Time
 }
 
 type traceKey struct{}
@@ -80,8 +87,22 @@ func traceOf(ctx context.Context) *Trace {
 
 // Begin marks step as in progress until end is first called.
 func (t *Trace) Begin(step Step) (end func()) {
-	t.active[step].Add(1)
-	return sync.OnceFunc(func() { t.active[step].Add(-1) })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	s := &t.steps[step]
+	if s.active == 0 {
+		s.began = time.Now()
+	}
+	s.active++
+
+	return sync.OnceFunc(func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+
+		s.active--
+		s.ended = time.Now()
+	})
 }
 
 // BeginHandshake is Begin for a library that performs the handshake itself, using the returned copy of config.
@@ -100,10 +121,19 @@ func (t *Trace) BeginHandshake(config *tls.Config) *tls.Config {
 	return traced
 }
 
-// Attribute is [During] for the earliest step in progress, if there is one.
-func (t *Trace) Attribute(err error) error {
-	for step := range t.active {
-		if t.active[step].Load() > 0 {
+// Attribute is [During] for the earliest step in progress, if there is one. If the deadline of ctx has passed, the step at that
+// time counts, because the library may since have abandoned the step or started to reconnect.
+func (t *Trace) Attribute(ctx context.Context, err error) error {
+	at := time.Now()
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(at) {
+		at = deadline
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	for step, s := range t.steps {
+		if !s.began.After(at) && (s.active > 0 || !s.ended.Before(at)) {
 			return During(Step(step), err)
 		}
 	}

@@ -154,7 +154,7 @@ func (l *login) await(ctx context.Context, f *fetch) error {
 }
 
 func (l *login) tooSlow(ctx context.Context, f *fetch) error {
-	if err := f.trace.Attribute(ctx.Err()); dial.FailedAt(dial.Lookup, err) {
+	if err := f.trace.Attribute(ctx, ctx.Err()); dial.FailedAt(dial.Lookup, err) {
 		return backends.Unreachable(ctx, l.name, err)
 	}
 

@@ -164,19 +164,23 @@ func (p *Proxy) Heal() {
 	}()
 }
 
+// Redirect sends new connections to another server and leaves open connections alone, as a load balancer does after a failover.
+func (p *Proxy) Redirect(upstream string) { p.set(func() { p.upstream = upstream }) }
+
 // connect links a client to the server. If the server is unreachable, it closes the client's connection.
 func (p *Proxy) connect(client *net.TCPConn) {
 	var full bool
+	var upstream string
 	p.set(func() {
 		p.accepted++
-		full = p.full
+		full, upstream = p.full, p.upstream
 	})
 	if full {
 		client.Close()
 		return
 	}
 
-	server, err := net.DialTimeout("tcp", p.upstream, 5*time.Second)
+	server, err := net.DialTimeout("tcp", upstream, 5*time.Second)
 	if err != nil {
 		client.Close()
 		return

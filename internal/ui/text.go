@@ -17,8 +17,8 @@ import (
 
 // Quoted quotes user input, and shortens it if it is long.
 func Quoted(s string) string {
-	if len(s) > 60 {
-		s = s[:60] + "..."
+	if start := fmt.Sprintf("%.60s", s); start != s { // the precision counts runes, so no character is split
+		s = start + "..."
 	}
 	return strconv.Quote(s)
 }

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Follow prints the last records, oldest first, and then each new one. It returns nil when ctx ends or stdout fails.
@@ -184,7 +184,7 @@ func recordPrinter(t *historyTable, p *Page, first []backends.Record) func([]bac
 			cells := oneLineEach(t.cells(r))
 			for i, cell := range cells {
 				if p.width == 0 { // only a terminal needs cells cut
-					widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+					widths[i] = max(widths[i], ui.Width(cell))
 				}
 			}
 			fmt.Fprintln(p, t.line(p, widths, cells, false))

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -102,10 +101,8 @@ func (t *table) line(p *Page, widths []int, cells []string, heading bool) string
 			continue
 		}
 
-		if utf8.RuneCountInString(cell) > widths[i] {
-			cell = string([]rune(cell)[:widths[i]-1]) + "…"
-		}
-		padding := strings.Repeat(" ", widths[i]+2-utf8.RuneCountInString(cell))
+		cell = ui.Truncate(cell, widths[i])
+		padding := ui.Padding(cell, widths[i]+2)
 
 		if p.color && heading {
 			cell = bold + cell + reset
@@ -145,7 +142,7 @@ func (t *table) layout(screen int) []int {
 	widths := make([]int, len(t.head))
 	for _, row := range t.rows {
 		for i, cell := range strings.Split(row, "\n") {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+			widths[i] = max(widths[i], ui.Width(cell))
 		}
 	}
 

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
@@ -52,6 +51,15 @@ func placeOfCrontab(c *Call, o crontab.Options) (installed.Place, error) {
 }
 
 func installCrontab(c *Call, place installed.Place, next string, o crontab.Options) error {
+	if !c.Cfg.Print {
+		unlock, err := installed.Lock(c.Env)
+		if err != nil {
+			c.UI.Err("nothing was changed: %v", err)
+			return No
+		}
+		defer unlock()
+	}
+
 	old, err := place.Read()
 	switch {
 	case errors.Is(err, installed.ErrIgnored):
@@ -186,13 +194,16 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		return "no job changes\n"
 	}
 
-	var list strings.Builder
-
-	table := tabwriter.NewWriter(&list, 0, 0, 2, ' ', 0)
+	var verbWidth, nameWidth int
 	for _, change := range changes {
-		fmt.Fprintf(table, "%s\t%s\t%s\n", change.Verb, ui.OneLine(change.Name), ui.OneLine(change.Detail))
+		verbWidth, nameWidth = max(verbWidth, len(change.Verb)), max(nameWidth, ui.Width(ui.OneLine(change.Name)))
 	}
-	_ = table.Flush() // a builder does not fail
+
+	var list strings.Builder
+	for _, change := range changes {
+		name := ui.OneLine(change.Name)
+		fmt.Fprintf(&list, "%-*s  %s  %s\n", verbWidth, change.Verb, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
+	}
 
 	intro := "\nOnce no host has them, remove the jobs that are gone from the store, or check will call them late:\n"
 	for _, change := range changes {

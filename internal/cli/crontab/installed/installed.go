@@ -19,7 +19,7 @@ type Crontab struct {
 	Path string // "" for the user's own
 	Text string
 
-	Ignored bool // cron does not trust the file's owner or mode
+	Ignored bool // cron does not trust the file's owner, mode or link count
 }
 
 // Name returns what to call it in a message.

@@ -27,3 +27,20 @@ func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestHardLinkedCrontabIsIgnoredUntilReplaced(t *testing.T) {
+	cron := hostWith(t, crontab.Vixie, "linux", "etc/cron.d/shop", "shop")
+	check(t, os.Link(cron.path("etc/cron.d/shop"), cron.path("etc/copy")))
+	file := cron.File(cron.path("etc/cron.d/shop"), []string{"HOME=" + t.TempDir()})
+
+	before, err := file.Read()
+	check(t, err)
+	_, err = file.Replace(before, before.Text)
+	check(t, err)
+	after, err := file.Read()
+	check(t, err)
+
+	if !before.Ignored || after.Ignored {
+		t.Errorf("before: %+v; after: %+v", before, after)
+	}
+}

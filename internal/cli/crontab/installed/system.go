@@ -58,7 +58,7 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 		case err != nil:
 			leftOut = append(leftOut, err)
 		case in.Ignored:
-			leftOut = append(leftOut, fmt.Errorf("%s: %w, because of its owner or its mode", path, ErrIgnored))
+			leftOut = append(leftOut, fmt.Errorf("%s: %w, because of its owner, its mode or a second hard link", path, ErrIgnored))
 		case in.Text != "":
 			found = append(found, in)
 		}
@@ -143,7 +143,7 @@ func (f File) read() (Crontab, error) {
 		return in, fmt.Errorf("it is larger than %d MiB", crontab.MaxBytes>>20)
 	}
 
-	in.Text, in.Ignored = string(text), f.isForCron() && !f.cron.trusts(etc, link, info)
+	in.Text, in.Ignored = string(text), f.isForCron() && (!f.cron.trusts(etc, link, info) || f.cron.rejectsHardLinks(info))
 	return in, err
 }
 
@@ -159,6 +159,11 @@ func (c Cron) trusts(etc, link, file os.FileInfo) bool {
 		forbidden = 0o133
 	}
 	return ownerOf(file) == ownerOf(etc) && ownerOf(link) == ownerOf(etc) && file.Mode()&forbidden == 0
+}
+
+// rejectsHardLinks reports whether the file has several hard links and this is Debian's cron, which ignores such a file.
+func (c Cron) rejectsHardLinks(file os.FileInfo) bool {
+	return c.Kind == crontab.Vixie && c.OS == "linux" && file.Sys().(*syscall.Stat_t).Nlink > 1
 }
 
 func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }

@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -15,12 +16,17 @@ const dispatchers = `manage django-admin flask artisan console occ drush wp mage
 	systemctl service supervisorctl certbot restic borg rclone pgbackrest barman aws gcloud gsutil az apt apt-get dnf yum zfs
 	zpool`
 
+const (
+	scriptExtension = `\.(sh|py|php|rb|pl|js|mjs|ts|jar|R|sql|ya?ml)$`
+	topDirectory    = `^/(etc|var|srv|opt|home|tmp|usr|mnt|data|backups?)`
+)
+
 var (
 	programName = pattern(`^[\w.~/+-]+$`)
-	scriptName  = pattern(`^[\w.~/-]+\.(sh|py|php|rb|pl|js|mjs|ts|jar|R|sql|ya?ml)$`)
+	scriptName  = pattern(`^[\w.~/-]+` + scriptExtension)
 	taskName    = pattern(`^[a-z]+([_:.-][a-z]+){0,4}$`)
 	secretName  = pattern(`(?i)pass|pwd|secret|token|key`)
-	folderName  = pattern(`^/(etc|var|srv|opt|home|tmp|usr|mnt|data|backups?)(/[a-z._-]*)*$`)
+	folderName  = pattern(topDirectory + `(/[a-z._-]*)*$`)
 	webAddress  = pattern(`^https?://(?:[^/]*@)?([a-z0-9.-]+)(?::\d+)?(?:[/?][^@]*)?$`)
 	pageName    = pattern(`/([a-z_-]+\.php)(?:\?|$)`)
 
@@ -29,12 +35,29 @@ var (
 		`reindex|renew|report|rotate|scan|send|sync|update|upload|vacuum|verify|weekly)(up|s)?([_-][a-z]+){0,3}$`)
 )
 
+// namePatterns match the file names that a description may contain.
+type namePatterns struct{ program, script, folder func() *regexp.Regexp }
+
+var (
+	// asciiNames is the basis of adopted keys, which must be the same in every release. Releases up to 1.3.0 also used it for
+	// descriptions, which remain in installed crontabs and in stores.
+	asciiNames = namePatterns{program: programName, script: scriptName, folder: folderName}
+
+	unicodeNames = namePatterns{
+		program: pattern(`^[\pL\pM\pN_.~/+-]+$`),
+		script:  pattern(`^[\pL\pM\pN_.~/-]+` + scriptExtension),
+		folder:  pattern(topDirectory + `(/[\p{Ll}\p{Lo}\p{Lm}\pM._-]*)*$`),
+	}
+)
+
 // about says what a job is, for people who see only its key. The store keeps that text, and any argument may be a
 // password. So it has only programs, and words whose place and form show that they are something else.
-func about(s script, vars *variables) string {
+func about(s script, vars *variables) string { return unicodeNames.about(s, vars) }
+
+func (n namePatterns) about(s script, vars *variables) string {
 	var parts []string
 	for _, c := range s.commands {
-		if part := describe(c, vars); part != "" && !slices.Contains(parts, part) {
+		if part := n.describe(c, vars); part != "" && !slices.Contains(parts, part) {
 			parts = append(parts, part)
 		}
 	}
@@ -46,7 +69,7 @@ func about(s script, vars *variables) string {
 		}
 	}
 
-	if longer := text + " in " + s.folder; text != "" && folderName().MatchString(s.folder) && len(longer) <= maxAbout {
+	if longer := text + " in " + s.folder; text != "" && n.folder().MatchString(s.folder) && len(longer) <= maxAbout {
 		return longer
 	}
 	return text
@@ -69,27 +92,27 @@ func OutputFile(line string) string {
 }
 
 // describe returns "" for a command that does not say what the job is.
-func describe(c command, vars *variables) string {
+func (n namePatterns) describe(c command, vars *variables) string {
 	name := c.name()
-	if c.substituted || slices.Contains(harmless, name) || slices.Contains(launchers, name) || !programName().MatchString(name) {
+	if c.substituted || slices.Contains(harmless, name) || slices.Contains(launchers, name) || !n.program().MatchString(name) {
 		return ""
 	}
 
 	// The folder tells one run.sh from another, unless all programs live there.
 	kept := []string{name}
-	if folder := path.Dir(c.words[c.at]); folderName().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
+	if folder := path.Dir(c.words[c.at]); n.folder().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
 		kept[0] = c.words[c.at]
 	}
 
 	last := name // the program whose first argument comes next, if any
 	for _, arg := range c.args() {
-		shown := showable(arg, last)
+		shown := n.showable(arg, last)
 		if shown != "" && !vars.givesAway(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
 			kept = append(kept, shown)
 		}
 
 		switch {
-		case isDispatcher(shown), scriptName().MatchString(shown):
+		case isDispatcher(shown), n.script().MatchString(shown):
 			last = shown
 		case among("run exec", shown), strings.HasPrefix(arg, "--") && strings.Contains(arg, "="): // the task comes next
 		default:
@@ -100,7 +123,7 @@ func describe(c command, vars *variables) string {
 }
 
 // showable returns the part of an argument that is no secret. It follows the program last, or else last is "".
-func showable(arg, last string) string {
+func (n namePatterns) showable(arg, last string) string {
 	if m := webAddress().FindStringSubmatch(arg); m != nil { // the path of a ping is its password
 		if page := pageName().FindStringSubmatch(strings.SplitN(arg, "?", 2)[0]); page != nil {
 			return m[1] + "/" + page[1]
@@ -109,13 +132,13 @@ func showable(arg, last string) string {
 	}
 
 	switch {
-	case scriptName().MatchString(arg), programName().MatchString(arg) && isDispatcher(path.Base(arg)):
+	case n.script().MatchString(arg), n.program().MatchString(arg) && isDispatcher(path.Base(arg)):
 		return path.Base(arg)
 	case isDispatcher(last) && taskName().MatchString(arg):
 		return arg
 	case strings.HasPrefix(arg, "--") && commonTask().MatchString(arg[2:]):
 		return arg
-	case last != "" && !secretName().MatchString(arg) && (commonTask().MatchString(arg) || folderName().MatchString(arg)):
+	case last != "" && !secretName().MatchString(arg) && (commonTask().MatchString(arg) || n.folder().MatchString(arg)):
 		return arg
 	}
 	return ""

@@ -34,6 +34,14 @@ type Change struct {
 	Retired    bool          // it goes, and is not under another prefix, where it may be another application's
 	Backends   []string      // as the line names them
 	Store      *config.Store // the main one, if it is known
+
+	generatedAbouts []string
+}
+
+// IsDescribedAs reports whether about is the job's description, or what an earlier release generated in its place.
+func (c Change) IsDescribedAs(about string) bool {
+	isGenerated := slices.Contains(c.generatedAbouts, c.About)
+	return about == c.About || (isGenerated && slices.Contains(c.generatedAbouts, about))
 }
 
 // entry is a line of an installed crontab that starts a command.
@@ -178,6 +186,7 @@ func (e *entry) change(verb Verb, detail string) Change {
 	}
 
 	c.About, c.Backends = e.plan.flags.Last("about"), e.plan.flags["backend"]
+	c.generatedAbouts = e.plan.generatedAbouts()
 	if s := e.plan.settings; s != nil && len(s.Backends) > 0 {
 		c.Store = &s.Backends[0]
 	}

@@ -29,7 +29,7 @@ func readableName(s script, vars *variables) string {
 
 	var words []string
 	for _, c := range s.commands {
-		described := strings.Fields(describe(c, vars))
+		described := strings.Fields(asciiNames.describe(c, vars))
 		if len(described) > 0 && (words == nil || among(helpers, words[0])) {
 			words = described
 		}

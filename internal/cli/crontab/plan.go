@@ -135,7 +135,7 @@ func (p *plan) chosen() config.Flags {
 	maps.DeleteFunc(flags, func(name string, values []string) bool {
 		switch name {
 		case "about":
-			return flags.Last(name) == about(p.script, p.vars)
+			return slices.Contains(p.generatedAbouts(), flags.Last(name))
 		case "wait":
 			return ownWait
 		case "standby":
@@ -144,6 +144,15 @@ func (p *plan) chosen() config.Flags {
 		return name == "key" || name == "schedule" || len(values) == 0
 	})
 	return flags
+}
+
+// generatedAbouts returns the descriptions that this release and earlier releases derive from the command.
+func (p *plan) generatedAbouts() []string {
+	abouts := []string{about(p.script, p.vars)}
+	if earlier := asciiNames.about(p.script, p.vars); earlier != "" {
+		abouts = append(abouts, earlier)
+	}
+	return abouts
 }
 
 // waits returns the options that keep a late end from costing the next tick.

@@ -74,7 +74,7 @@ func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
 		}
 
 		for _, key := range keys {
-			if other := known[key]; other != "" && other != wanted[key].About {
+			if other := known[key]; other != "" && !wanted[key].IsDescribedAs(other) {
 				clashes = append(clashes, clash{Change: wanted[key], other: other})
 			}
 		}

@@ -37,7 +37,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	if converted == "" {
 		return "", findings
 	}
-	return source, append(a.sharedKeys(plans), findings...)
+	return source, slices.Concat(a.sharedKeys(plans), a.numberedKeys(plans), uncapturedLogs(plans), findings)
 }
 
 // plansOf returns the jobs of a crontab that have a lock, or get one.
@@ -54,7 +54,7 @@ func sourceOf(text string, o Options) (string, *adoption) {
 	plans := slices.DeleteFunc(f.plan(jobs), func(p *plan) bool { return p.mark.skip })
 
 	hasDefaults := slices.ContainsFunc(lines, isDefaults)
-	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}, numbers: map[string]int{}}
+	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}, numbered: map[string]bool{}, numbers: map[string]int{}}
 	a.converted = slices.ContainsFunc(plans, (*plan).isConverted)
 	if !hasDefaults {
 		a.shared = sharedOptions(plans)
@@ -114,6 +114,7 @@ type adoption struct {
 	shared    config.Flags    // options of converted jobs that become defaults
 	taken     map[string]bool // keys
 	named     map[string]bool // those that the adoption has chosen
+	numbered  map[string]bool // chosen keys that needed a number to be unique
 	numbers   map[string]int  // the last that a name with its prefix has got
 }
 
@@ -168,6 +169,7 @@ func (a *adoption) newKey(p *plan) string {
 	}
 
 	a.taken[p.prefix+key], a.named[p.prefix+key] = true, true
+	a.numbered[p.prefix+key] = key != name
 	return key
 }
 

@@ -48,6 +48,9 @@ var doubts = []doubt{
 	{check: lateHost, of: byHand},
 	{check: beyondDefaults, of: byHand},
 
+	// The next tick does not make up for a skipped one.
+	{check: frameworkScheduler, of: converted | byHand, shared: true},
+
 	// Lines depend on each other.
 	{check: sharedLockFile, of: converted},
 	{check: sharedData, of: converted},

@@ -29,17 +29,27 @@ func checksInstallation(c command) bool { return anyAmong("-x -d -r -w -f -e -n"
 const smallTools = `echo printf cat date yes true ls find hostname uptime df du env printenv seq head tail sed awk sort uniq tr
 	cut wc tee`
 
-// hidingPipe finds a pipe that exits 0 although the job's work has failed. With a filter in it, pipefail would not help.
+// hidingPipe finds a pipeline that exits 0 although the job's work has failed. A filter at the end of a pipeline is left to
+// answersByExitCode. A filter in the middle needs more than pipefail, because it can exit 1 when all is well.
 func hidingPipe(p *plan, _ *others) string {
-	hides := func(joint pipe) bool {
-		return !among(smallTools, joint.from.name()) && !among(filters, joint.from.name()) && !among(filters, joint.to.name())
-	}
+	pipes := p.script.pipes
 
-	if strings.Contains(p.vars.get("SHELLOPTS"), "pipefail") || !slices.ContainsFunc(p.script.pipes, hides) {
+	isFinalFilter := func(c command) bool {
+		return among(filters, c.name()) && !slices.ContainsFunc(pipes, func(next pipe) bool { return slices.Equal(next.from.words, c.words) })
+	}
+	hides := func(joint pipe) bool {
+		return !among(smallTools, joint.from.name()) && !among(filters, joint.from.name()) && !isFinalFilter(joint.to)
+	}
+	if strings.Contains(p.vars.get("SHELLOPTS"), "pipefail") || !slices.ContainsFunc(pipes, hides) {
 		return ""
 	}
-	return `a pipe has the exit code of its last command, so a failure before that counts as a success; ` +
+
+	text := `a pipe has the exit code of its last command, so a failure before that counts as a success; ` +
 		`set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
+	if i := slices.IndexFunc(pipes, func(joint pipe) bool { return among(filters, joint.from.name()) }); i >= 0 {
+		text += fmt.Sprintf(`; because %[1]s can exit 1 when all is well, also write it as "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
+	}
+	return text
 }
 
 // optionalProgram finds a line that exits 0 on a host that lacks the job's program.

@@ -133,6 +133,14 @@ func TestDoubts(t *testing.T) {
 		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h does not outlast`, []string{"@daily a"}},
 		{options, `1: line 2 has the same key.*\n2: line 1 `, []string{"@daily a # lockrun: --key k\n0 * * * 3 b # lockrun: --key k"}},
 
+		{options, `1: a pipe .* pipefail.* "\{ grep \.\.\. \|\| test`, []string{
+			"@daily ./backup 2>&1 | grep -v INFO | logger", "@daily mysqldump shop | sed 1d | grep -v DEFINER | gzip >x",
+		}},
+		{options, `1: this scheduler .*--slots 60`, []string{
+			"* * * * * cd app && php artisan schedule:run >> /dev/null 2>&1", "* * * * * php8.3 /srv/artisan --env prod schedule:run",
+			"* * * * * sh -c 'vendor/bin/crunz schedule:run'", "* * * * * php yii schedule/run", "* * * * * php spark tasks:run",
+			"* * * * * lockrun -b prod -k app --schedule '* * * * *' -c 'php artisan schedule:run'",
+		}},
 		{options, `1: (grep|diff) can exit 1`, []string{"@daily a | grep -v fine >>log", "@daily diff a b && c", "@daily sh -c 'a; (b | grep c)'"}},
 		{options, `1: a run counts as failed if the test is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
 		{options, `1: the job goes into the background.*--descendants wait`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},

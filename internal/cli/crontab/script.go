@@ -22,6 +22,7 @@ type script struct {
 	log                    string   // gets the errors of the last command, and can be opened before the line starts
 	appendsBoth            bool     // the last command appends both stdout and stderr to log
 	output                 string   // gets them, or else the rest of what that command prints; as written
+	redirectsErrors        bool     // output is where stderr goes
 	mute                   bool     // those errors go to /dev/null
 	background             bool     // something outlives the line
 	namesHost              bool     // the host's name goes into more than a message
@@ -273,7 +274,7 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 	}
 
 	log := targets["2"]
-	r.output = cmp.Or(log, targets["1"])
+	r.output, r.redirectsErrors = cmp.Or(log, targets["1"]), log != ""
 	moved := r.folder != "" && strings.IndexAny(log, "/~$") != 0
 	r.mute = log == "/dev/null"
 

@@ -1,0 +1,32 @@
+package crontab
+
+import (
+	"slices"
+	"strings"
+)
+
+// schedulerCommand matches the schedulers of Laravel, Symfony's schedule bundle, Crunz, Yii, CakePHP, CodeIgniter and Magento,
+// with any options before the subcommand.
+var schedulerCommand = pattern(`\b(artisan|console|crunz|yii|cake|spark|magento)(\.php)?['"]?\s+(-\S+\s+([^-\s]\S*\s+)?)*['"]?` +
+	`(schedule[:/ ]run|tasks:run|cron:run)($|[^\w:-])`)
+
+// frameworkScheduler finds a line that starts whichever tasks are due in the current minute. Such runs must be able to overlap.
+func frameworkScheduler(p *plan, _ *others) string {
+	hasSlots := p.flags["slots"] != nil || p.vars.get("LOCKRUN_SLOTS") != "" || (p.settings != nil && p.settings.Given("slots"))
+	if hasSlots || !p.startsScheduler() {
+		return ""
+	}
+
+	remedy := `"# lockrun: --slots 60"`
+	if p.byHand {
+		remedy = "--slots 60"
+	}
+	return "this scheduler starts different tasks each minute, so they are lost if a long task makes lockrun skip a tick; " +
+		"let runs overlap with " + remedy
+}
+
+func (p *plan) startsScheduler() bool {
+	return slices.ContainsFunc(p.script.commands, func(c command) bool {
+		return !among(helpers, c.name()) && schedulerCommand().MatchString(strings.Join(c.words, " "))
+	})
+}

@@ -74,8 +74,8 @@ func TestHookExamples(t *testing.T) {
 	if said := r.stderr(); strings.Contains(said, "secret") || strings.Count(said, "lockrun: ") != 1 {
 		t.Errorf("of a webhook that cannot be reached they said %s", said)
 	}
-	const subject = `Subject: lockrun: a\"b\\c\nTo: you@example.com \u003c!channel\u003e $(touch pwned) ?? failed on web-1, exit code 3` + "\n"
-	if mail := h.read(h.file("mail")); !strings.HasPrefix(mail, "To: ops@example.com\n"+subject) || !strings.Contains(mail, `"exit_code":3`) {
+	const subject = `lockrun: a\"b\\c\nTo: you@example.com \u003c!channel\u003e $(touch pwned) ü failed on web-1, exit code 3`
+	if mail := h.read(h.file("mail")); subjectOfHookMail(t, mail) != subject || !strings.Contains(mail, `"exit_code":3`) {
 		t.Errorf("the mail is\n%s", mail)
 	}
 	select {

@@ -10,7 +10,28 @@
 set -eu
 to=${1:?usage: mail.sh ADDRESS, with the run record on stdin}
 . "$(dirname "$0")/record.sh"
-subject=$(sentence | LC_ALL=C tr -c '\40-\176\n' '?' | cut -c 1-200)
+
+# encode_header: prints the first 200 characters of a line as a header value. Non-ASCII text becomes RFC 2047 encoded words,
+# each of which must fit on a line and contain only whole characters. Bytes 128 to 191 continue a UTF-8 character.
+encode_header() {
+	tr -d '\n' | od -An -v -tu1 | LC_ALL=C awk '
+		{
+			for (i = 1; i <= NF; i++) {
+				byte = $i + 0
+				if (byte < 128 || byte > 191) {
+					if (++characters > 200) exit
+					if (length(word) > 42) { folded = folded "=?UTF-8?Q?" word "?=\n "; word = "" }
+				}
+				if (byte < 32 || byte > 126) encode = 1
+				c = sprintf("%c", byte)
+				plain = plain c
+				word = word (c ~ /[A-Za-z0-9]/ ? c : sprintf("=%02X", byte))
+			}
+		}
+		END { print ((encode || index(plain, "=?")) ? folded "=?UTF-8?Q?" word "?=" : plain) }'
+}
+
+subject=$(sentence | encode_header)
 {
 	printf 'To: %s\nSubject: %s\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n' "$to" "$subject"
 	printf 'Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n'

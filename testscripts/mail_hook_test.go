@@ -1,0 +1,59 @@
+package testscripts
+
+import (
+	"fmt"
+	"mime"
+	"net/mail"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+)
+
+// subjectOfHookMail checks the recipient and the header encoding of a message from mail.sh, and returns the decoded subject.
+func subjectOfHookMail(t *testing.T, text string) string {
+	t.Helper()
+
+	message, err := mail.ReadMessage(strings.NewReader(text))
+	check(t, err)
+	if to := message.Header["To"]; !slices.Equal(to, []string{"ops@example.com"}) {
+		t.Errorf("the recipients are %q", to)
+	}
+
+	var decoder mime.WordDecoder
+	header, _, _ := strings.Cut(text, "\n\n")
+	for line := range strings.SplitSeq(header, "\n") {
+		decoded, err := decoder.DecodeHeader(line)
+		isASCII, tooLong := utf8.RuneCountInString(line) == len(line), decoded != line && len(line) > 76
+		if err != nil || !isASCII || tooLong || !utf8.ValidString(decoded) {
+			t.Errorf("the header line %q violates RFC 2047", line)
+		}
+	}
+
+	subject, err := decoder.DecodeHeader(message.Header.Get("Subject"))
+	check(t, err)
+	return subject
+}
+
+func TestMailHookEncodesTheSubject(t *testing.T) {
+	t.Parallel()
+
+	sendmail := filepath.Join(t.TempDir(), "sendmail")
+	write(t, sendmail, []byte("cat\n"), 0o644)
+
+	for _, key := range []string{"nightly", "übersicht", "=?UTF-8?Q?other?=", strings.Repeat("备份😀", 80)} {
+		hook := exec.Command(filepath.Join(repo, "examples/hooks/mail.sh"), "ops@example.com")
+		hook.Env = []string{"PATH=" + sandbox.Path(), "SENDMAIL=sh " + sendmail}
+		hook.Stdin = strings.NewReader(`{"key":"` + key + `","outcome":"failed","holder":"web-1"}`)
+
+		text, err := hook.Output()
+		check(t, err)
+		if got, want := subjectOfHookMail(t, string(text)), fmt.Sprintf("%.200s", "lockrun: "+key+" failed on web-1"); got != want {
+			t.Errorf("the subject is %q, want %q", got, want)
+		}
+	}
+}

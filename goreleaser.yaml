@@ -112,10 +112,14 @@ homebrew_casks:
     homepage: *homepage
     manpages: [man/lockrun.1]
     completions: {bash: completions/lockrun.bash, zsh: completions/_lockrun, fish: completions/lockrun.fish}
-    hooks:
-      post: # macOS refuses to start a download that Apple has not checked
-        install: |
-          system_command "/usr/bin/xattr", args: ["-dr", "com.apple.quarantine", "#{staged_path}/lockrun"] if OS.mac?
+    # Gatekeeper blocks a quarantined binary that is not notarized. hooks.post would generate Homebrew's deprecated postflight
+    # stanza. The outer braces pass Homebrew's own placeholder through goreleaser's templates.
+    custom_block: |
+      postflight_steps do
+        on_macos do
+          run "/usr/bin/xattr", args: ["-dr", "com.apple.quarantine", "{{ `{{staged_path}}` }}/lockrun"]
+        end
+      end
 
 nix:
   - repository: {name: nur}

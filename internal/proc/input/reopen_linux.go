@@ -1,6 +1,8 @@
 package input
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"os"
 	"strconv"
@@ -11,6 +13,11 @@ import (
 // reopen opens the same inode with an independent offset, even if the file has been renamed or deleted. It fails without /proc,
 // or if a more privileged user opened the original.
 func reopen(original *os.File, offset int64) (*os.File, error) {
+	// A command that locks its input would wait forever for the lock that its first try left on the original.
+	if info, _ := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(int(original.Fd()))); bytes.Contains(info, []byte("\nlock:")) {
+		return nil, errors.New("the file is locked")
+	}
+
 	flags, err := unix.FcntlInt(original.Fd(), unix.F_GETFL, 0)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ type Repeat struct {
 	Run *backends.Record
 
 	RunningOn     string // the holder that repeats it now, if there is one
-	NoAttemptLeft bool   // the store knows that only if it has refused a later run
+	NoAttemptLeft bool   // known only if the run is unresolved, or a later run was refused
 	Done          bool   // its tick or run id has succeeded since
 }
 
@@ -35,6 +35,10 @@ func RepeatOf(j Job, run *backends.Record) *Repeat {
 		r.NoAttemptLeft, r.Done = r.NoAttemptLeft || refused, r.Done || succeeded
 	}
 
+	for _, u := range j.Unresolved {
+		r.NoAttemptLeft = r.NoAttemptLeft || (u.Key == run.Key && u.RunID == run.RunID && u.Attempts == run.Attempt)
+	}
+
 	return r
 }
 
@@ -51,14 +55,8 @@ func (r *Repeat) Caution() string {
 	switch {
 	case r.NoAttemptLeft:
 		return "it has no attempt left, and its work may be half done; look before you allow another attempt"
-	case cutShort(r.Run):
+	case health.Interrupted(r.Run):
 		return "it was interrupted, and its work may be half done; look before you run it again"
 	}
 	return ""
-}
-
-// cutShort reports whether something else than the job itself has ended a run.
-func cutShort(r *backends.Record) bool {
-	kind := r.Outcome.Kind()
-	return kind == backends.KindCutOff || kind == backends.KindStop || r.Outcome == backends.TimedOut || health.AskedToEnd(r)
 }

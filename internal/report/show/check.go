@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/roster"
 	"github.com/lockrun/lockrun/internal/ui"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Checked is what Check has found.
@@ -22,7 +23,7 @@ type Checked struct {
 	SilentHosts []string // not looked for with --succeeded-within
 }
 
-// Check prints a line for each job that needs a look, and below it the facts and the advice, indented.
+// Check prints a line for each job that needs a look, and below it the facts and the advice, indented. Unresolved runs follow.
 // With --succeeded-within it names the jobs without a recent success, and a script gets only one line for each.
 func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (found Checked, _ error) {
 	sel := backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true, Outputs: true,
@@ -33,6 +34,9 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 		sel.Queues, sel.Roster = false, nil
 		sel.History, complaint = rule.depth, rule.complaint
 	}
+
+	ctx = unresolved.Request(ctx)
+	var unresolvedRuns []string
 
 	fleet := roster.Fleet{}
 	snapshots := snapshotQuoter{from: from, room: p.terminal}
@@ -50,6 +54,10 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 			found.Jobs++
 		}
 
+		if cfg.Within == 0 && !cfg.Quiet {
+			unresolvedRuns = append(unresolvedRuns, unresolvedReport(e, v, AdviserFor(cfg))...)
+		}
+
 		text := complaint(e, v)
 		if text == "" {
 			continue
@@ -63,6 +71,10 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 
 		lines := append(heading(e.Key, v.About, text), facts(e, v, snapshots.quote(ctx, e, v), AdviserFor(cfg), p.terminal)...)
 		fmt.Fprintln(p, strings.Join(oneLineEach(lines), "\n"+indent))
+	}
+
+	for _, paragraph := range unresolvedRuns {
+		fmt.Fprintln(p, paragraph)
 	}
 
 	found.SilentHosts = fleet.In(roster.Silent)

@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // This file decides what an operator can do about a job. check and the page both show that, so they offer the same.
@@ -25,6 +26,12 @@ type Choice struct {
 // noSafeLine stands in for the line of a [Choice] that cannot be printed.
 const noSafeLine = "no line to paste: the key or run id has a character that cannot be printed"
 
+// The titles of the two choices after an interruption.
+const (
+	ifSafeToRepeat = "if it is safe to start it from the beginning"
+	ifWorkIsDone   = "if all its work is done, mark it as succeeded"
+)
+
 // choose returns a choice that is done with a line.
 func choose(title, where, line string) Choice {
 	if line == "" {
@@ -41,6 +48,8 @@ type Job struct {
 	States  []backends.State
 	Records []*backends.Record // runs and refusals, as far as they were read; the newest of each first
 	Ticks   []backends.Stretch
+
+	Unresolved []unresolved.Run
 }
 
 // Choices returns what can be done about a job that needs a look. For a holder that may be dead, that is all.
@@ -64,7 +73,8 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 
 	case j.Health == health.Late:
 		all = append(all, a.toRun("to run it now", j, j.Schedule, "", 0))
-		if BusySkip(j) == nil { // otherwise hosts still ask for it
+		mayBeRetired := BusySkip(j) == nil
+		if mayBeRetired && len(j.Unresolved) == 0 { // forget would erase the unresolved runs and their attempts
 			all = append(all, choose("if the job is retired, or has another key now", "", a.Forget(j.Key)))
 		}
 	}
@@ -88,12 +98,12 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 		return []Choice{a.toRun("to run it again", j, run.Schedule, run.RunID, 0)}
 	}
 
-	again := a.toRun("if it is safe to start it from the beginning", j, run.Schedule, run.RunID, repeat.Attempts())
+	again := a.toRun(ifSafeToRepeat, j, run.Schedule, run.RunID, repeat.Attempts())
 	again.Caution = caution
 	if run.RunID == "" { // there is nothing to mark
 		return []Choice{again}
 	}
-	return []Choice{again, choose("if all its work is done, mark it as succeeded", "", a.MarkDone(j.Key, run.RunID))}
+	return []Choice{again, choose(ifWorkIsDone, "", a.MarkDone(j.Key, run.RunID))}
 }
 
 // toRun returns how to start a job. Only a command has a line that lockrun could run.

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/ui"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // indent sets off what a job printed, and the lines to paste.
@@ -18,10 +19,7 @@ const indent = "    "
 // facts returns what an operator needs to know about a job in trouble, and what to do. With room, it has more of the output.
 // snapshot has the lines that quote the snapshot of a slow or crashed run.
 func facts(e *backends.Entry, v health.Verdict, snapshot []string, advise Adviser, room bool) (all []string) {
-	j := Job{Verdict: v, Key: e.Key, States: e.States, Ticks: e.Ticks}
-	for _, r := range slices.Concat(e.Records, e.Recent) {
-		j.Records = append(j.Records, &r)
-	}
+	j := jobOf(e, v)
 
 	switch {
 	case v.Health == health.Failed:
@@ -42,6 +40,14 @@ func facts(e *backends.Entry, v health.Verdict, snapshot []string, advise Advise
 		all = append(all, c.lines()...)
 	}
 	return all
+}
+
+func jobOf(e *backends.Entry, v health.Verdict) Job {
+	j := Job{Verdict: v, Key: e.Key, States: e.States, Ticks: e.Ticks, Unresolved: unresolved.Of(e)}
+	for _, r := range slices.Concat(e.Records, e.Recent) {
+		j.Records = append(j.Records, &r)
+	}
+	return j
 }
 
 func (c Choice) lines() []string {

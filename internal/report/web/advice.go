@@ -12,7 +12,7 @@ func (j *Job) facts(key string) show.Job {
 	records := slices.Concat(j.Runs, j.Skips)
 	records = slices.DeleteFunc(records, func(r *backends.Record) bool { return r.Key != key })
 
-	return show.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks}
+	return show.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 
 // choices returns what can be done about a job, as check does.

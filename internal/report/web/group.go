@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // groups are the prefixes of keys that are shown as one job.
@@ -49,6 +50,7 @@ func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // what holds for one key need not for the group
 	}
 
+	j.unresolved = append(j.unresolved, unresolved.Of(e)...)
 	j.addRunning(e)
 	j.addMissed(e)
 	if e.States[0].State == backends.Held {

@@ -69,6 +69,13 @@ func (p *Page) headline() {
 		p.Sub = p.oldestPause(t.paused)
 	}
 
+	if n := p.countUnresolved(); n > 0 {
+		p.Head += ", " + counted(n, "run") + " unresolved"
+		if t.trouble == 0 {
+			p.Mood = "late"
+		}
+	}
+
 	if silent := p.fleet.In(roster.Silent); len(silent) > 0 {
 		p.Head += ", " + counted(len(silent), "host") + " silent"
 		if t.trouble == 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // running is the placeholder outcome of a run in progress.
@@ -41,6 +42,8 @@ type Job struct {
 	states []backends.State
 	ticks  []backends.Stretch
 
+	unresolved []unresolved.Run
+
 	State   string // failing, late, slow: these need a look; running, paused, fine, rest
 	Summary string // the state in a few words
 	Detail  string // a second line for it
@@ -53,13 +56,14 @@ var states = []string{"failing", "late", "slow", "running", "paused", "fine", "r
 // Trouble reports whether the job needs attention.
 func (j *Job) Trouble() bool { return slices.Index(states, j.State) < 3 }
 
-// worst orders jobs by state, and newer trouble before older.
+// worst orders jobs by state, and newer trouble before older. Within a state, jobs with unresolved runs come first.
 func worst(a, b *Job) int {
 	since := 0
 	if a.Trouble() {
 		since = b.Since.Compare(a.Since)
 	}
-	return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), since, strings.Compare(a.Name(), b.Name()), strings.Compare(a.Key, b.Key))
+	return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), since, len(b.unresolved)-len(a.unresolved),
+		strings.Compare(a.Name(), b.Name()), strings.Compare(a.Key, b.Key))
 }
 
 func (j *Job) addRecords(records []*backends.Record) {
@@ -78,6 +82,7 @@ func (j *Job) addRecords(records []*backends.Record) {
 
 func newJob(e *backends.Entry, v health.Verdict) *Job {
 	j := &Job{Verdict: v, Key: e.Key, Slots: 1, Pause: health.PauseOf(e), Pauses: e.States[0].Pauses, states: e.States, ticks: e.Ticks}
+	j.unresolved = unresolved.Of(e)
 	j.addRunning(e)
 	j.addMissed(e)
 

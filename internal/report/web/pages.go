@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Page is the data for the templates.
@@ -62,6 +63,9 @@ func functions(advise show.Adviser) template.FuncMap {
 		"choices":      func(j *Job) []show.Choice { return choices(advise, j) },
 		"choicesAfter": func(j *Job, r *backends.Record) []show.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
 		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"choicesToResolve": func(j *Job, r unresolved.Run) []show.Choice {
+			return advise.ChoicesToResolve(j.facts(r.Key), r)
+		},
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window
@@ -97,7 +101,9 @@ func newPage(v *View, name string, q url.Values) *Page {
 }
 
 // Bad reports whether the tab's icon should signal trouble.
-func (p *Page) Bad() bool { return p.Err != nil || p.Trouble > 0 || len(p.fleet.In(roster.Silent)) > 0 }
+func (p *Page) Bad() bool {
+	return p.Err != nil || p.Trouble > 0 || p.countUnresolved() > 0 || len(p.fleet.In(roster.Silent)) > 0
+}
 
 // With returns this page's URL with one parameter changed. An empty value removes it.
 func (p *Page) With(name, value string) string {

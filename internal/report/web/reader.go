@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 const (
@@ -146,7 +147,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 
 	jobs, hosts := map[string]*Job{}, roster.Fleet{}
 	r.metrics.Begin()
-	err = r.feed.Poll(ctx, r.source, func(e *backends.Entry, news []survey.News) {
+	err = r.feed.Poll(unresolved.Request(ctx), r.source, func(e *backends.Entry, news []survey.News) {
 		now = e.At
 		r.add(jobs, hosts, e, news)
 	})
@@ -220,7 +221,8 @@ func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 	defer source.Close()
 
 	var set metrics.Set
-	for e, err := range source.Survey(ctx, backends.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}) {
+	sel := backends.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}
+	for e, err := range source.Survey(unresolved.Request(ctx), sel) {
 		if err != nil {
 			return err
 		}

@@ -118,6 +118,9 @@ func (j *Job) Habit() string {
 
 // Remarks returns what is worth knowing about a job even if it needs no look now.
 func (j *Job) Remarks(w Window) (all []string) {
+	if len(j.unresolved) > 0 {
+		all = append(all, j.unresolvedRemark(w.Now))
+	}
 	if j.Unreliable() && j.State != "failing" {
 		all = append(all, fmt.Sprintf("%d of its last %d runs went wrong", j.Bad, j.Of))
 	}

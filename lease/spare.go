@@ -19,7 +19,7 @@ type spare struct {
 }
 
 // SetReopen is for reopen.Enable.
-func (b *backend) SetReopen(open reopen.Func) { b.spare.open = open }
+func (p public) SetReopen(open reopen.Func) { p.spare.open = open }
 
 // get returns the spare backend. After a success, the caller must call put.
 func (s *spare) get() (*backend, error) {

@@ -52,6 +52,7 @@
 package waiting
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -368,8 +369,13 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorBy(waitsAlready), m.lastSeenBy())
 	}
 
+	// A retry that hung until the limit says nothing about the last seconds, so one short request follows it. Ending the retry
+	// earlier instead would take that time away from a slow store.
+	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
+	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
+
 	m.latest, m.failedSince = Unanswered, true
-	if m.now >= until {
+	if m.now >= until && !hungUntilLimit {
 		return Step{Do: GiveUp, Err: m.withLastSeen(err)}
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +26,41 @@ type advisory struct {
 	note      string
 	onFailure func(error)
 	reported  sync.Once
+}
+
+// advisoryTime is the minimum time for acquiring an advisory store's lease and then confirming the other leases, each of which
+// gets about half. Without it, a slow main store would use up the timeout, and the job would ignore a run that holds only
+// the fallback's lease.
+const advisoryTime = 2500 * time.Millisecond
+
+func isAdvisory(store full.Backend) bool {
+	_, ok := store.(*advisory)
+	return ok
+}
+
+func hasAdvisoryPart(l full.Lease) bool {
+	switch l := l.(type) {
+	case advisoryLease, noLease:
+		return true
+	case *leases:
+		return slices.ContainsFunc(l.all, func(part heldIn) bool { return hasAdvisoryPart(part.Lease) })
+	}
+	return false
+}
+
+// withAtLeast extends the deadline of ctx so that at least d remains. A cancellation of ctx still applies.
+func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, limited := ctx.Deadline(); !limited || time.Until(deadline) >= d {
+		return ctx, func() {}
+	}
+
+	extended, cancel := context.WithTimeout(context.WithoutCancel(ctx), d)
+	stop := context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			cancel()
+		}
+	})
+	return extended, func() { stop(); cancel() }
 }
 
 // try sends a request within half of the time, and leaves the rest to the stores that decide.

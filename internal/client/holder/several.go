@@ -93,6 +93,12 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 		return held, nil
 	}
 
+	if hasAdvisoryPart(held) { // acquiring that part may have outlasted ctx
+		var cancel context.CancelFunc
+		ctx, cancel = withAtLeast(ctx, advisoryTime/2)
+		defer cancel()
+	}
+
 	errs := sideBySide(provisional, func(i int) error {
 		err := granted[i].Renew(ctx, r.TTL)
 		if errors.Is(err, backends.ErrLost) {

@@ -31,13 +31,24 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 	var granted []full.Lease
 	last := len(s.parts) - 1
 
+	var extra time.Duration
+	if slices.ContainsFunc(s.parts, isAdvisory) {
+		extra = advisoryTime
+	}
+
 	for i, store := range s.parts {
+		if isAdvisory(store) {
+			var cancel context.CancelFunc
+			ctx, cancel = withAtLeast(ctx, advisoryTime)
+			defer cancel()
+		}
+
 		part := r
 		if i > 0 {
 			part.PauseAfter, part.OnCrash = 0, nil // only the first store sees all runs of the job
 		}
-		if i < last {
-			part.Provisional = max(r.Provisional, timeToAsk(ctx))
+		if i < last || r.Provisional > 0 {
+			part.Provisional = max(r.Provisional, timeToAsk(ctx)+extra)
 		}
 
 		lease, err := acquireInTime(ctx, store, part)

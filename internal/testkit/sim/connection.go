@@ -16,8 +16,10 @@ import (
 
 // connection is the backends.Store through which a process reaches a server.
 type connection struct {
-	p      *process
-	server *server
+	p       *process
+	server  *server
+	account *account
+	spare   bool // opened for the second attempt of a release
 }
 
 // connect returns a store that has just the optional interfaces which its server offers.

@@ -26,6 +26,8 @@ var recipes = []recipe{
 		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
 	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
+	{source: "README.md", marks: []string{"lockrun -b prod --key order-reconcile"},
+		line: Run{Schedule: nightlyAtTwo, TTL: 45 * time.Minute}},
 	{converts: true, // without any option
 		line: Run{Wait: 30 * time.Second, Standby: 30 * time.Second}},
 	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,
@@ -88,6 +90,9 @@ func (d *drawing) recipe() {
 	for tick := second - c.every; tick < outage.At+down+2*c.every; tick += c.every {
 		d.startHosts(r, line, tick, tick == second)
 	}
+	for range pick(d.Rand, 0, 0, 1, 3) {
+		d.add(d.command())
+	}
 	if r.atBoot {
 		line.At, line.Host = pick(d.Rand, d.moment(), outage.At+down+d.upTo(3*time.Second)), d.host()
 		d.add(line)
@@ -131,6 +136,9 @@ func (d *drawing) startHosts(r recipe, line Run, tick time.Duration, unlucky boo
 			if start.Mishap.Harm == "" {
 				start.Mishap.Harm, start.Mishap.For = Cut, d.upTo(3*time.Minute)
 			}
+		}
+		if unlucky && d.uses("flaky") {
+			start.Mishap.Flaky = pick(d.Rand, 5, 20, 40)
 		}
 		d.add(start)
 	}

@@ -44,7 +44,7 @@ func (w *world) silenced(finished *run, granting span) limit {
 	case !w.plan.Strict && w.reportTime(finished).to < granting.to:
 		return reportEnded
 	}
-	return ""
+	return finished.passwordHeldBack(granting)
 }
 
 // judgeLingering checks that a lockrun does not outlive its job for longer than it may report.

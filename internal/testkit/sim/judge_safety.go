@@ -227,12 +227,32 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 		if w.mayBeInReserve(o) { // it has no place
 			continue
 		}
-		if keptAKey := len(r.keyNames()) > 1 && len(r.mishaps) > 0; keptAKey && len(o.keyNames()) > 1 {
+		if w.keptSharedKey(r, o) {
 			continue
 		}
 
 		w.violateUnless([]limit{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s passes %s, which was waiting", r.name, o.name)
 	}
+}
+
+// keptSharedKey reports whether r may have blocked the waiter with a provisional lease that r failed to give back. The runs
+// must share a second key, and the fault must fall between r's first write for a lease and its grant, within the lifetime
+// of a provisional lease.
+func (w *world) keptSharedKey(r, waiter *run) bool {
+	r, waiter = cmp.Or(r.whole, r), cmp.Or(waiter.whole, waiter)
+
+	shared := 0
+	for _, key := range r.keyNames() {
+		if slices.Contains(waiter.keyNames(), key) {
+			shared++
+		}
+	}
+	if shared < 2 || len(r.bids) == 0 {
+		return false
+	}
+
+	provisional := span{max(r.bids[0], r.askedAt-faultLasts-longestDelay-w.tolerance()), r.grantedAt}
+	return slices.ContainsFunc(r.mishaps, provisional.meets)
 }
 
 // queuedAt returns when a run that had no fault, and was not answered at once, must have had its place in the queue.

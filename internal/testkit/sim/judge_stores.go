@@ -122,7 +122,7 @@ func (w *world) judgeReplacement(r, by *run) {
 	case !by.Replace:
 		w.violate(UndisturbedRun, "%s is stopped by %s, which does not replace", r.name, by.name)
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
-	case r.Replace && by.waitingAt+w.tolerance() < r.life.from:
+	case r.Replace && r.Key == by.Key && by.waitingAt+w.tolerance() < r.life.from:
 		w.violateUnless(limits, NewestWins, "%s stops %s, which is newer", by.name, r.name)
 	case by.With != "": // it may have been waiting for a further key, and has left its own to others meanwhile
 	case !by.troubled() && !r.troubled() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:

@@ -14,19 +14,20 @@ type limit string
 
 // Most are under Limits in docs/design.md.
 const (
-	frozenHost    limit = "a frozen host"
-	clockJump     limit = "the store's clock jumps forward"
-	clockSetBack  limit = "the store's clock is set back"
-	dataLoss      limit = "data loss"
-	unlocked      limit = "lockrun unlock"
-	onLost        limit = "--on-lost continue"
-	onUnavailable limit = "--on-unavailable"
-	forgotten     limit = "lockrun forget"
-	idleKey       limit = "lockrun prune --idle"
-	retention     limit = "the retention is over"
-	cutOff        limit = "a host dies or is cut off alone before its report"
-	reportEnded   limit = "the time for a report is over"
-	oldHost       limit = "a host of 0.2.0" // see CHANGELOG.md
+	frozenHost       limit = "a frozen host"
+	clockJump        limit = "the store's clock jumps forward"
+	clockSetBack     limit = "the store's clock is set back"
+	dataLoss         limit = "data loss"
+	unlocked         limit = "lockrun unlock"
+	onLost           limit = "--on-lost continue"
+	onUnavailable    limit = "--on-unavailable"
+	forgotten        limit = "lockrun forget"
+	idleKey          limit = "lockrun prune --idle"
+	retention        limit = "the retention is over"
+	cutOff           limit = "a host dies or is cut off alone before its report"
+	reportEnded      limit = "the time for a report is over"
+	rejectedPassword limit = "a password is rejected until the lease expires"
+	oldHost          limit = "a host of 0.2.0" // see CHANGELOG.md
 )
 
 // violateUnless reports a violation if none of the limits applies.

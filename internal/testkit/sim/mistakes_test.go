@@ -2,6 +2,7 @@ package sim
 
 // The packages that mistakes are made in.
 const (
+	inBackoff  = "internal/backoff"
 	inCatchup  = "internal/client/catchup"
 	inHolder   = "internal/client/holder"
 	inRun      = "internal/client/run"
@@ -52,6 +53,9 @@ var mistakes = []mistake{
 		`backends.IsPermanent(err) && !errors.Is(err, backends.ErrLogin)`},
 	{"a wrong answer ends a report", StaysFinished, inHolder, `if «!isUnanswered(err)» || panics.Is(err) || ctx`, `backends.IsPermanent(err) || !isUnanswered(err)`},
 	{"a wrong answer ends the renewals", UndisturbedRun, inHolder, `case «l.State() >= Lost»:`, `l.State() >= Lost || backends.IsPermanent(err)`},
+	{"backoff: a delay runs past the deadline", LosesNoRun, inBackoff, `max(left/2, minDelay)`, `delay`},
+	{"backoff: a rejected password ignores the deadline", LosesNoRun, inBackoff, `return «found» && left <=`, `false`},
+	{"backoff: a rejected password is sent too often", NoLockout, inBackoff, `case «now.Sub(t.recent[maxAttempts-1]) < window»:`, `false`},
 	{"nobody waits for the store", AwaitsStore, inHolder, `= «onDown», new(contact)`, `nil`},
 	{"a wait for the store changes the tick", TrueTick, inHolder, `at := s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},

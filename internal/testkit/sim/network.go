@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 // longestDelay is how late a request or an answer can be. It is longer than the timeout, so a write can land after its
@@ -63,7 +62,7 @@ func call[T any](ctx context.Context, c *connection, what string, serve func(rep
 
 	// A late report may send one request twice at the same instant. The two are not interchangeable, as their deadlines differ.
 	deadline, _ := ctx.Deadline()
-	c.p.post(c.server.name+" "+what+"\x00"+deadline.Format(time.RFC3339Nano), x.send)
+	c.p.post(c.server.name+" "+what+"\x00"+deadline.Format(time.RFC3339Nano)+fmt.Sprint(c.spare), x.send)
 
 	<-x.done
 	return x.value, x.err
@@ -88,6 +87,9 @@ func (x *exchange[T]) send() {
 		x.trouble(string(x.fate))
 		x.nthMishap = len(p.mishaps)
 		p.mishaps = append(p.mishaps, span{now(), never})
+	}
+	if x.spare && x.writes() {
+		p.w.reach("a release is repeated on a new connection")
 	}
 	if strings.HasSuffix(x.what, "(acquired by "+p.name+")") {
 		p.bid, p.bids = true, append(p.bids, now())
@@ -135,13 +137,20 @@ func (x *exchange[T]) arrive() {
 	outage, down := x.server.outage(x.writes())
 
 	switch {
+	case !x.account.throttle.Allows(x.ctx):
+		x.reply(none, errLogin)
 	case !down:
+		*x.account = account{}
 		if x.finished {
 			x.p.w.reach("a request arrives after its sender gave up")
 		}
 		x.serve(x.reply)
 	case outage.Says != "":
-		x.reply(none, outage.Says.answer(x.p.random))
+		err := outage.Says.answer(x.p.random)
+		if err == errLogin {
+			x.rejectPassword()
+		}
+		x.reply(none, err)
 	case outage.ReadOnly:
 		x.reply(none, errFull)
 	case outage.Silent:
@@ -187,14 +196,7 @@ func (x *exchange[T]) hang() {
 	x.p.w.after(150*time.Second, func() { x.fail(errReset) })
 }
 
-func (x *exchange[T]) giveUp() {
-	// A fault of the main store has used up the time, which the fallback shares.
-	if x.server.Role == storeset.Fallback && x.p.troubled() && !x.finished {
-		x.p.missed[x.server] = true
-	}
-
-	x.fail(x.ctx.Err())
-}
+func (x *exchange[T]) giveUp() { x.fail(x.ctx.Err()) }
 
 func (x *exchange[T]) fail(err error) {
 	var none T

@@ -11,11 +11,14 @@ import (
 // One ordinary event must not cost a run that the cron of a single host would have finished. This file draws such an event for
 // the recipes that promise it, and judges the result.
 
-// recipeOrOrdinaryEvent gives every other seed of the recipes to an ordinary event.
+// recipeOrOrdinaryEvent gives every other seed of the recipes to a single event that must not cost a run.
 func (d *drawing) recipeOrOrdinaryEvent() {
-	if d.plan.Seed/kindsOfPlans%2 == 0 {
+	switch d.plan.Seed / kindsOfPlans % 6 {
+	case 0, 2, 4:
 		d.recipe()
-	} else {
+	case 3:
+		d.outageUntilDeadline()
+	default:
 		d.ordinaryEvent()
 	}
 }

@@ -44,6 +44,7 @@ type process struct {
 	mishaps    []span          // those of them that are not due to an outage; a request lasts until it has ended
 	wrong      span            // its latest answers that sounded permanent
 	downAt     []time.Duration // when it has met an outage
+	rejectedAt []time.Duration // when a server has rejected its password
 	harmedAt   time.Duration
 	copiedAt   time.Duration    // the record store has its record
 	missed     map[*server]bool // the servers with which it had trouble

@@ -6,6 +6,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -23,11 +24,18 @@ func (p *process) openClients() []client {
 	}
 
 	for _, s := range p.w.serversOf(p.host) {
-		c := &connection{p: p, server: s}
-		backend := full.Of(lease.New(connect(c), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}}))
-		p.clients = append(p.clients, client{connection: c, backend: backend, opened: now()})
+		c := &connection{p: p, server: s, account: new(account)}
+		backend := lease.New(connect(c), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}})
+		if !s.Witnesses && !p.old { // the embedded store has no connections
+			reopen.Enable(backend, c.reopen)
+		}
+		p.clients = append(p.clients, client{connection: c, backend: full.Of(backend), opened: now()})
 	}
 	return p.clients
+}
+
+func (c *connection) reopen() (backends.Store, error) {
+	return connect(&connection{p: c.p, server: c.server, account: c.account, spare: true}), nil
 }
 
 func (spec Program) play(w *world) {

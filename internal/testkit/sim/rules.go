@@ -24,6 +24,7 @@ const (
 	Reports          Rule = "the end of a job is reported if the store can take it"
 	StaysFinished    Rule = "a job that has ended with 0 is not started again"
 	NoPileUp         Rule = "lockruns do not pile up in an outage"
+	NoLockout        Rule = "a rejected password is sent at most three times in two minutes"
 	EachTick         Rule = "each tick of a recipe runs or is reported"
 	LosesNoRun       Rule = "a recipe loses no run to one ordinary event"
 	FewAttempts      Rule = "the starts of a run id are counted, and limited by --attempts"

@@ -40,6 +40,7 @@ var rareCases = []string{
 	"a range of ticks is removed",
 	"a range of ticks is written",
 	"a recipe meets an ordinary event",
+	"a release is repeated on a new connection",
 	"a release stays unconfirmed",
 	"a replacer is overtaken",
 	"a replacer stops a job",

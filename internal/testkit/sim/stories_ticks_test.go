@@ -279,7 +279,7 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 					Mishap: Mishap{Flaky: 20, Harm: Cut, Request: 5, For: 15439 * ms}},
 			}}},
 
-		{"a slow main store leaves the fallback too little time", "succeeded succeeded",
+		{"a slow main store leaves the fallback enough time", "skipped succeeded",
 			Plan{Seed: 9500872, Stores: []Store{{}, {Role: storeset.Fallback, Piecemeal: true, Latency: 30 * ms}}, Steps: []Step{
 				Program{At: 2232 * ms},
 				Run{At: 2549 * ms, Mishap: Mishap{Harm: Cut, For: 8273 * ms}},

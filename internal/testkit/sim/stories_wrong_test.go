@@ -15,7 +15,7 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Outage{At: 92290 * ms, Store: 1, For: 300 * s},
 				Outage{At: 160097 * ms, For: 180 * s},
 				Run{At: 300344 * ms, Standby: 30 * s},
-				Outage{At: 325837 * ms, For: 166 * ms, Says: "starting"},
+				Outage{At: 325837 * ms, For: 166 * ms, Says: Rights},
 			}}},
 
 		{"a run that waits for a store outlasts its start, and one that comes during the start needs a standby", "succeeded unavailable succeeded",

@@ -1,0 +1,47 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/backoff"
+)
+
+// A simulated client uses the real throttle for rejected passwords. It authenticates with every request, which is the worst
+// case: a real client does so only on a new connection.
+
+// These limits are from docs/security.md.
+const (
+	passwordAttempts = 3
+	passwordWindow   = 2 * time.Minute
+)
+
+// account is a client's authentication state for one server.
+type account struct {
+	throttle   backoff.Throttle
+	rejections []time.Duration // since the password was last accepted
+}
+
+// rejectPassword records a rejection by the server, and checks that the client does not risk an account lockout.
+func (c *connection) rejectPassword() {
+	a := c.account
+	a.throttle.Rejected()
+	a.rejections = append(a.rejections, now())
+	c.p.rejectedAt = append(c.p.rejectedAt, now())
+
+	if n := len(a.rejections); n > passwordAttempts && now()-a.rejections[n-1-passwordAttempts] < passwordWindow {
+		c.p.w.violate(NoLockout, "%s sends a rejected password at %v", c.p.name, a.rejections)
+	}
+}
+
+// passwordHeldBack applies if the throttle may have kept a run from reporting its result before another run got the lease.
+// The server must have rejected the attempt that the run makes just before a deadline, or a later attempt.
+func (r *run) passwordHeldBack(granting span) limit {
+	const leadTime = 3 * time.Second
+
+	// The last renewal came at most one heartbeat before the first fault, and a job is stopped no sooner than this after it.
+	firstDeadline := r.troubledAt - r.heartbeat() + r.TTL - r.grace() - 2*time.Second
+	late := span{max(firstDeadline-leadTime, granting.from-passwordWindow), granting.to}
+
+	return limitIf(slices.ContainsFunc(r.rejectedAt, late.has), rejectedPassword)
+}

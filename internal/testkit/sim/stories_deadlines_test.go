@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/client/storeset"
+)
+
+func TestStoriesOfDeadlines(t *testing.T) {
+	tell(t, []story{
+		{"a job survives a password that is rejected for 15 seconds", "succeeded",
+			Plan{Steps: []Step{
+				Run{TTL: 60 * s, Job: 90 * s},
+				Outage{At: 19 * s, For: 15 * s, Says: Login},
+			}}},
+
+		{"a job that ends while its password is rejected is not repeated", "succeeded done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Standby: 3600 * s, Job: 5 * s},
+				Outage{At: 4 * s, For: 15 * s, Says: Login},
+				Run{At: 30 * s, RunID: "x", TTL: 60 * s, Standby: 3600 * s},
+			}}},
+
+		{"a rejected password is retried before the next tick", "succeeded",
+			Plan{Steps: []Step{
+				Outage{At: 59 * s, For: 15 * s, Says: Login},
+				Run{At: 60 * s, Schedule: everyMinute, Wait: 30 * s, Standby: 7200 * s},
+			}}},
+
+		{"a report is delivered although its attempt before the expiry was rejected", "succeeded done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Job: 500 * ms},
+				Outage{At: 400 * ms, For: 90 * s, Says: Login},
+				Run{At: 200 * s, RunID: "x"},
+			}}},
+
+		{"a standby waits for a holder whose attempt before the expiry was rejected", "succeeded done",
+			Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Standby: 3600 * s, Job: 5 * s},
+				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Standby: 3600 * s},
+				Outage{At: 4 * s, For: 90 * s, Says: Login},
+			}}},
+
+		{"a silent store is back shortly before a waiting run gives up", "succeeded",
+			Plan{Steps: []Step{
+				Outage{For: 28500 * ms, Silent: true},
+				Run{At: 10 * ms, Wait: 30 * s},
+			}}},
+
+		{"a lost release without a run id is repeated", "succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{TTL: 2700 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1900 * ms, For: 500 * ms}},
+				Run{At: 10 * s},
+			}}},
+	})
+}
+
+// The first run has only the fallback's lease. The main store responds to the second near the end of its timeout.
+func TestASlowMainStoreLeavesTheFallbackItsOwnTime(t *testing.T) {
+	for back := 4 * s; back < 5*s; back += 100 * ms {
+		tell(t, []story{{back.String(), "succeeded skipped",
+			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Piecemeal: true, Latency: 90 * ms}}, Steps: []Step{
+				Outage{For: 10*s + back},
+				Run{At: 1 * s, TTL: 60 * s, Job: 30 * s},
+				Run{At: 10 * s, TTL: 60 * s},
+			}}}})
+	}
+}
+
+// The second run has a fallback of its own, so only the main store's lease can exclude it.
+func TestASlowFallbackDoesNotCostTheMainLease(t *testing.T) {
+	for _, with := range []string{"", "web"} {
+		for back := 4 * s; back < 4500*ms; back += 100 * ms {
+			tell(t, []story{{with + back.String(), "succeeded skipped",
+				Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true, Piecemeal: true, Latency: 150 * ms}}, Steps: []Step{
+					Outage{For: s + back},
+					Run{At: 1 * s, With: with, TTL: 60 * s, Job: 60 * s},
+					Run{At: 30 * s, Host: "b"},
+				}}}})
+		}
+	}
+}

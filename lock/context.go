@@ -11,14 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// scope is what a function's context knows about its run. It is a run.Enclosure for the runs that the function starts.
+// scope describes one call of Client.Run, and is stored in the context passed to the user's
+// function. It implements run.Enclosure, so that nested calls of Run can find out which keys are
+// already held.
 type scope struct {
 	id, key, holder string
 
-	store string    // its name
-	held  []heldKey // the run's own key, and the further ones
+	store string    // name of the store
+	held  []heldKey // the main key, followed by any additional keys
 
-	outer *scope // of the run whose function has started this one; nil if there is none
+	outer *scope // scope of the enclosing call of Run, or nil
 	ended atomic.Bool
 }
 
@@ -40,7 +42,7 @@ func newScope(ctx context.Context, r *run.Run) *scope {
 	return s
 }
 
-// scopeOf returns nil outside a run.
+// scopeOf returns the scope stored in ctx, or nil if ctx does not come from Client.Run.
 func scopeOf(ctx context.Context) *scope {
 	s, _ := ctx.Value(scopeKey{}).(*scope)
 	return s
@@ -54,7 +56,8 @@ func (s *scope) find(key string) heldKey {
 	return heldKey{}
 }
 
-// Token returns the fencing token of the run that ctx belongs to, or 0 outside a run. Each later grant of a key has a greater one.
+// Token returns the fencing token of the run that ctx belongs to, or 0 if ctx does not come from
+// [Client.Run]. The token increases each time the key is acquired.
 func Token(ctx context.Context) int64 {
 	if s := scopeOf(ctx); s != nil {
 		return s.find(s.key).token
@@ -62,7 +65,8 @@ func Token(ctx context.Context) int64 {
 	return 0
 }
 
-// Held returns the fencing token and the slot that the run of ctx has for one of its keys: its own, or one of [With] and
+// Held returns the fencing token and slot number with which the run that ctx belongs to holds key.
+// The key can be the main key passed to [Client.Run], or an additional key from [With] or
 // [WithSlot]. For any other key, the token is 0.
 func Held(ctx context.Context, key string) (token int64, slot int) {
 	if s := scopeOf(ctx); s != nil {
@@ -71,8 +75,9 @@ func Held(ctx context.Context, key string) (token int64, slot int) {
 	return 0, 0
 }
 
-// RunIDOf returns the run id of the run that ctx belongs to, or "" if it has none. With [Schedule], that is the time of its
-// tick in RFC 3339, like "2026-12-24T01:00:00Z".
+// RunIDOf returns the run id (see [RunID]) of the run that ctx belongs to, or "" if it has none.
+// With [Schedule], the run id is the scheduled time in RFC 3339 format, such as
+// "2026-12-24T01:00:00Z".
 func RunIDOf(ctx context.Context) string {
 	if s := scopeOf(ctx); s != nil {
 		return s.id
@@ -80,7 +85,8 @@ func RunIDOf(ctx context.Context) string {
 	return ""
 }
 
-// runningIn returns this scope and those around it, as far as their functions still run under a lease of the store.
+// runningIn walks from s through its enclosing scopes, and returns the scopes that use store and
+// whose function has not yet returned.
 func (s *scope) runningIn(store full.Backend) (running []*scope) {
 	for ; s != nil; s = s.outer {
 		if s.store == store.Name() && !s.ended.Load() {
@@ -90,7 +96,7 @@ func (s *scope) runningIn(store full.Backend) (running []*scope) {
 	return running
 }
 
-// Runs is a part of run.Enclosure.
+// Runs implements run.Enclosure. It lists the keys that enclosing runs hold in store.
 func (s *scope) Runs(_ context.Context, store full.Backend) (runs *backends.EnclosingRun) {
 	for _, outer := range s.runningIn(store) {
 		for _, key := range outer.held {
@@ -100,7 +106,8 @@ func (s *scope) Runs(_ context.Context, store full.Backend) (runs *backends.Encl
 	return runs
 }
 
-// Blocks is a part of run.Enclosure.
+// Blocks implements run.Enclosure. It reports whether enclosing runs hold every slot of the wanted
+// key, in which case waiting for the key would deadlock.
 func (s *scope) Blocks(_ context.Context, store full.Backend, wanted holder.Key) bool {
 	taken, limit := 0, wanted.Slots
 	for _, outer := range s.runningIn(store) {

@@ -14,10 +14,11 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 )
 
-// keepAfter is how long a function runs before its lease is looked after. Many return sooner, and then need no goroutines.
+// keepAfter is the delay before the goroutines that renew and monitor the lease are started. Many
+// functions return sooner, and so avoid the cost of those goroutines.
 const keepAfter = 10 * time.Millisecond
 
-// function is a Go function as the job of a run.
+// function adapts the user's Go function to the job interface of package run.
 type function struct {
 	run.Unprepared
 
@@ -25,24 +26,26 @@ type function struct {
 	run      *run.Run
 	shutdown run.ContextShutdown
 
-	ctx    context.Context // the function's
+	ctx    context.Context // context passed to fn
 	cancel context.CancelCauseFunc
 
 	watching sync.Once
 
-	// stop is kept apart from ctx, so that it is known even if the caller has cancelled first.
+	// stop records why lockrun cancelled fn. context.Cause(ctx) is not enough, because it would
+	// lose the reason if the caller had cancelled the context first.
 	stop atomic.Pointer[stop]
 
-	err error // the function's
+	err error // error returned by fn
 }
 
-// stop is why a function was told to return.
+// stop is the reason why lockrun cancelled the function's context.
 type stop struct {
 	cause run.Cause
 	err   error
 }
 
-// Deadlines watches the lease with a timer of its own, since a renewal may hang.
+// Deadlines starts, on its first call, a goroutine that cancels the function when the lease is
+// about to expire. The goroutine has its own timer, because a renewal request may hang.
 func (f *function) Deadlines(holder.Deadlines) {
 	f.watching.Do(func() {
 		go func() {
@@ -53,7 +56,7 @@ func (f *function) Deadlines(holder.Deadlines) {
 	})
 }
 
-// Stop ends the function's context. The first cause stays.
+// Stop cancels the function's context. Only the first call has an effect.
 func (f *function) Stop(cause run.Cause, why error) {
 	err := fmt.Errorf("%w: %v", ErrStopped, why)
 	if cause == run.LeaseLost {
@@ -72,9 +75,10 @@ func lossOf(cause error) error {
 	return fmt.Errorf("%w: %v", ErrLost, cause)
 }
 
-// Work calls the function. If that panics, the run is ended on the way, and the panic goes on.
+// Work calls f.fn and passes the result to ended. If f.fn panics, ended is still called, and the
+// panic then propagates.
 func (f *function) Work(_ func(), ended func(run.Result)) {
-	result := run.Result{Tries: 1, StartedAt: boottime.Now(), Panicked: true} // unless it returns
+	result := run.Result{Tries: 1, StartedAt: boottime.Now(), Panicked: true} // Panicked is cleared if f.fn returns
 	scope := newScope(f.ctx, f.run)
 
 	defer func() {
@@ -90,11 +94,13 @@ func (f *function) Work(_ func(), ended func(run.Result)) {
 func (f *function) complete(result run.Result) run.Result {
 	result.Duration = boottime.Now() - result.StartedAt
 
-	if f.err != nil || result.Panicked { // its error may hold secrets, so the text stays out of the history
+	if f.err != nil || result.Panicked { // do not store the error text in the history, because it may contain secrets
 		result.Failed, result.Detail = true, "the function has failed"
 	}
 
-	// A cancellation is this host's shutdown, so a standby takes over. A deadline would cut off the standby too.
+	// Treat a cancelled context as a shutdown of this host, so that a standby on another host takes
+	// over. Treat an exceeded deadline as a timeout, which is not taken over, because the standby
+	// would time out too.
 	contextEnded := f.shutdown.TellJob()
 	switch {
 	case contextEnded && errors.Is(f.shutdown.Context.Err(), context.Canceled):
@@ -109,7 +115,8 @@ func (f *function) complete(result run.Result) run.Result {
 	return result
 }
 
-// errorOf returns what lockrun itself has to say about the end of a run that had its lease.
+// errorOf returns lockrun's own error (ErrLost, ErrStopped or ErrUnrecorded) for a run that
+// acquired its lease, or nil. The result does not include the error returned by f.fn.
 func (f *function) errorOf(e run.Ending) (err error) {
 	switch {
 	case errors.Is(e.ReleaseErr, ErrLost):

@@ -1,9 +1,11 @@
-// Package lock runs a Go function under a lockrun lease. A service and a crontab line that use the same store and key exclude
-// each other, and share one history.
+// Package lock runs a Go function under a distributed lock. The lock is a lease: it expires unless
+// it is renewed. A Go service and a lockrun command that use the same store and key (lock name)
+// exclude each other and share one history.
 //
-// Go cannot kill a function. If the lease cannot be renewed, [Client.Run] cancels the function's context a grace before another
-// holder can start. The function must return within that time, or hand its [Token] to the systems that it writes to, so that
-// they can reject a stale one.
+// Go cannot kill a running function. If the lease cannot be renewed, [Client.Run] cancels the
+// function's context one [Grace] period before another holder can acquire the key. The function
+// must either return within that period, or pass its fencing [Token] to the systems that it writes
+// to, so that they can reject stale writes.
 package lock
 
 import (
@@ -21,33 +23,41 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// The errors of [Client.Run]. Test for them with [errors.Is]. If the function calls Run itself and returns that error, they
-// speak of the inner function; [Skipped] tells the two apart.
+// Errors returned by [Client.Run]. Test for them with [errors.Is]. If the function returns the
+// error of a nested call of Run, errors.Is also matches that inner error. Use [Skipped] to test
+// whether the outer function itself was skipped.
 var (
-	// ErrHeld means that the function was not called, because another run has one of its keys, one of them is paused, or
-	// no attempt is left. [errors.As] finds a [*backends.HeldError] with the details, unless an enclosing run has the key.
+	// ErrHeld means that the function was not called, because a requested key is held by another
+	// run or is paused, or because the [Attempts] limit was reached. Use [errors.As] with a
+	// [*backends.HeldError] for the details, which are available unless an enclosing call of Run
+	// holds the key.
 	ErrHeld = errors.New("skipped")
 
-	// ErrDone means that the function was not called, because its tick or run id has already succeeded.
+	// ErrDone means that the function was not called, because a run with the same scheduled time or
+	// run id has already succeeded.
 	ErrDone = errors.New("done")
 
-	// ErrUnavailable means that the function was not called, because the store gave no certain answer. It is never a skip.
+	// ErrUnavailable means that the function was not called, because the store neither granted nor
+	// refused the lease, for example during an outage. [Skipped] returns false for this error.
 	ErrUnavailable = errors.New("unavailable")
 
-	// ErrLost means that an operator broke the lease, or that the function was cancelled because the lease could not be kept.
-	// The run does not count as a success.
+	// ErrLost means that an operator forcibly released the lease, or that the function was
+	// cancelled because the lease could not be renewed. The run does not count as a success.
 	ErrLost = backends.ErrLost
 
-	// ErrStopped means that lockrun stop, or a run with --replace, has asked the run to end. It does not count as a success.
+	// ErrStopped means that the function was cancelled by "lockrun stop" or by another run started
+	// with --replace. The run does not count as a success.
 	ErrStopped = errors.New("stopped")
 
-	// ErrUnrecorded means that the function has returned, but the store did not confirm the release. The key stays taken until
-	// the lease expires, and a tick or run id may then run again.
+	// ErrUnrecorded means that the function has returned, but the store did not confirm the release
+	// of the lease. The key remains held until the lease expires, after which the same scheduled
+	// time or run id may run again.
 	ErrUnrecorded = errors.New("the release was not confirmed")
 )
 
-// Skipped reports whether [Client.Run] has returned [ErrHeld] or [ErrDone] without calling its function. An outage is never a
-// skip, and neither is a function that returns the skip of an inner Run.
+// Skipped reports whether err means that [Client.Run] returned [ErrHeld] or [ErrDone] without
+// calling its function. It returns false for a store outage. It also returns false if the function
+// was called and returned ErrHeld or ErrDone from a nested Run.
 func Skipped(err error) bool {
 	_, called := errors.AsType[*innerSkip](err)
 	refused := errors.Is(err, ErrHeld) || errors.Is(err, ErrDone)
@@ -55,26 +65,30 @@ func Skipped(err error) bool {
 	return refused && !called
 }
 
-// innerSkip marks a skip that a function has returned. That function has run, and may have done half of its work.
+// innerSkip wraps an ErrHeld or ErrDone that the user's function returned from a nested Run.
+// Skipped returns false for the wrapped error, because the outer function did run and may have
+// completed part of its work.
 type innerSkip struct{ error }
 
 func (e *innerSkip) Unwrap() error { return e.error }
 
-// connections is how many connections a client has at most to each server of its store.
+// connections is the size of a Client's connection pool for each store server.
 const connections = 10
 
-// Client uses one store. It is safe for concurrent use. All its runs share at most 10 connections to each server, and
-// renewals go before other requests. While a release goes unanswered, the client opens one more connection.
+// Client acquires leases from one store. It is safe for concurrent use. All its runs share at most
+// 10 connections to each server, and lease renewals take priority over other requests. If a release
+// request gets no response, the client temporarily opens one extra connection to retry it.
 type Client struct {
 	store  full.Backend
-	stores *storeset.Set // that store alone
+	stores *storeset.Set // a set whose only member is store
 
-	host string // only shown to people
+	host string // host name, for display only
 	pid  int
 }
 
-// Open returns a client for the store at url, written as for lockrun --backend. driver is the Open function of that store's
-// package, so a program links only the stores that it imports. Open does not use the network, and refuses another store's URL.
+// Open returns a client for the store at url, which has the same format as lockrun's --backend
+// option. driver is the Open function of that store's package, so a program links only the stores
+// that it imports. Open does not use the network. It returns an error if url does not match driver.
 func Open(driver backends.OpenFunc, url string) (*Client, error) {
 	u, err := backends.ParseURL(url)
 	if err != nil {
@@ -94,16 +108,20 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 	return c, nil
 }
 
-// Close frees the connections. Call it after the last Run has returned.
+// Close closes the client's connections. Call it after the last Run has returned.
 func (c *Client) Close() error { return c.store.Close() }
 
-// Run takes the lease of key, calls fn while renewing it, and releases it. It returns fn's error, joined with any of its own.
+// Run acquires the lease on key, calls fn while renewing the lease, and then releases the lease. It
+// returns fn's error, joined with any error from Run itself.
 //
-// fn's context ends with ctx, when the lease is about to be lost, or when somebody stops the run; [context.Cause] says which.
-// The lease is renewed until fn returns, even after that. A panic of fn is recorded as a failure, and goes on.
+// The context passed to fn is cancelled when ctx is done, when the lease is about to be lost, or
+// when a stop is requested; [context.Cause] returns the reason. Even after cancellation, Run keeps
+// renewing the lease until fn returns. If fn panics, Run records a failure and the panic
+// propagates.
 //
-// A deadline of ctx is a timeout: if fn fails after it, the run has timed out, and no [Standby] repeats it. A cancellation is
-// a shutdown of this host: if fn fails after that, a standby takes over.
+// If fn fails after ctx's deadline has passed, the run is recorded as timed out, and no [Standby]
+// repeats it. If fn fails after ctx was cancelled, Run assumes that this host is shutting down, and
+// a standby takes over.
 func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) error, options ...Option) error {
 	spec, err := c.newSpec(key, options)
 	if err != nil {
@@ -142,7 +160,7 @@ func refusalOf(e run.Ending) error {
 
 	switch e.Exit {
 	case run.Interrupted:
-		return errors.Unwrap(e.Refusal) // that of the context
+		return errors.Unwrap(e.Refusal) // the context's error
 	case run.Skipped:
 		return fmt.Errorf("%w: %w", ErrHeld, e.Refusal)
 	case run.Done:

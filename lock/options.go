@@ -11,35 +11,43 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 )
 
-// Option changes how [Client.Run] takes and keeps its lease. Each means what the command's option of that name means.
+// Option configures how [Client.Run] acquires and renews its lease. Each Option corresponds to the
+// lockrun command-line option of the same name.
 type Option func(*settings)
 
-// TTL is how long a crashed holder blocks the key. The default is a minute. The lease is renewed after a third of it.
+// TTL sets the lease's time to live, which is how long a crashed holder blocks the key. The default
+// is one minute. The lease is renewed every TTL/3.
 func TTL(d time.Duration) Option { return func(s *settings) { s.TTL = d } }
 
-// Grace is the time that the function has to return if the lease cannot be renewed. The default is ten seconds, and at most a
-// sixth of the TTL.
+// Grace sets how much time the function has to return after it is cancelled because the lease
+// cannot be renewed. The default is ten seconds or TTL/6, whichever is shorter.
 func Grace(d time.Duration) Option { return func(s *settings) { s.Grace = d } }
 
-// Wait is how long to wait in the queue if the key is held or paused. By default Run returns [ErrHeld] at once.
+// Wait sets how long to wait in the queue if the key is held or paused. By default, Run returns
+// [ErrHeld] immediately.
 func Wait(d time.Duration) Option { return func(s *settings) { s.Wait = d } }
 
-// LockDelay keeps the key held this long after a function that did not end by itself: it was cancelled, timed out or panicked,
-// or the program died. It is for work that outlives its client, like an SQL statement. After a death it counts from the last renewal.
+// LockDelay keeps the key held for d after the function is cancelled, times out or panics, or after
+// the program crashes. Use it for work that can outlive its client, such as an SQL statement. After
+// a crash, the delay is measured from the last lease renewal.
 func LockDelay(d time.Duration) Option { return func(s *settings) { s.LockDelay = d } }
 
-// RunID allows one successful run with this id. An empty id is no id, and allows any number of runs: check one that comes from
-// your data, like an order's number.
+// RunID sets an idempotency key: once a run with this id has succeeded, later runs return
+// [ErrDone]. An empty id disables the check, so make sure that an id taken from your data, such as
+// an order number, is not empty.
 func RunID(id string) Option { return func(s *settings) { s.RunID = id } }
 
-// Schedule allows one successful run for each tick of a cron expression. It does not wait for the tick.
+// Schedule allows one successful run for each tick (scheduled time) of a cron expression. Run does
+// not wait for the next tick, so the caller still needs its own scheduler.
 func Schedule(cron string) Option { return func(s *settings) { s.Schedule = cron } }
 
-// Slots is how many runs may hold the key at once. The default is one.
+// Slots sets how many runs may hold the key concurrently, as in a counting semaphore. The default
+// is one.
 func Slots(n int) Option { return func(s *settings) { s.Slots = n } }
 
-// With also holds these keys, each alone. A run takes all of its keys or none, so their order does not matter. Only the key
-// that Run is given has the run id and the history. [Held] returns the token of a further key.
+// With makes Run acquire additional keys, each exclusively. Run acquires either all keys or none,
+// so their order does not matter. The run id and history are recorded only under the main key
+// passed to Run. [Held] returns the fencing token of an additional key.
 func With(keys ...string) Option {
 	return func(s *settings) {
 		for _, key := range keys {
@@ -48,23 +56,28 @@ func With(keys ...string) Option {
 	}
 }
 
-// WithSlot is [With] for one of n slots of a key.
+// WithSlot is like [With], but lets up to n runs hold key concurrently.
 func WithSlot(key string, n int) Option {
 	return func(s *settings) { s.With = append(s.With, holder.Key{Name: key, Slots: n}) }
 }
 
-// Attempts starts a tick or run id at most n times, on all hosts together. A crash counts, so 1 means at most once.
-// Further runs get [ErrHeld], with a [backends.HeldError] whose Attempts is above 0. It needs [Schedule] or [RunID].
+// Attempts allows at most n starts of the same scheduled time or run id, across all hosts. A
+// crashed run counts as an attempt, so n = 1 gives at-most-once execution. Further runs return
+// [ErrHeld], with a [backends.HeldError] whose Attempts field is positive. This option requires
+// [Schedule] or [RunID].
 func Attempts(n int) Option { return func(s *settings) { s.Attempts = n } }
 
-// Standby waits up to d while another host runs this tick or run id, and takes over if that host dies. If the other run
-// succeeds, Run returns [ErrDone], and if it fails or times out, [ErrHeld]. It needs [Schedule] or [RunID].
+// Standby makes Run wait up to d while another host runs the same scheduled time or run id, and
+// take over if that host dies. Run returns [ErrDone] if the other run succeeds, and [ErrHeld] if
+// the other run fails or times out. This option requires [Schedule] or [RunID].
 func Standby(d time.Duration) Option { return func(s *settings) { s.Standby = d } }
 
-// About says what the job is, for lockrun status, check and history, and for the web page.
+// About sets the job description shown by lockrun's status, check and history commands and on its
+// web page.
 func About(text string) Option { return func(s *settings) { s.About = text } }
 
-// Holder is the name that lockrun status and history show. The default is the host's name.
+// Holder sets the lease holder's name, as shown by lockrun's status and history commands. The
+// default is the host name.
 func Holder(name string) Option { return func(s *settings) { s.Holder = name } }
 
 type settings struct{ run.Spec }
@@ -82,7 +95,8 @@ func (c *Client) newSpec(key string, options []Option) (run.Spec, error) {
 	return s.Spec, s.check()
 }
 
-// check rejects settings with which the lease could pass on before the function was told.
+// check validates the settings. In particular, it rejects timings with which another holder could
+// acquire the lease before the function is cancelled.
 func (s *settings) check() error {
 	timing := holder.Options{Grace: s.Grace}.ForTTL(s.TTL)
 	named := s.Schedule != "" || s.RunID != ""

@@ -7,25 +7,30 @@ import (
 	"syscall"
 )
 
-// CrashOrders say what the guard does once lockrun has died and the job is proved to be gone. They come through the socket,
-// because they may have passwords, and anybody may see a process's arguments.
+// CrashOrders are the instructions that the guard follows after lockrun has died and the job is
+// confirmed dead. They are sent over the socket because they may contain passwords, and
+// command-line arguments are visible to all users.
 //
-// The guard then takes on lockrun's folder and environment, lets the other packages start, and main carries out the orders.
-// Nothing is executed, so it does not matter what has become of the program's file.
+// To follow them, the guard switches to lockrun's working directory and environment, and returns
+// from init so that main runs. No exec is involved, so this works even if the lockrun binary has
+// been replaced or deleted.
 type CrashOrders struct {
-	Text string // for main, which gets it from [Orders]
+	Text string // opaque to this package; main reads it with [Orders]
 	Dir  string
 	Env  []string
 }
 
-// maxCrashOrders is well below the buffer of a socket, so that sending never waits for the guard.
+// maxCrashOrders is the size limit for encoded CrashOrders. It is well below the socket buffer
+// size, so that sending never blocks.
 const maxCrashOrders = 128 << 10
 
 // Fits reports whether the orders are small enough to be sent.
 func (o CrashOrders) Fits() bool { return len(o.encode()) <= maxCrashOrders }
 
-// SetCrashOrders gives the guard its orders, instead of any earlier ones. It must come before Assign. From then on, the guard must
-// be killed before a job starts that it is not assigned to.
+// SetCrashOrders sends o to the guard, replacing any earlier CrashOrders. Call it before Assign.
+//
+// Before starting a job under a different guard, the caller must kill this guard. Otherwise this
+// guard could release the lease while that job is still running.
 func (s Socket) SetCrashOrders(o CrashOrders) error {
 	return s.sendOrders(crashOrders, o.encode(), nil)
 }
@@ -41,16 +46,18 @@ func decodeCrashOrders(d decoder) *CrashOrders {
 
 var lastOrders string
 
-// Orders returns the text of the crash orders, in a guard that has reached main.
+// Orders returns CrashOrders.Text if this process is a guard that is cleaning up after lockrun
+// died, and "" otherwise.
 func Orders() string { return lastOrders }
 
-// takeOver gives this process the surroundings in which lockrun has opened its stores.
+// apply switches this process to lockrun's working directory and environment, so that it opens the
+// same stores as lockrun did.
 func (o CrashOrders) takeOver() {
 	lastOrders = o.Text
-	syscall.Chdir(o.Dir) // only relative paths need it
+	syscall.Chdir(o.Dir) // ignore the error, which only affects relative paths
 
 	syscall.Clearenv()
-	for _, variable := range slices.Backward(o.Env) { // the first one of a name counts
+	for _, variable := range slices.Backward(o.Env) { // in reverse, so that the first of any duplicate names wins
 		syscall.Setenv(splitVariable(variable))
 	}
 }

@@ -9,22 +9,23 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// Command is what the gate executes.
+// Command describes the program that the gate process execs, and the state that the program
+// inherits.
 type Command struct {
 	Path      string
 	Argv, Env []string
-	Deadline  time.Duration // on the boot clock; nothing is executed from then on
+	Deadline  time.Duration // the command is not started once boottime.Now reaches this time
 
-	Files  []int // become stdin, stdout and stderr
-	Closed int   // bit N closes descriptor N instead
+	Files  []int // descriptors to use as stdin, stdout and stderr
+	Closed int   // if bit N is set, the command starts with descriptor N closed
 
 	Ignored, Blocked SignalSet
-	Default          SignalSet // signals that lockrun ignores only for its own sake
+	Default          SignalSet // signals to reset to their default action, because only lockrun should ignore them
 
-	Slack time.Duration // of timers; see SetTimerSlack
+	Slack time.Duration // timer slack; see SetTimerSlack
 }
 
-// Open makes the gate execute c.
+// Open sends c to the gate process, which then execs the command.
 func (s Socket) Open(c Command) error {
 	body := appendText(nil, c.Path)
 	body = appendList(body, c.Argv)
@@ -53,7 +54,7 @@ func (s Socket) receiveCommand() (Command, error) {
 	}, nil
 }
 
-// runGate returns only if no command was executed.
+// runGate waits for a Command from lockrun and execs it. runGate returns only on failure.
 func runGate() {
 	fd, err := syscall.Dup(syscall.Stdin)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 // Never is the deadline of a job that has none.
 const Never = time.Duration(math.MaxInt64)
 
-// The guard scans for the job's processes often at first, and then once a second. If scans are costly, as for a job with
-// thousands of threads, it keeps them to a thousandth of a processor.
+// The interval between the guard's scans for job processes starts at firstScan and doubles up to
+// usualScanInterval. If scans are expensive, as for a job with thousands of threads, the interval
+// grows further (up to maxScanInterval) to limit the guard to 0.1% of a CPU.
 const (
 	firstScan      = 20 * time.Millisecond
 	usualScanPause = time.Second
@@ -24,24 +25,26 @@ const (
 	pausePerCost   = 1000
 )
 
-// blindHold is how long the guard keeps the files of a job that may not be gone, if it does not know when the lease ends.
+// defaultHoldTime is how long the guard holds the files in Assignment.Keep open if it cannot
+// confirm that the job is dead and does not know when the lease expires.
 const blindHold = time.Minute
 
 // Assignment tells the guard what to watch.
 type Assignment struct {
 	Lockrun, LockrunGroup int
 
-	Command int    // its pid, which is also its group; 0 if that may have been reused
+	Command int    // the command's PID and process group ID; 0 if the ID may have been reused
 	Owner   string // the job's LOCKRUN_OWNER; may be empty
 	Keep    []int  // files to hold open until the job is dead
 
-	Daemons proctable.Groups // of what earlier jobs of this lockrun have left running
+	Daemons proctable.Groups // process groups that earlier jobs left running
 
-	Adopts   bool          // lockrun inherits the job's orphans
-	Surveyed time.Duration // on the boot clock; each process of the job that is older is known to the guard
+	Adopts   bool          // lockrun is a subreaper, so it inherits the job's orphans
+	Surveyed time.Duration // the guard knows all job processes that started before this boottime.Now value
 }
 
-// Assign sets the guard to work. The guard reads it even if lockrun dies right afterwards.
+// Assign sends the guard the job to watch. The message is buffered in the socket, so the guard
+// receives it even if lockrun dies immediately afterwards.
 func (s Socket) Assign(a Assignment) error {
 	var adopts int64
 	if a.Adopts {
@@ -79,12 +82,13 @@ type watcher struct {
 	lockrun     Socket
 	crashOrders *CrashOrders // nil if there are none
 	job         job
-	deadline    time.Duration // by which the job must be dead; Never once the guard has killed it
+	deadline    time.Duration // when to kill the job; Never once the guard has killed it
 	leaseEnd    time.Duration // the last deadline that lockrun has sent
-	retired     bool          // lockrun has said that the job is gone
+	retired     bool          // lockrun has reported that the job is finished
 }
 
-// runGuard returns when lockrun and the job are both dead. It returns the crash orders if they are to be carried out.
+// runGuard is the main function of the guard process, and returns when lockrun and the job are both
+// dead. It returns the CrashOrders to follow, or nil if the guard should simply exit.
 func runGuard(lockrun Socket) *CrashOrders {
 	for _, sig := range []syscall.Signal{
 		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGABRT, syscall.SIGPIPE,
@@ -106,7 +110,8 @@ func runGuard(lockrun Socket) *CrashOrders {
 	return w.crashOrders
 }
 
-// hungUp reports whether an error shows that lockrun has died. It is a reset if lockrun had not read all messages.
+// hungUp reports whether a socket read error means that lockrun has died. The error is ECONNRESET
+// instead of EOF if lockrun died with unread messages.
 func hungUp(err error) bool { return err == io.EOF || err == syscall.ECONNRESET }
 
 func (w *watcher) awaitAssignment() error {
@@ -123,9 +128,12 @@ func (w *watcher) awaitAssignment() error {
 	}
 }
 
-// guardJob returns when lockrun is dead, and the job killed. It drops the crash orders unless the job is proved to be gone.
+// guardJob watches the job until lockrun dies, and then kills the job. If it cannot confirm that
+// all of the job's processes are dead, it clears w.crashOrders, so that the guard does not release
+// the lease.
 func (w *watcher) guardJob() {
-	// The guard must be quick once it wakes. This fails without privileges, which is harmless.
+	// Raise the guard's priority so that it can kill the job promptly on a busy host. The call
+	// fails without privileges, which is harmless.
 	syscall.Setpriority(syscall.PRIO_PROCESS, 0, highestPriority)
 
 	w.watch()
@@ -144,8 +152,11 @@ func (w *watcher) guardJob() {
 	syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0)
 }
 
-// proveJobGone looks for the proof for as long as anything depends on it. Closing the files of Assignment.Keep ends a lease on
-// SQLite. So without proof, a guard that has such files waits until the lease runs out anyway.
+// proveJobGone reports whether all of the job's processes are confirmed dead. If the guard has no
+// lease to release, it skips the check and returns false.
+//
+// The check normally gives up after proofTimeout. If the guard holds files from Assignment.Keep,
+// the check continues until the lease expires, because closing those files releases a SQLite lease.
 func (w *watcher) proveJobGone() bool {
 	keepsFiles := len(w.job.Keep) > 0
 	needed := keepsFiles || w.crashOrders != nil
@@ -163,22 +174,25 @@ func (w *watcher) proveJobGone() bool {
 	return w.job.awaitProof(max(now+strayPatience, w.leaseEnd))
 }
 
-// watch returns when lockrun has died. It keeps scanning, because `su - user -c job` makes a process that only its
-// parent ties to the job.
+// watch enforces the deadline and periodically scans for the job's processes until lockrun dies.
+// The scans are needed for commands such as `su - user -c job`, whose child has a new process group
+// and environment, and can therefore be identified only while its parent is alive.
 func (w *watcher) watch() {
 	pause := firstScan
 	nextScan := boottime.Now() + pause
 
 	for !w.job.orphaned {
-		// Wake each second, because the timeout stops while the host is suspended.
+		// Wake at least once a second, because poll timeouts do not advance while the host is
+		// suspended.
 		w.listen(min(min(w.deadline, nextScan)-boottime.Now(), time.Second))
 
-		// Read the clock before the last messages, because lockrun may have moved the deadline in time.
+		// Read the clock first and then drain the socket, so that the check below sees every
+		// deadline extension that lockrun sent before that reading.
 		now := boottime.Now()
 		w.listen(0)
 
 		switch {
-		case w.job.orphaned: // which ends the loop
+		case w.job.orphaned: // lockrun has died, so the loop ends
 		case w.retired:
 			w.listen(time.Hour)
 		case now >= w.deadline:
@@ -194,7 +208,8 @@ func (w *watcher) watch() {
 	}
 }
 
-// processorTimeOf calls f. Unlike the time on a clock, the result does not grow on a busy host.
+// processorTimeOf calls f and returns the CPU time used. Unlike wall-clock time, CPU time does not
+// grow when the host is busy.
 func processorTimeOf(f func()) time.Duration {
 	used := func() time.Duration {
 		var usage syscall.Rusage
@@ -207,7 +222,7 @@ func processorTimeOf(f func()) time.Duration {
 	return used() - before
 }
 
-// listen waits up to timeout for lockrun, and deals with all that it has sent.
+// listen waits up to timeout for a message from lockrun, and then handles all pending messages.
 func (w *watcher) listen(timeout time.Duration) {
 	for ; !w.job.orphaned && w.lockrun.Readable(timeout); timeout = 0 {
 		kind, value, err := w.lockrun.Receive()
@@ -233,8 +248,12 @@ func (w *watcher) listen(timeout time.Duration) {
 	}
 }
 
-// awaitLockrunsExit covers the moment between the end of the socket and the end of lockrun. If the job's group were
-// stopped before, the kernel would send it HUP and CONT as it becomes orphaned, and it would scatter during the scan.
+// awaitLockrunsExit waits briefly for lockrun to finish exiting, which happens slightly after its
+// socket closes.
+//
+// The guard must not send SIGSTOP to the job before then. lockrun's exit orphans the job's process
+// group, and the kernel sends SIGHUP and SIGCONT to a newly orphaned group that has stopped
+// members. Those processes could then fork or exit while the guard is scanning for them.
 func (w *watcher) awaitLockrunsExit() {
 	limit := boottime.Now() + 100*time.Millisecond
 	for syscall.Getppid() == w.job.Lockrun && boottime.Now() < limit {
@@ -242,8 +261,9 @@ func (w *watcher) awaitLockrunsExit() {
 	}
 }
 
-// killJob kills until two rounds in a row find nothing. While a process survives, the guard stays and keeps its files,
-// so SQLite still sees the holder as alive.
+// killJob kills the job's processes repeatedly until two consecutive scans find none. While any
+// process survives, the guard keeps the files in Assignment.Keep open, so that the SQLite store
+// still treats the lease holder as alive.
 func (w *watcher) killJob() {
 	w.job.strike()
 
@@ -265,7 +285,8 @@ func (w *watcher) killJob() {
 	w.deadline = Never
 }
 
-// detach lets go of what the guard has inherited, so that it keeps no file system busy and no pipe open.
+// detach changes to the root directory and closes inherited descriptors, so that the guard does not
+// prevent an unmount or hold a pipe open.
 func detach() {
 	syscall.Chdir("/")
 

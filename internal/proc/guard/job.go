@@ -15,15 +15,17 @@ const (
 	highestPriority = -20
 	ownerVariable   = "LOCKRUN_OWNER"
 
-	// groupPatience is how long a killed group is waited for if /proc does not show it. Zombies that nobody reaps count as its
-	// members, so it may never end.
+	// groupExitTimeout limits the wait for a killed process group whose members are not visible in
+	// /proc. The group might never become empty, because unreaped zombies still count as members.
 	groupPatience = 250 * time.Millisecond
 )
 
-// SeesProcesses reports whether processes can be found outside the command's group.
+// SeesProcesses reports whether /proc is usable. Without /proc, lockrun cannot find processes that
+// have left the command's process group.
 func SeesProcesses() bool { return hasProc && proctable.Available() }
 
-// Mark returns the variable that the processes of this owner's job inherit; "" if there is no owner.
+// OwnerEnv returns the environment entry "LOCKRUN_OWNER=owner", which a job's processes inherit and
+// can be identified by. It returns "" if owner is empty.
 func Mark(owner string) string {
 	if owner == "" {
 		return ""
@@ -31,11 +33,11 @@ func Mark(owner string) string {
 	return ownerVariable + "=" + owner
 }
 
-// SeesAll reports whether the job's processes can be followed from lockrun down, provided that lockrun adopts orphans. Only
-// then can the guard prove that a job is gone.
+// SeesAll reports whether /proc lists all processes and their children. The guard can confirm that
+// a job is dead only if SeesAll is true and lockrun is a subreaper.
 func SeesAll() bool { return hasProc && proctable.SeesAll() }
 
-// job is the job's processes, as far as the guard knows them.
+// job tracks the processes that the guard has identified as part of the job.
 type job struct {
 	Assignment
 	orphaned bool // lockrun has died
@@ -45,8 +47,11 @@ type job struct {
 
 func (j *job) seesAll() bool { return j.Adopts && SeesAll() }
 
-// scan finds the members by group and by ancestry. Those of the last scan stay members, even if their parents have died.
-// While lockrun lives, all of them descend from it, and the other processes of the host need not be read.
+// scan updates j.family with the job's processes, identified by process group and ancestry.
+// Processes found by the previous scan remain members even if their parents have died.
+//
+// While lockrun is alive and is a subreaper, all job processes descend from it, so scan reads only
+// lockrun's descendants instead of every process on the host.
 func (j *job) scan() {
 	j.Daemons.DropUnused()
 
@@ -58,12 +63,13 @@ func (j *job) scan() {
 	began := boottime.Now()
 	complete := j.family.Descend(j.Lockrun, j.isRoot)
 
-	if complete && syscall.Getppid() == j.Lockrun { // lockrun has adopted every orphan until now
+	if complete && syscall.Getppid() == j.Lockrun { // lockrun is still alive, so no orphan escaped the scan
 		j.Surveyed = began
 	}
 }
 
-// scanHost reads all processes of the host. It also takes those that have this variable, unless it is empty.
+// scanHost updates j.family by reading every process on the host. If variable (NAME=VALUE) is not
+// empty, processes that have it in their environment also count as part of the job.
 func (j *job) scanHost(variable string) {
 	if !SeesProcesses() {
 		return
@@ -77,7 +83,8 @@ func (j *job) scanHost(variable string) {
 	})
 }
 
-// isRoot reports whether a process is the job's, whatever its ancestors are.
+// isRoot reports whether p belongs to the job directly: p is the command, is in the command's
+// process group, or is an orphan of the job that was reparented to lockrun.
 func (j *job) isRoot(p proctable.Process) bool {
 	inGroup := j.Command != 0 && (p.PID == j.Command || p.Group == j.Command)
 	adopted := !j.orphaned && p.Parent == j.Lockrun && p.Group != j.LockrunGroup && !j.Daemons.Has(p.Group)
@@ -90,8 +97,11 @@ func (j *job) spares(p proctable.Process) bool {
 	return p.PID == 1 || p.PID == j.Lockrun || p.PID == syscall.Getpid()
 }
 
-// commandEnded takes the last chance to find members by their group. Without /proc the group is all there is, and its
-// number is safe while it has members.
+// commandEnded scans the command's process group one last time, and then forgets the group ID,
+// which the kernel may now reuse.
+//
+// Without /proc the ID is kept, because it is the only way to reach the job. The kernel does not
+// reuse the ID while the group has members.
 func (j *job) commandEnded() {
 	if SeesProcesses() {
 		j.scan()
@@ -99,10 +109,12 @@ func (j *job) commandEnded() {
 	}
 }
 
-// strike kills what it can find without reading environments, which might hang.
+// stopAndKill kills all job processes that it can find without reading /proc/PID/environ, because
+// that read can hang.
 //
-// It stops the processes first: a dead parent no longer leads to its children, and a stopped tree cannot grow during
-// the scan. It starts with the known members, because on a busy host a scan takes longer than the lease has left.
+// It sends SIGSTOP to the known processes before scanning, because on a busy host the scan can
+// outlast the lease, and because stopped processes cannot fork during the scan. It sends SIGKILL
+// only after scanning, because children cannot be traced through a dead parent.
 func (j *job) strike() {
 	j.signal(syscall.SIGSTOP)
 	j.scan()
@@ -110,11 +122,11 @@ func (j *job) strike() {
 	j.struckAt = boottime.Now()
 
 	if j.Command != 0 {
-		syscall.Setpriority(syscall.PRIO_PGRP, j.Command, highestPriority) // exiting needs processor time too
+		syscall.Setpriority(syscall.PRIO_PGRP, j.Command, highestPriority) // killed processes need CPU time to exit
 	}
 }
 
-// killRest kills what is left, and reports whether there was anything.
+// killRest sends SIGKILL to the job's remaining processes, and reports whether it found any.
 func (j *job) killRest() bool {
 	if j.Command != 0 && syscall.Kill(-j.Command, syscall.SIGKILL) == syscall.ESRCH {
 		j.Command = 0
@@ -141,12 +153,14 @@ func (j *job) signal(sig syscall.Signal) {
 	}
 }
 
-// isGuard recognises the guard of a lockrun inside the job. It is spared, because only it can find the processes with
-// the inner owner's mark. The name is not enough, since any process can take it.
+// isGuard reports whether p is the guard process of another lockrun, such as a lockrun nested
+// inside the job. A nested guard must not be killed, because only that guard can find the processes
+// with the nested run's LOCKRUN_OWNER. The executable is checked too, because any process can
+// change its name.
 func isGuard(p proctable.Process) bool { return p.Name() == Name && p.RunsThisProgram() }
 
-// returnTerminal gives the terminal back for a dead lockrun. The foreground may be any group of the job, or one that no
-// longer exists.
+// returnTerminal moves lockrun's process group back to the terminal's foreground after lockrun has
+// died. It does so only if the current foreground group belongs to the job or no longer exists.
 func (j *job) returnTerminal() {
 	tty, err := syscall.Open("/dev/tty", syscall.O_RDWR|syscall.O_CLOEXEC|syscall.O_NOCTTY, 0)
 	if err != nil {

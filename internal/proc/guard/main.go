@@ -1,15 +1,18 @@
 //go:build unix
 
-// Package guard is the code of the two processes that lockrun starts for a job. Both are this program, executed again.
+// Package guard implements the two helper processes that lockrun starts for a job, by re-executing
+// its own binary.
 //
-// The guard kills the job if lockrun dies, or is frozen when the lease runs out. After a death it may have
-// [CrashOrders] to carry out.
+// The guard is a watchdog. It kills the job if lockrun dies, or if lockrun is frozen when the lease
+// is about to expire. After lockrun dies, the guard can also release the lease; see [CrashOrders].
 //
-// The gate becomes the job: it waits for a command, and executes it in its own place. Go cannot run code between fork
-// and exec, so only this way can the guard know the job's pid before the job runs.
+// The gate waits for a command and then becomes the job by calling exec. This lets the guard learn
+// the job's PID before the job runs, which is otherwise impossible because Go cannot run code
+// between fork and exec.
 //
-// Both branch off in this package's init. Go initialises a package only after its imports, so on Linux this one avoids
-// os, strings and all that imports them. That way it comes before the stores' libraries.
+// Both helpers run from this package's init function, before the store client libraries are
+// initialised. Go initialises a package only after its imports, so to keep that order on Linux,
+// this package must not import os or strings, even indirectly.
 package guard
 
 import (
@@ -17,18 +20,22 @@ import (
 	"syscall"
 )
 
-// The names of the two processes. pkill lockrun must not match the guard.
+// Process names of the guard and the gate. The names do not contain "lockrun", so that `pkill
+// lockrun` does not kill the guard.
 const (
 	Name     = "job-guard"
 	GateName = "job-gate"
 )
 
-// Environment returns the whole environment of the process with this name. No other process has it by accident.
+// Environment returns the complete environment for the helper process called name. The binary
+// detects that it was started as a helper by this combination of variables, which is not set by
+// accident.
 func Environment(name string) []string {
 	return []string{"LOCKRUN_GUARD=" + name, "GOMAXPROCS=1", "GOGC=25"}
 }
 
-// An init runs on the main thread, which has the process's name and parent-death signal.
+// The helpers run inside init, which Go always executes on the main thread. That matters because
+// the process name and the parent-death signal are attributes of the main thread.
 func init() {
 	switch env := syscall.Environ(); {
 	case isFor(Name, env):
@@ -45,12 +52,13 @@ func init() {
 	}
 }
 
-// isFor allows for more variables, because macOS adds its own.
+// isFor reports whether env contains every entry of Environment(name). Extra entries are allowed,
+// because macOS adds its own variables.
 func isFor(name string, env []string) bool {
 	return !slices.ContainsFunc(Environment(name), func(v string) bool { return !slices.Contains(env, v) })
 }
 
-// SignalSet has bit N-1 for signal N.
+// SignalSet is a bit mask in which bit N-1 represents signal N.
 type SignalSet uint64
 
 // Has reports whether sig is in the set.

@@ -12,37 +12,44 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// This file proves that nothing is left of the job of a dead lockrun.
+// This file verifies that no process of the job remains after lockrun has died.
 //
-// The guard has killed all that it can tie to the job. What may be left is a stray: a process that has left the job's group, has
-// dropped its LOCKRUN_OWNER, and has lost its parent since the last scan. The guard must not kill on a guess, but it must not
-// end the lease beside a stray either.
+// At this point the guard has killed every process that it can attribute to the job. A process can
+// escape attribution if it has left the job's process group, removed LOCKRUN_OWNER from its
+// environment, and lost its parent since the last scan. The guard must not kill an unattributed
+// process, which may be unrelated, but must not release the lease while such a process exists
+// either.
 //
-// While lockrun lived, it adopted the job's orphans. At its death they went to the process that has adopted the guard too, and so
-// do all later ones. So each living process of the job is a child of that adopter, or descends from one that is the job's too.
-// The job is gone if each child of the adopter is shown to be somebody else's. What a child looks like shows nothing, since a
-// stray can have any environment, user or cgroup. Only its origin counts.
+// While lockrun was alive, the job's orphans were reparented to it. When lockrun died, those
+// orphans and the guard were all reparented to one process, called the adopter (init or the nearest
+// subreaper). Later orphans also go to the adopter. If any job process is alive, at least one child
+// of the adopter therefore belongs to the job. Conversely, the job is dead if every child of the
+// adopter is shown to have originated outside the job. A different environment, user or cgroup is
+// no evidence, because a job process can change all three.
 //
-// The kernel's list of the adopter's children is used, and not a scan of /proc. A scan takes time, and misses a chain of workers
-// that each start the next and exit. In the list, each appears before the one before it is gone.
+// The check reads the kernel's list of the adopter's children instead of scanning /proc. A scan
+// takes time, and can miss a chain of workers in which each starts the next and exits. In the
+// kernel's list, each worker appears before its predecessor disappears.
 
-// strayPatience is how long a possible stray gets to exit. It may belong to a lockrun inside the job, whose guard is at work.
+// proofTimeout is how long the guard waits for processes that might belong to the job to exit. For
+// example, the guard of a nested lockrun may still be killing its own job.
 const strayPatience = 2 * time.Second
 
-// proof is the guard's search for strays.
+// proof holds the state of the guard's check that no process of the job has survived.
 type proof struct {
 	*job
-	self proctable.Process   // the guard; its parent is the adopter
-	dead []proctable.Process // children of the adopter that had exited before the list was last read
+	self proctable.Process   // the guard process; its parent also inherits the job's orphans
+	dead []proctable.Process // siblings of the guard that were already zombies in the previous round
 }
 
-// awaitProof reports whether the killed job is proved to be gone by this time of the boot clock. The system must let the guard
-// see all, see job.seesAll.
+// awaitProof waits until all of the job's processes are confirmed dead, and returns true. It
+// returns false if boottime.Now reaches limit first. Call it only if j.seesAll() is true.
 func (j *job) awaitProof(limit time.Duration) bool {
 	p := proof{job: j}
 	began := boottime.Now()
 
-	// It takes two rounds, because the children of one thread of the adopter move to another if that thread ends.
+	// Require two successful checks. /proc lists children per thread, so a single check can miss
+	// children that move to another thread when their parent thread exits.
 	for clearRounds := 0; clearRounds < 2; {
 		if p.noStray() {
 			clearRounds++
@@ -58,7 +65,9 @@ func (j *job) awaitProof(limit time.Duration) bool {
 	return true
 }
 
-// noStray looks once at the adopter's children, and reports whether none can be the job's. It kills those with the job's mark.
+// noneFromJob examines the children of the guard's current parent, which inherits the job's
+// orphans. It returns true if none of the children can belong to the job. It also kills any suspect
+// child that has the job's LOCKRUN_OWNER in its environment.
 func (p *proof) noStray() bool {
 	var found bool
 	p.self, found = proctable.Read(syscall.Getpid())
@@ -67,7 +76,7 @@ func (p *proof) noStray() bool {
 	}
 
 	children, exact := proctable.ExactChildren(p.self.Parent)
-	if !slices.Contains(children, p.self.PID) { // the list cannot be read, or the adopter has died
+	if !slices.Contains(children, p.self.PID) { // the list is unreadable, or the guard's parent has died
 		return false
 	}
 
@@ -75,7 +84,8 @@ func (p *proof) noStray() bool {
 	return exact && harmless && syscall.Getppid() == p.self.Parent
 }
 
-// allHarmless reads these children of the adopter. It notes the dead ones, and kills those with the job's mark.
+// allHarmless reports whether p.harmless is true for every PID in children. It also records zombies
+// in p.dead, and kills any suspect child that has the job's LOCKRUN_OWNER in its environment.
 func (p *proof) allHarmless(children []int) bool {
 	all := true
 
@@ -86,7 +96,7 @@ func (p *proof) allHarmless(children []int) bool {
 			dead = append(dead, child)
 		}
 
-		if !found || !p.harmless(child) { // one that has vanished may have left a child
+		if !found || !p.harmless(child) { // a process that has disappeared may have forked first
 			all = false
 			p.killIfMarked(child)
 		}
@@ -96,12 +106,13 @@ func (p *proof) allHarmless(children []int) bool {
 	return all
 }
 
-// harmless reports whether a child of the adopter neither works for the job, nor can have a descendant that does.
+// harmless reports whether it is certain that neither child nor any of its descendants is a live
+// process of the job.
 func (p *proof) harmless(child proctable.Process) bool {
 	switch {
 	case child.PID == p.self.PID:
 		return true
-	case child.Dead: // if it was dead before the list was read, its orphans are in the list
+	case child.Dead: // harmless only if already dead in the last round, so that this round lists its orphans
 		return slices.ContainsFunc(p.dead, child.Is)
 	}
 	return p.isOutsider(child) || p.inOutsidersSession(child) || isGuard(child)
@@ -109,27 +120,33 @@ func (p *proof) harmless(child proctable.Process) bool {
 
 // isOutsider reports whether a process is known not to descend from the job.
 func (p *proof) isOutsider(other proctable.Process) bool {
-	if other.Dead || other.Hidden { // the guard may just have killed the one, and knows nothing of the other
+	if other.Dead || other.Hidden { // a zombie may be a job process that was just killed; a hidden process cannot be inspected
 		return false
 	}
 
-	// The last complete scan found each process of the job that was older, and those are dead by now.
+	// A live process that started before the last complete scan cannot belong to the job, because
+	// the guard has since killed every job process that the scan found.
 	old := other.Start+proctable.Tick < p.Surveyed
 
-	// The job has a group of its own. lockrun's is that of whoever started it, like a shell that restarts it in a loop.
+	// The job has its own process group, so a process in lockrun's group belongs to lockrun's
+	// caller, such as a shell that restarts lockrun in a loop.
 	besideLockrun := other.Group == p.LockrunGroup && other.Session == p.self.Session
 
 	return old || besideLockrun || p.startedBySystemd(other)
 }
 
-// startedBySystemd recognises a service, or a unit's ExecStopPost=. systemd gives each process that it starts its own pid in a
-// variable. A process of the job can only have inherited the variable, with an ancestor's pid.
+// startedBySystemd reports whether systemd started the process directly, for example as a service
+// or an ExecStopPost= command. systemd sets SYSTEMD_EXEC_PID to the PID of each process that it
+// starts. A job process can inherit the variable, but the value is then an ancestor's PID.
 func (p *proof) startedBySystemd(other proctable.Process) bool {
 	return other.PID != p.Lockrun && other.HasVariable("SYSTEMD_EXEC_PID="+strconv.Itoa(other.PID))
 }
 
-// inOutsidersSession recognises the orphan of another cron job or login. No process can join a session: it inherits one, or
-// starts its own. So the job's processes are in lockrun's session, or in one whose leader is the job's.
+// inOutsidersSession reports whether child is in a session whose leader is unrelated to the job,
+// such as the session of another cron job or a login.
+//
+// Such a child cannot belong to the job. A process can only inherit a session or create a new one,
+// so every job process is either in lockrun's session or in a session created by the job.
 func (p *proof) inOutsidersSession(child proctable.Process) bool {
 	if child.Session == p.self.Session {
 		return false
@@ -137,7 +154,7 @@ func (p *proof) inOutsidersSession(child proctable.Process) bool {
 
 	ancestor, found := proctable.Read(child.Session)
 	for found && !p.isOutsider(ancestor) {
-		if ancestor.Parent == p.self.Parent { // the adopter is an outsider, but its children need not be
+		if ancestor.Parent == p.self.Parent { // the guard's parent also inherits the job's orphans, so descent from it proves nothing
 			return false
 		}
 		ancestor, found = proctable.Read(ancestor.Parent)
@@ -145,7 +162,8 @@ func (p *proof) inOutsidersSession(child proctable.Process) bool {
 	return found
 }
 
-// killIfMarked catches a process of the job that lives too briefly for a scan.
+// killIfOwned kills child if its environment contains the job's LOCKRUN_OWNER. This catches job
+// processes that are too short-lived for a full scan of /proc to find.
 func (p *proof) killIfMarked(child proctable.Process) {
 	mark := Mark(p.Owner)
 	if mark != "" && child.HasVariable(mark) {

@@ -20,28 +20,29 @@ type Kind int64
 const (
 	Ready      Kind = iota + 1 // the process is set up; the value is its Version
 	Failed                     // the gate could not prepare the command; the value is the errno
-	ExecFailed                 // the kernel refused the command; the value is the errno
+	ExecFailed                 // execve failed; the value is the errno
 
-	orders       // so many bytes of orders follow
-	Deadline     // the job must be dead by this time of the boot clock
-	Scan         // look for the job's processes now
-	CommandEnded // the command was reaped, and lockrun does not watch its group, so that number may be reused
+	orders       // a Command or Assignment follows; the value is its length in bytes
+	Deadline     // the value is the time, as in boottime.Now, at which to kill the job
+	Scan         // scan for the job's processes now
+	CommandEnded // the command was reaped; stop using its process group ID, which may be reused
 	StandDown    // exit without killing anything
-	crashOrders  // so many bytes of CrashOrders follow
-	Retire       // the job is gone; only the crash orders are left to do
-	Revoke       // forget the crash orders
+	crashOrders  // CrashOrders follow; the value is their length in bytes
+	Retire       // the job has finished; stop watching it, but keep the CrashOrders
+	Revoke       // discard the CrashOrders
 )
 
-// Version must rise when the protocol changes: an upgrade may replace the program's file while lockrun waits.
+// Version is the protocol version, and must be incremented when the protocol changes. A helper can
+// be newer than its parent if the binary is upgraded while lockrun waits for a lease.
 const Version = 4
 
 const (
 	numberSize  = 8
 	messageSize = 2 * numberSize
-	maxFiles    = 253 // what Linux passes in one message
+	maxFiles    = 253 // Linux's limit on file descriptors per message (SCM_MAX_FD)
 )
 
-// Send writes one message. It is too small to be split.
+// Send writes one message, which is small enough to be written atomically.
 func (s Socket) Send(kind Kind, value int64) error {
 	return s.write(appendNumbers(nil, int64(kind), value), nil)
 }
@@ -76,7 +77,7 @@ func (s Socket) receiveOrders() (Kind, decoder, []int, error) {
 	return kind, body, files, err
 }
 
-// write passes the files with the first byte.
+// write sends data. The descriptors in files are attached to the first bytes as SCM_RIGHTS.
 func (s Socket) write(data []byte, files []int) error {
 	var rights []byte
 	if len(files) > 0 {
@@ -86,7 +87,7 @@ func (s Socket) write(data []byte, files []int) error {
 	for len(data) > 0 {
 		size := len(data)
 		if rights != nil {
-			size = messageSize // the BSDs may refuse files that come with more data than the buffer holds
+			size = messageSize // the BSDs may reject descriptors sent with more data than the socket buffer holds
 		}
 
 		n, err := syscall.SendmsgN(int(s), data[:size], rights, nil, 0)
@@ -159,7 +160,7 @@ func appendList(data []byte, list []string) []byte {
 	return data
 }
 
-// decoder takes apart what the append functions have made.
+// decoder reads values encoded by appendNumbers, appendText and appendList.
 type decoder []byte
 
 func (d *decoder) next(size int64) []byte {

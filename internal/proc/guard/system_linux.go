@@ -8,7 +8,8 @@ import (
 	"unsafe"
 )
 
-// These are raw system calls, because x/sys/unix and os/signal import strings and os.
+// This file uses raw system calls because x/sys/unix and os/signal import strings and os, which
+// would delay this package's init function. See the package comment.
 
 // LastSignal is the highest signal that this package's functions take.
 const LastSignal = syscall.Signal(64)
@@ -54,7 +55,8 @@ func Blocked() SignalSet { return sigprocmask(nil) }
 // SetBlocked sets the signal mask of the calling thread.
 func SetBlocked(set SignalSet) { sigprocmask(&set) }
 
-// SetTimerSlack sets how late the timers of the calling thread may be, unless slack is not positive.
+// SetTimerSlack sets the calling thread's timer slack, the time by which the kernel may delay its
+// timers. It does nothing if slack <= 0.
 func SetTimerSlack(slack time.Duration) {
 	if slack > 0 {
 		syscall.RawSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(slack), 0)
@@ -67,7 +69,7 @@ func (s Socket) Readable(timeout time.Duration) bool {
 		fd        int32
 		events, _ int16
 	}{fd: int32(s), events: pollIn}
-	left := syscall.NsecToTimespec(int64(max(timeout, 0))) // the kernel counts it down
+	left := syscall.NsecToTimespec(int64(max(timeout, 0))) // ppoll updates this value to the remaining time
 
 	for {
 		n, _, errno := syscall.Syscall6(syscall.SYS_PPOLL,
@@ -78,21 +80,22 @@ func (s Socket) Readable(timeout time.Duration) bool {
 	}
 }
 
-// Foreground returns the group that has the terminal, or 0.
+// Foreground returns the foreground process group of tty, or 0.
 func Foreground(tty int) int {
 	var group int32
 	syscall.Syscall(syscall.SYS_IOCTL, uintptr(tty), syscall.TIOCGPGRP, uintptr(unsafe.Pointer(&group)))
 	return int(group)
 }
 
-// SetForeground gives the terminal to a group, and reports whether it could. The caller must block or ignore TTOU.
+// SetForeground makes group the foreground process group of tty, and reports whether it succeeded.
+// The caller must block or ignore SIGTTOU.
 func SetForeground(tty, group int) bool {
 	id := int32(group)
 	_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, uintptr(tty), syscall.TIOCSPGRP, uintptr(unsafe.Pointer(&id)))
 	return errno == 0
 }
 
-// Inheritable reports whether a descriptor is open, and stays open in a new program.
+// Inheritable reports whether fd is open and is not close-on-exec.
 func Inheritable(fd int) bool {
 	flags, _, errno := syscall.RawSyscall(syscall.SYS_FCNTL, uintptr(fd), syscall.F_GETFD, 0)
 	return errno == 0 && flags&syscall.FD_CLOEXEC == 0

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This is for macOS and FreeBSD. The build tag "portable" selects it on Linux, so that tests can run it.
+// This file is for macOS and FreeBSD. The build tag "portable" also selects it on Linux, for
+// testing.
 
 const hasProc = false
 
@@ -20,7 +21,8 @@ const LastSignal = syscall.Signal(31)
 
 func ignore(sig syscall.Signal) { signal.Ignore(sig) }
 
-// Reset gives a signal its default action in the next program: exec resets the signals that are caught.
+// Reset arranges for sig to have its default action after the next exec. It does so by catching
+// sig, because exec resets caught signals to their defaults.
 func Reset(sig syscall.Signal) { signal.Notify(make(chan os.Signal, 1), sig) }
 
 // Ignored reports whether this process ignores a signal, as far as Go knows.
@@ -49,18 +51,19 @@ func (s Socket) Readable(timeout time.Duration) bool {
 	}
 }
 
-// Foreground returns the group that has the terminal, or 0.
+// Foreground returns the foreground process group of tty, or 0.
 func Foreground(tty int) int {
 	group, _ := unix.IoctlGetInt(tty, unix.TIOCGPGRP)
 	return group
 }
 
-// SetForeground gives the terminal to a group, and reports whether it could. The caller must ignore TTOU.
+// SetForeground makes group the foreground process group of tty, and reports whether it succeeded.
+// The caller must ignore SIGTTOU.
 func SetForeground(tty, group int) bool {
 	return unix.IoctlSetPointerInt(tty, unix.TIOCSPGRP, group) == nil
 }
 
-// Inheritable reports whether a descriptor is open, and stays open in a new program.
+// Inheritable reports whether fd is open and is not close-on-exec.
 func Inheritable(fd int) bool {
 	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 	return err == nil && flags&unix.FD_CLOEXEC == 0

@@ -9,17 +9,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// file is a seekable input. The caller shares the offset of the inherited open file description, so lockrun never seeks it.
-// To replay the input, lockrun replaces its own descriptors, which the next try inherits and no other process can see.
+// file is a seekable input of the command. lockrun never seeks the inherited descriptor, because
+// its offset is shared with the parent process. To replay the input for a retry, lockrun instead
+// replaces its own descriptors with private ones, which the retried command inherits.
 type file struct {
 	fds   []int // descriptors that share one open file description, as after 3<&0
 	start int64 // offset before the first try
 
-	original *os.File // keeps the inherited description open, including any flock; nil until fds are replaced
-	feed     *feed    // nil unless fds are now a pipe
+	original *os.File // duplicate of the inherited descriptor, which preserves any flock; nil until fds are replaced
+	feed     *feed    // non-nil while the input is replayed through a pipe
 }
 
-// replay makes fds read from start again, unless they are still there.
+// replay makes the descriptors in f.fds read from offset f.start again. It does nothing if they are
+// already at that offset.
 func (f *file) replay() error {
 	if offset, err := unix.Seek(f.fds[0], 0, io.SeekCurrent); err == nil && offset == f.start {
 		return nil
@@ -67,7 +69,7 @@ func (f *file) stopFeed() {
 func (f *file) restore() {
 	f.stopFeed()
 	if f.original != nil {
-		_ = f.redirect(f.original) // no further try reads these descriptors
+		_ = f.redirect(f.original) // ignore the error, because the command will not run again
 		f.original.Close()
 	}
 }

@@ -1,7 +1,9 @@
-// Package input gives each try of a command the same input, or says that it cannot. Otherwise a second try would read only what
-// the first has left, and could succeed on nothing.
+// Package input replays a command's input when the command is retried, or reports that replaying is
+// impossible. Without it, a retry would read only the input that the failed try left unread, and
+// could succeed without processing anything.
 //
-// The input is stdin, and each other descriptor that the command inherits only for reading, like that of <(...).
+// The input consists of stdin and every other inherited read-only descriptor, such as a shell's
+// process substitution <(...).
 package input
 
 import (
@@ -17,14 +19,16 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Mark is where the input stood before the first try. The zero value has no input.
+// Checkpoint records the position of each input before the command first runs. The zero value
+// tracks no input.
 type Mark struct {
 	files   []*file
-	pending map[int]int // the bytes in each pipe or socket
-	reads   *readWatch  // of those; may be nil
+	pending map[int]int // number of unread bytes in each pipe or socket, by descriptor
+	reads   *readWatch  // detects reads from the pipes and sockets; may be nil
 }
 
-// NewMark notes the state of the input. It reads none of it.
+// NewCheckpoint records the state of stdin and the other inherited inputs, without consuming any
+// data.
 func NewMark(stdin *os.File) Mark {
 	m := Mark{pending: map[int]int{}}
 	m.add(ui.FdOf(stdin))
@@ -39,7 +43,8 @@ func NewMark(stdin *os.File) Mark {
 	return m
 }
 
-// add leaves out a terminal, where a person can type again.
+// add tracks fd if it is a file, block device, pipe or socket. Terminals are not tracked, because
+// the user can type the input again.
 func (m *Mark) add(fd int) {
 	var stat unix.Stat_t
 	if unix.Fstat(fd, &stat) != nil {

@@ -8,14 +8,16 @@ import (
 
 const bytesPending = unix.TIOCINQ
 
-// readWatch asks inotify(7) whether anybody has read from some pipes. Their levels do not show that: a pipe may be empty before
-// and after a try, or full both times. A read that finds nothing is not reported.
+// readWatch uses inotify(7) to detect reads from a set of pipes. Comparing the number of buffered
+// bytes is not enough, because a pipe that was read can be empty (or full) both before and after
+// the command runs. Reads that return no data are not reported.
 type readWatch struct {
 	fd    int
 	pipes map[int]int // file descriptors, by watch descriptor
 }
 
-// watchReads returns nil if there is nothing to watch, or the system does not allow it.
+// watchReads starts watching the descriptors that are the keys of pipes. It returns nil if pipes is
+// empty or inotify is unavailable.
 func watchReads(pipes map[int]int) *readWatch {
 	if len(pipes) == 0 {
 		return nil

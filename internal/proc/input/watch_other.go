@@ -5,7 +5,7 @@ package input
 // bytesPending is FIONREAD of macOS and the BSDs.
 const bytesPending = 0x4004667f
 
-// readWatch sees nothing, since only Linux reports the reads of a pipe.
+// readWatch is a no-op on this system, because only Linux can report reads from a pipe.
 type readWatch struct{}
 
 func watchReads(map[int]int) *readWatch { return nil }

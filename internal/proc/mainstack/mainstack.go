@@ -1,15 +1,17 @@
-// Package mainstack gives the main goroutine a large stack before the stores' libraries are initialised. Only package main
-// imports it.
+// Package mainstack grows the main goroutine's stack once, before the store client libraries are
+// initialised. Only package main imports it.
 //
-// Some of them compile regular expressions, which recurses deeply. Go would double the stack several times, copy it each time,
-// and read the tables of every function on it. That costs each start of lockrun about 20 page faults.
+// Some of those libraries compile regular expressions during init, which recurses deeply. The Go
+// runtime would otherwise double the stack several times, each time copying it and reading the
+// metadata of every function on it, at a cost of about 20 page faults per start of lockrun.
 package mainstack
 
-import _ "github.com/lockrun/lockrun/internal/proc/guard" // its processes branch off first, and need no such stack
+import _ "github.com/lockrun/lockrun/internal/proc/guard" // initialise guard first, because its helper processes need no large stack
 
 func init() { reserve(false) }
 
-// reserve has a large frame, for which Go makes room at the call. It touches none of that memory unless told to.
+// reserve has a large stack frame, so calling it makes the runtime grow the stack. If touch is
+// false, the frame's memory is never accessed.
 //
 //go:noinline
 func reserve(touch bool) {

@@ -9,11 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Detach replaces stdin, stdout and stderr, so that their readers do not wait for this process.
+// Detach redirects stdin, stdout and stderr to /dev/null, so that a process reading this process's
+// output sees EOF without waiting for it to exit.
 func Detach() {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
-		null, err = emptyPipe() // a bare root has no /dev
+		null, err = emptyPipe() // a minimal chroot or container may have no /dev
 	}
 	if err != nil {
 		return
@@ -33,7 +34,8 @@ func emptyPipe() (*os.File, error) {
 	return r, w.Close()
 }
 
-// HideFiles keeps inherited descriptors from our children, which would otherwise hold the caller's lock files and pipes open.
+// HideFiles marks all descriptors above 2 as close-on-exec. Child processes would otherwise hold
+// open the lock files and pipes that lockrun inherited.
 func HideFiles() { hideFiles("/dev/fd") }
 
 func hideFiles(list string) {
@@ -44,7 +46,8 @@ func hideFiles(list string) {
 	}
 }
 
-// Inherited returns the descriptors above 2 that a child would inherit. Go opens none such, so they are from our parent.
+// Inherited returns the descriptors above 2 that are not close-on-exec. They must have come from
+// the parent process, because Go opens all files with close-on-exec.
 func Inherited() []int {
 	return slices.DeleteFunc(descriptors("/dev/fd"), func(fd int) bool {
 		flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
@@ -52,8 +55,12 @@ func Inherited() []int {
 	})
 }
 
-// descriptors returns those that may be open. Linux has no list without /proc, and FreeBSD's ends at 2 unless fdescfs
-// is mounted. A true list has the descriptor that it is read with.
+// descriptors returns the file descriptors that may be open, by reading the directory list
+// (normally /dev/fd).
+//
+// The directory is missing on Linux without /proc, and shows only 0 to 2 on FreeBSD without
+// fdescfs. The listing is therefore trusted only if it includes the descriptor used to read it.
+// Otherwise descriptors returns every number up to a fixed limit.
 func descriptors(list string) (fds []int) {
 	if dir, err := os.Open(list); err == nil {
 		defer dir.Close()
@@ -68,7 +75,7 @@ func descriptors(list string) (fds []int) {
 		}
 	}
 
-	const highestGuess = 1 << 14 // the limit may be a billion
+	const highestGuess = 1 << 14 // RLIMIT_NOFILE can be a billion, which is too many to try
 	fds = make([]int, highestGuess)
 	for i := range fds {
 		fds[i] = i

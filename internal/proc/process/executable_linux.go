@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Executable returns a path that runs this program again.
+// Executable returns a path with which the current binary can be re-executed.
 func Executable() (string, error) {
 	const link = "/proc/self/exe" // works even if an upgrade has replaced the file
 	if _, err := os.Stat(link); err == nil {

@@ -4,8 +4,9 @@ package process
 
 import "os"
 
-// FreeBSD may no longer know the path once an upgrade has replaced the file.
+// Resolve the path at startup, because FreeBSD may be unable to report it after an upgrade has
+// replaced the binary.
 var executable, errExecutable = os.Executable()
 
-// Executable returns a path that runs this program again.
+// Executable returns a path with which the current binary can be re-executed.
 func Executable() (string, error) { return executable, errExecutable }

@@ -1,4 +1,5 @@
-// Package process starts this program again as a helper process, and watches processes that are not our children.
+// Package process re-executes the lockrun binary as a helper process, and monitors processes that
+// are not lockrun's children.
 package process
 
 import (
@@ -11,23 +12,25 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Helper is this program, started again for one task. It reads its orders from stdin, so ps shows no password, and writes one
-// answer to stdout. It sees the end of stdin when its parent hangs up or dies.
+// Helper is a child process that runs the lockrun binary to perform one task. The helper reads JSON
+// requests from stdin, which keeps passwords out of ps, and writes one JSON response to stdout. It
+// reads EOF when the parent calls HangUp or dies.
 type Helper struct {
-	Answered chan struct{} // closed when it has answered, or died without an answer
+	Answered chan struct{} // closed when the helper has responded, or has died without responding
 	Exited   chan struct{}
 
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
 }
 
-// Start runs this program with the arguments, environment, stderr and attributes of cmd, and sends it the orders. Do not read
-// answer until Answered is closed. If the helper dies, answer keeps its value.
+// Start runs the current binary with the arguments, environment, stderr and attributes of cmd, and
+// sends request to it. The helper's reply is decoded into response, which the caller must not read
+// until the Answered channel is closed. If the helper dies without replying, response is unchanged.
 func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
 	cmd.Path, cmd.Err = Executable()
 	stdin, inErr := cmd.StdinPipe()
 	stdout, outErr := cmd.StdoutPipe()
-	cmd.Err = cmp.Or(cmd.Err, inErr, outErr) // Start returns it, and closes the pipes
+	cmd.Err = cmp.Or(cmd.Err, inErr, outErr) // cmd.Start returns cmd.Err and closes the pipes
 	if err := cmd.Start(); err != nil {
 		return nil, ui.Cause(err)
 	}
@@ -43,7 +46,7 @@ func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
 	return h, nil
 }
 
-// Send writes one more order.
+// Send writes a request to the helper's stdin as JSON.
 func (h *Helper) Send(order any) error { return json.NewEncoder(h.stdin).Encode(order) }
 
 // HangUp closes the helper's stdin. It may be called more than once.
@@ -52,18 +55,21 @@ func (h *Helper) HangUp() { _ = h.stdin.Close() }
 // Kill kills the helper, but not its children.
 func (h *Helper) Kill() { _ = h.cmd.Process.Kill() }
 
-// Orders is what a helper calls first.
+// Orders sets the process name and returns a decoder for the parent's requests. A helper process
+// calls it at startup.
 func Orders() *json.Decoder {
 	ShowName()
 	return json.NewDecoder(os.Stdin)
 }
 
-// ShowName names this process after its first argument, because top would show "exe".
+// ShowName sets the process name to os.Args[0]. A process started through /proc/self/exe would
+// otherwise appear as "exe" in top.
 func ShowName() {
 	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) // prctl(2) would name only one thread
 }
 
-// Answer sends a helper's answer. The helper survives it if the parent is dead.
+// Answer writes v to stdout as the helper's JSON response. If the parent has died, the write fails
+// without killing the helper with SIGPIPE.
 func Answer(v any) {
 	text, _ := json.Marshal(v)
 	_ = ui.WriteRaw(1, string(text)+"\n")

@@ -10,8 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// StartOf returns the start time of a process, which distinguishes it from a later one with the same pid. It returns ""
-// if the process has exited. Only Linux reveals the time.
+// StartOf returns the start time of a process, which distinguishes the process from a later one
+// with the same PID. It returns "" if the process has exited, and "unknown" on systems without
+// Linux's /proc.
 func StartOf(pid int) string {
 	if !proctable.Available() {
 		if syscall.Kill(pid, 0) == syscall.ESRCH {
@@ -27,10 +28,11 @@ func StartOf(pid int) string {
 	return p.Start.String()
 }
 
-// Script follows a process that is not our child, and the work that it starts. That work goes on if the script is
-// killed. A descendant in another session is a daemon, and does not count.
+// Script tracks a process that is not lockrun's child, typically a shell script, together with its
+// descendants, which keep running if the script is killed. Descendants in another session are
+// considered daemons and are ignored.
 //
-// Without /proc the only work that can be seen is the process group that the script leads, if it leads one.
+// Without /proc, Script can only track the process itself and any process group that it leads.
 type Script struct {
 	pid      int
 	session  int
@@ -38,7 +40,8 @@ type Script struct {
 	lookedAt time.Duration
 }
 
-// Follow starts to follow the process with this pid and this result of StartOf.
+// Follow starts tracking the process pid. start is the value that StartOf returned for the process,
+// and protects against PID reuse.
 func Follow(pid int, start string) *Script {
 	s := &Script{pid: pid, members: map[int]proctable.Process{}, lookedAt: boottime.Now()}
 
@@ -49,8 +52,8 @@ func Follow(pid int, start string) *Script {
 	return s
 }
 
-// Working reports whether the script or any of its work still runs. Call it several times a second, because nothing
-// links a process to a parent that has died.
+// Working reports whether the script or any of its descendants is still running. Call it several
+// times a second, because a new descendant can be traced reliably only while its parent is alive.
 func (s *Script) Working() bool {
 	if !proctable.Available() {
 		groupLives := s.pid > 1 && syscall.Kill(-s.pid, 0) != syscall.ESRCH
@@ -62,13 +65,13 @@ func (s *Script) Working() bool {
 	s.lookedAt = boottime.Now()
 	clear(s.members)
 
-	var bereaved []int // groups in which a member has died
+	var bereaved []int // process groups in which a tracked process has died
 	for _, old := range known {
 		p, ok := proctable.Read(old.PID)
 		if ok && p.Is(old) {
 			s.add(p)
 		}
-		if !old.Lives() { // checked last, because it may have died while its children were read
+		if !old.Lives() { // check after s.add, because the process may have died while s.add listed its children
 			bereaved = append(bereaved, old.Group)
 		}
 	}
@@ -79,7 +82,7 @@ func (s *Script) Working() bool {
 	return len(s.members) > 0
 }
 
-// add takes a process and its descendants.
+// add adds p and its descendants to s.members, except for zombies and daemons.
 func (s *Script) add(p proctable.Process) {
 	_, known := s.members[p.PID]
 	daemon := p.Session != s.session && p.PID != s.pid
@@ -95,8 +98,10 @@ func (s *Script) add(p proctable.Process) {
 	}
 }
 
-// addOrphans takes the children that a member started between the last look and its death. They are new, and their
-// parent is no longer in their group. That tells them from the next command of the script's caller.
+// addOrphans adds processes whose parent died before Working could discover them. It selects
+// recently started processes that are in one of groups but whose current parent is in a different
+// process group. The parent check excludes later commands started by the script's caller, which can
+// share the script's group.
 func (s *Script) addOrphans(groups []int, since time.Duration) {
 	for _, p := range proctable.Living() {
 		if !slices.Contains(groups, p.Group) || p.Start+proctable.Tick < since {

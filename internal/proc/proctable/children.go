@@ -8,7 +8,8 @@ import (
 	"syscall"
 )
 
-// childrenFile lists the children of a thread. Kernels without CONFIG_PROC_CHILDREN lack it.
+// childrenFile is the file in /proc/PID/task/TID that lists a thread's children. It is missing on
+// kernels without CONFIG_PROC_CHILDREN.
 var childrenFile = "children"
 
 // SeesAll reports whether /proc shows every process, and lists the children of each.
@@ -22,7 +23,7 @@ func SeesAll() bool {
 	return err == nil
 }
 
-// Children returns the pids of a process's children, including the dead.
+// Children returns the PIDs of a process's children, including zombies.
 func Children(pid int) []int {
 	children, ok := listedChildren(pid)
 	if ok {
@@ -37,11 +38,13 @@ func Children(pid int) []int {
 	return children
 }
 
-// ExactChildren is Children from the kernel's list, and reports whether that is sure to have left out none.
+// ExactChildren returns the children of pid from /proc/PID/task/*/children. exact is true if the
+// list is certain to be complete.
 //
-// The kernel appends each new or adopted child to the list, so a reader meets all that are there when it reaches the end. But if
-// a child is reaped just after it was read, the kernel finds its place again by counting, and skips another. So the list is
-// exact if all in it still exist afterwards.
+// The kernel appends new and reparented children to the end of the list, so additions during the
+// read are not missed. Removals are a problem: if a child is reaped just after it was listed, the
+// kernel resumes by index and skips another child. The list is therefore complete if every listed
+// child still exists after the read.
 func ExactChildren(pid int) (children []int, exact bool) {
 	children, exact = listedChildren(pid)
 

@@ -8,13 +8,15 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// Family follows processes over time. A member stays one when its parent dies.
+// Family tracks a set of processes and their descendants across scans. A process remains a member
+// after its parent dies.
 type Family struct {
-	Members []Process // living, as of the last scan
+	Members []Process // processes that were alive at the last scan
 }
 
-// Scan finds the living members, the processes for which isRoot is true, and their descendants. It reads every process of
-// the host.
+// Scan reads every process on the host and updates f.Members. The new members are the previous
+// members that are still alive, the processes for which isRoot is true, and the descendants of
+// both.
 func (f *Family) Scan(isRoot func(Process) bool) {
 	known := make(map[int]Process, len(f.Members))
 	for _, p := range f.Members {
@@ -27,14 +29,16 @@ func (f *Family) Scan(isRoot func(Process) bool) {
 	})
 }
 
-// Descend is Scan for a family whose roots are children of one process, which adopts all their orphans. It reads only the
-// family, and needs [SeesAll].
+// Descend updates f.Members like Scan, but walks down the process tree from the PID subreaper
+// instead of reading every process on the host. The roots must be children of subreaper, orphans
+// must be reparented to it, and [SeesAll] must be true.
 //
-// It reports whether it has surely found every member that is older than the call. It may not, if many exit just then.
+// complete is true if Descend is certain to have found every member that started before the call.
+// It can be false if many processes exit during the walk.
 func (f *Family) Descend(subreaper int, isRoot func(Process) bool) (complete bool) {
 	d := descent{began: boottime.Now(), seen: map[int]bool{}, complete: true}
 
-	for _, known := range f.Members { // they stay members even if the subreaper dies meanwhile
+	for _, known := range f.Members { // keep known members even if the subreaper dies during the walk
 		d.visit(known.PID, known.Is)
 	}
 	d.visitChildren(subreaper, isRoot)
@@ -43,23 +47,27 @@ func (f *Family) Descend(subreaper int, isRoot func(Process) bool) (complete boo
 	return d.complete
 }
 
-// descent is one call of Descend.
+// descent holds the state of one call to Descend.
 type descent struct {
 	began    time.Duration
-	seen     map[int]bool // by pid: the processes that were accepted, or are gone
+	seen     map[int]bool // PIDs already accepted or found to have exited
 	members  []Process
 	complete bool
 }
 
-// visit adds a process and its descendants, if it is accepted. It reports whether that process was news that matters: had it
-// exited meanwhile, an ancestor could now have orphans that are older than the descent.
+// visit adds the process pid and its descendants to d.members, if accept returns true for the
+// process.
+//
+// It returns true if the caller must list the parent's children again. That is necessary after the
+// first visit to a process that has exited or that started before d.began, because such a process
+// may have left orphans that were reparented to an ancestor during the walk.
 func (d *descent) visit(pid int, accept func(Process) bool) (news bool) {
 	if d.seen[pid] {
 		return false
 	}
 
 	p, found := Read(pid)
-	if p.Hidden { // by a security module, and so are its children
+	if p.Hidden { // a security module hides this process, so its children cannot be listed
 		d.complete = false
 	}
 	if found && !accept(p) {
@@ -72,7 +80,7 @@ func (d *descent) visit(pid int, accept func(Process) bool) (news bool) {
 	}
 
 	d.members = append(d.members, p)
-	if p.Start > d.began { // so are its descendants, and a tree that keeps growing must not hold up the caller
+	if p.Start > d.began { // skip the children of new processes, or a job that keeps forking could prolong the walk forever
 		return false
 	}
 
@@ -80,8 +88,12 @@ func (d *descent) visit(pid int, accept func(Process) bool) (news bool) {
 	return true
 }
 
-// visitChildren reads the list of children again after it has visited them, until that has no news. Orphans only ever move up
-// the tree, so none can slip past. The list is read twice at least, because the children of a thread that ends move to another.
+// visitChildren visits the children of parent, and rereads the list of children until it is stable.
+// Rereading finds processes orphaned during the walk, because orphans are always reparented to an
+// ancestor.
+//
+// The list is read at least twice, because /proc lists children per thread, and children move to
+// another thread when their parent thread exits.
 func (d *descent) visitChildren(parent int, accept func(Process) bool) {
 	const maxReads = 8
 

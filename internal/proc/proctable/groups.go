@@ -7,11 +7,11 @@ import (
 	"syscall"
 )
 
-// Groups are the numbers of process groups.
+// Groups is a set of process group IDs.
 type Groups []int
 
-// GroupsOf returns the groups that these processes are in, and those that they may still found. A daemon does so as it
-// detaches itself, and its new group has the number of its pid.
+// GroupsOf returns the process group IDs of processes. It also includes their PIDs, because a
+// process that later daemonises creates a new group whose ID equals its PID.
 func GroupsOf(processes []Process) (groups Groups) {
 	for _, p := range processes {
 		groups = append(groups, p.Group, p.PID)
@@ -21,10 +21,11 @@ func GroupsOf(processes []Process) (groups Groups) {
 	return slices.Compact(groups)
 }
 
-// Has reports whether a group is among them.
+// Has reports whether g contains group.
 func (g Groups) Has(group int) bool { return slices.Contains(g, group) }
 
-// DropUnused removes the numbers that no group or process has any longer, because the kernel may give those to others.
+// DropUnused removes the IDs that no longer belong to any process or process group, because the
+// kernel may reuse those IDs for unrelated processes.
 func (g *Groups) DropUnused() {
 	*g = slices.DeleteFunc(*g, func(number int) bool {
 		return syscall.Kill(number, 0) == syscall.ESRCH && syscall.Kill(-number, 0) == syscall.ESRCH

@@ -7,15 +7,17 @@ import (
 	"unsafe"
 )
 
-// Hides reports whether /proc is mounted with hidepid. It then hides other users' processes, and those of our own
-// that cannot be debugged, such as ssh-agent. Signals still reach the latter.
+// Hides reports whether /proc is mounted with hidepid. That option hides other users' processes. It
+// also hides the current user's non-dumpable processes, such as ssh-agent, although those can still
+// be signalled.
 var Hides = sync.OnceValue(func() bool {
 	mounts, _ := readFile("/proc/self/mounts", nil)
 	groups, _ := syscall.Getgroups()
 	return hidesFrom(mounts, append(groups, syscall.Getegid()))
 })
 
-// HidesFromUs is Hides, except for a user who may debug all processes, and so sees them all.
+// HidesFromUs is like Hides, but returns false if this process has CAP_SYS_PTRACE, which bypasses
+// hidepid.
 func HidesFromUs() bool {
 	const version3, mayDebugAll = 0x20080522, 1 << 19 // CAP_SYS_PTRACE
 
@@ -26,7 +28,8 @@ func HidesFromUs() bool {
 	return sets[0].effective&mayDebugAll == 0 && Hides()
 }
 
-// hidesFrom judges a table of mounts for a member of these groups.
+// hidesFrom parses mounts, the contents of /proc/self/mounts, and reports whether hidepid applies
+// to a user with the given group IDs.
 func hidesFrom(mounts []byte, groups []int) (hides bool) {
 	for len(mounts) > 0 {
 		var line []byte
@@ -62,7 +65,8 @@ func optionsHide(options []byte, groups []int) bool {
 	return mode == "ptraceable" || (mode != "" && !slices.Contains(groups, exempt))
 }
 
-// readHidden asks the kernel about a process that /proc does not show.
+// readHidden uses system calls to get the process group, session and state of a process that /proc
+// does not show.
 func readHidden(pid int) (Process, bool) {
 	group, err := syscall.Getpgid(pid)
 	if pid <= 0 || err != nil || !Available() {
@@ -73,7 +77,8 @@ func readHidden(pid int) (Process, bool) {
 	return Process{PID: pid, Group: group, Session: int(session), Hidden: true, Dead: hasExited(pid)}, true
 }
 
-// hasExited recognises a zombie. Before Linux 5.3 it counts as living until it is reaped.
+// hasExited reports whether the process has exited, even if it is still a zombie. Before Linux 5.3,
+// which added pidfd_open, zombies are reported as alive.
 func hasExited(pid int) bool {
 	const sysPidfdOpen, pollIn = 434, 1
 

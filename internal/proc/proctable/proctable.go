@@ -1,8 +1,10 @@
 //go:build unix
 
-// Package proctable reads the processes of a Linux host from /proc. On other systems it finds none.
+// Package proctable reads the process table of a Linux host from /proc. On other systems it finds
+// no processes.
 //
-// Package guard uses it, so it must not import os or strings.
+// It must not import os or strings, because package guard depends on it and has to be initialised
+// early.
 package proctable
 
 import (
@@ -13,14 +15,15 @@ import (
 	"time"
 )
 
-// Process is a process as it was when it was read.
+// Process is a snapshot of a process's state.
 type Process struct {
 	PID, Parent, Group, Session int
 
-	Start time.Duration // since the boot, in whole ticks; it tells processes with the same pid apart
-	Dead  bool          // it has exited, but was not reaped yet
+	Start time.Duration // start time since boot, a multiple of Tick; used to detect PID reuse
+	Dead  bool          // the process is a zombie
 
-	// Hidden means that /proc does not show it; see Hides. Start is unknown, and Parent is known only in a list.
+	// Hidden is true if /proc does not show the process; see Hides. Start is then unknown, and
+	// Parent is filled in only by functions that read the whole process table.
 	Hidden bool
 }
 
@@ -37,7 +40,8 @@ func Read(pid int) (Process, bool) {
 	var buf [1024]byte
 	stat, _ := readFile(pathOf(pid, "stat"), buf[:0])
 
-	// The name may contain anything, so the fields are counted from its end.
+	// The command name in parentheses may contain any character, so parse the fields after the last
+	// ')'.
 	end := len(stat)
 	for end > 0 && stat[end-1] != ')' {
 		end--
@@ -74,12 +78,13 @@ func living(table []Process) []Process {
 	return slices.DeleteFunc(table, func(p Process) bool { return p.Dead })
 }
 
-// InGroup returns the members of a process group, including the dead.
+// InGroup returns the members of a process group, including zombies.
 func InGroup(group int) []Process {
 	return slices.DeleteFunc(all(nil), func(p Process) bool { return p.Group != group })
 }
 
-// all returns every process that can be found. A hidden one is found if it is known, or its parent is not hidden.
+// all returns every process that can be found. A process hidden by hidepid is included if it is
+// listed in known or has a visible parent.
 func all(known []Process) []Process {
 	if !Available() {
 		return nil
@@ -103,7 +108,7 @@ func all(known []Process) []Process {
 }
 
 func withHidden(table, known []Process) []Process {
-	parents := map[int]int{} // by pid; 0: unknown
+	parents := map[int]int{} // maps PID to parent PID, or to 0 if the parent is unknown
 	for _, p := range known {
 		parents[p.PID] = 0
 	}
@@ -115,7 +120,7 @@ func withHidden(table, known []Process) []Process {
 	}
 
 	for i, p := range table {
-		if p.Hidden { // hidepid=1 lists it
+		if p.Hidden { // with hidepid=1, /proc lists the process but does not reveal its parent
 			table[i].Parent = parents[p.PID]
 		}
 		delete(parents, p.PID)
@@ -130,7 +135,7 @@ func withHidden(table, known []Process) []Process {
 	return table
 }
 
-// Is reports whether two readings are of one process, and not of two with the same pid.
+// Is reports whether p and other are snapshots of the same process, allowing for PID reuse.
 func (p Process) Is(other Process) bool {
 	if p.Hidden || other.Hidden {
 		return p.PID == other.PID && p.Group == other.Group && p.Session == other.Session
@@ -138,13 +143,13 @@ func (p Process) Is(other Process) bool {
 	return p.PID == other.PID && p.Start == other.Start
 }
 
-// Lives reports whether this very process has not exited yet.
+// Lives reports whether p is still running. It returns false if another process has reused the PID.
 func (p Process) Lives() bool {
 	now, ok := Read(p.PID)
 	return ok && !now.Dead && now.Is(p)
 }
 
-// Signal checks first that the pid has not been reused.
+// Signal sends sig to p, after checking that the PID has not been reused.
 func (p Process) Signal(sig syscall.Signal) error {
 	if !p.Lives() {
 		return syscall.ESRCH
@@ -165,8 +170,8 @@ func (p Process) RunsThisProgram() bool {
 	return program != "" && program == readLink("/proc/self/exe")
 }
 
-// HasVariable reports whether the process was started with this NAME=VALUE. It can hang while the process's memory is
-// locked.
+// HasVariable reports whether the process's initial environment contains variable, given as
+// NAME=VALUE. The call can hang while the kernel holds the lock on that process's memory map.
 func (p Process) HasVariable(variable string) bool {
 	var buf [8192]byte
 	env, _ := readFile(pathOf(p.PID, "environ"), buf[:0])

@@ -2,8 +2,9 @@ package proctable
 
 import "syscall"
 
-// isThread reports whether a number is that of a thread, and not of a process. tgkill(2) finds only a thread whose number is
-// also that of its process, and kill(2) finds any. Unlike the file status, both work for a hidden process.
+// isThread reports whether id is the ID of a non-main thread rather than of a process. tgkill(id,
+// id, 0) finds only a main thread, whereas kill(id, 0) finds any thread. Unlike /proc/PID/status,
+// both calls also work for hidden processes.
 func isThread(id int) bool {
 	return syscall.Tgkill(id, id, 0) == syscall.ESRCH && syscall.Kill(id, 0) != syscall.ESRCH
 }

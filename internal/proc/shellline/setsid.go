@@ -8,11 +8,15 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// launchers execute their command in their own place, so that leads the process group too.
+// launchers lists wrappers that exec their command without forking, so that the command remains the
+// process group leader.
 var launchers = []string{"exec", "env", "nice", "ionice", "nohup", "chrt", "taskset", "stdbuf", "prlimit", "setpriv"}
 
-// LeavesAtOnce reports whether a command becomes setsid without -w. As the leader of a process group, that forks and exits 0.
-// Without lockrun it would have become the job. path is that of the program.
+// DetachesImmediately reports whether the command, given by its resolved path and argv, execs
+// setsid(1) without --wait or --fork.
+//
+// Normally setsid execs its argument directly. Under lockrun, however, setsid is a process group
+// leader, so it forks and exits 0 while the real job continues in the background.
 func LeavesAtOnce(path string, argv []string) bool {
 	isShell := slices.Contains(posixShells, filepath.Base(path))
 	if isShell && len(argv) > 2 && argv[1] == "-c" {
@@ -28,14 +32,15 @@ func LeavesAtOnce(path string, argv []string) bool {
 		switch {
 		case !strings.HasPrefix(word, "-"):
 			return true
-		case strings.ContainsAny(word, "wf"): // --wait stays, and --fork leaves in any case
+		case strings.ContainsAny(word, "wf"): // with --wait or --fork, setsid behaves as it would without lockrun
 			return false
 		}
 	}
 	return false
 }
 
-// lastCommand returns the words of the command that a shell executes in its own place, or nil. One that has to be expanded is "".
+// lastCommand returns the words of the last command in line if the shell would exec that command
+// without forking, and nil otherwise. Words that need expansion are returned as "".
 func lastCommand(shell, line string) (words []string) {
 	if len(line) > longestLine || !strings.Contains(line, "setsid") {
 		return nil
@@ -59,7 +64,8 @@ func lastCommand(shell, line string) (words []string) {
 		words = append(words, arg.Lit())
 	}
 
-	// Without being told to, Debian's dash never does that, and bash only if there is no redirection.
+	// Without an explicit exec, Debian's dash always forks for the last command, and bash forks if
+	// the command has a redirection.
 	program, _ := filepath.EvalSymlinks(shell)
 	if forks := filepath.Base(program) == "dash" || len(last.Redirs) > 0; forks && words[0] != "exec" {
 		return nil

@@ -1,4 +1,5 @@
-// Package shellline finds out, before a lease is taken, that the line of -c cannot run on this host.
+// Package shellline inspects the shell command line passed to lockrun -c, so that a command that
+// cannot run on this host is detected before a lease is acquired.
 package shellline
 
 import (
@@ -18,18 +19,19 @@ import (
 )
 
 const (
-	longestLine = 8 << 10 // the parser needs much memory for a line that nests deeply
+	longestLine = 8 << 10 // longer lines are not parsed, because deep nesting uses too much memory
 	patience    = 5 * time.Second
 )
 
-// posixShells read a line as the parser does, and know command -v.
+// posixShells lists the shells whose syntax the parser understands and that support `command -v`.
 var posixShells = []string{"sh", "ash", "dash", "bash", "ksh", "mksh", "zsh"}
 
-// Check returns a *supervise.StartError if the line is one simple command whose program is missing or cannot be executed.
-// In any doubt it returns nil, and the line is left to the shell.
+// Check returns a *supervise.StartError if line is a single simple command whose program is missing
+// or not executable. If the result is uncertain, Check returns nil.
 //
-// Most programs are found without starting a process. If not, the shell has the last word: only it knows its builtins and
-// functions, and what its startup files do.
+// Check first searches for the program itself, which avoids starting a process. If the search
+// fails, Check queries the shell, because the name may be a builtin or a function, or may depend on
+// the shell's startup files.
 func Check(shell, line string, env []string) error {
 	c, simple := parse(line)
 	if !simple || !slices.Contains(posixShells, filepath.Base(shell)) {
@@ -53,7 +55,7 @@ func Check(shell, line string, env []string) error {
 	return err
 }
 
-// command has the parts of a simple command that decide which program runs, as they were written.
+// command holds the unexpanded parts of a simple shell command that determine which program runs.
 type command struct {
 	program string
 	path    string // an assignment to PATH, or ""
@@ -90,7 +92,9 @@ func parse(line string) (c command, simple bool) {
 	return c, simple && !strings.HasPrefix(c.program, "-")
 }
 
-// plainText returns the text of a node, and whether it expands without any effect, and to the same before and after the grant.
+// plainText returns the source text of node. plain is true if the text is safe to expand in
+// advance: the expansion has no side effects, and does not use the LOCKRUN_ environment variables,
+// which are set only after the lease is acquired.
 func plainText(line string, node syntax.Node) (text string, plain bool) {
 	text = line[node.Pos().Offset():node.End().Offset()]
 	plain = !strings.Contains(text, "LOCKRUN_")
@@ -106,7 +110,8 @@ func plainText(line string, node syntax.Node) (text string, plain bool) {
 	return text, plain
 }
 
-// guess returns what the program is probably called. A wrong guess costs only a question to the shell.
+// guess approximates the shell's expansion of c.program. If the guessed program does not exist,
+// Check falls back to querying the shell.
 func (c command) guess(env []string) string {
 	name := strings.NewReplacer(`"`, "", `'`, "").Replace(c.program)
 	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
@@ -116,13 +121,14 @@ func (c command) guess(env []string) string {
 	return os.Expand(name, func(variable string) string { return config.Variable(env, variable) })
 }
 
-// ask returns what the shell takes for the program's name, and whether it knows such a command. The name is "" if the shell
-// does not say.
+// queryShell runs the shell to expand c.program. It returns the expanded name and whether `command
+// -v` found that name. If the query fails, name is "".
 func (c command) ask(shell string, env []string) (name string, known bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 
-	// A startup file may print something first, or set a trap that prints at exit.
+	// Delimit the results with NUL bytes, because the shell's startup files or an exit trap may
+	// also write to stdout.
 	script := "set -- " + c.program + "\n" + c.path + "\n" + `command -v "$1" >/dev/null; printf '\000%s\000%s\000%s\000' "$?" "$1" "$PWD"`
 	question := exec.CommandContext(ctx, shell, "-c", script)
 	question.Env = config.ChildEnv(env, nil)

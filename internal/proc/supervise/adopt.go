@@ -13,22 +13,27 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// adopts makes this process inherit the orphans among its descendants, and reports whether the kernel allows that.
+// adopts makes this process a subreaper, so that its orphaned descendants are reparented to it
+// instead of to init, and reports whether the kernel allowed the change.
 var adopts = sync.OnceValue(becomeSubreaper)
 
-// seesAll reports whether every process of a job stays a descendant of this one, and /proc shows it as such.
+// seesAll reports whether lockrun can find every process of a job. That requires lockrun to be a
+// subreaper, and /proc to list all processes and their children.
 func seesAll() bool { return adopts() && guard.SeesAll() }
 
-// Adopt is for a helper process that runs one child without a guard or a terminal. It makes this process inherit the child's
-// orphans, and returns the attributes to start the child with. The calling goroutine must start the child and outlive it.
+// Adopt makes this process a subreaper, and returns the attributes with which to start a child. It
+// is for helper processes that supervise one child without a guard or a terminal.
+//
+// The calling goroutine must start the child and outlive it, because the child's parent-death
+// signal is tied to that goroutine's OS thread.
 func Adopt() *syscall.SysProcAttr {
 	adopts()
 	runtime.LockOSThread()
 	return childAttr()
 }
 
-// ReapAdopted waits until this process has no children and the given one's group is empty. It returns that child's
-// exit code.
+// ReapAdopted reaps all children of this process, including adopted orphans, and waits until the
+// process group led by child is empty. It returns the exit code of child.
 func ReapAdopted(child int) (code int) {
 	for {
 		var st syscall.WaitStatus
@@ -47,7 +52,8 @@ func ReapAdopted(child int) (code int) {
 	return code
 }
 
-// KillAdopted kills the child's group and every other descendant of this process.
+// KillAdopted sends SIGKILL to the process group led by child and to every other descendant of this
+// process.
 func KillAdopted(child int) {
 	syscall.Kill(-child, syscall.SIGKILL)
 

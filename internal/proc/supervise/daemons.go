@@ -9,13 +9,17 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// With --catch-up, one lockrun runs several jobs. A daemon that one of them has left stays a child of lockrun, and so looks
-// like an orphan of the next. Its process group tells them apart, and also covers the orphans that the daemon has later.
+// With --catch-up, one lockrun process runs several jobs in sequence. A daemon started by an
+// earlier job is reparented to lockrun, and could be mistaken for an orphan of the current job.
+// lockrun therefore records the daemons' process groups and excludes those groups from later jobs.
+// Matching by group also excludes orphans that a daemon creates later.
 
-// leftDaemons is set once a job of this process has left something running. Until then, nothing has to be looked for.
+// leftDaemons is set once any job has left background processes running. While it is false,
+// findDaemons skips the scan of /proc.
 var leftDaemons atomic.Bool
 
-// findDaemons notes the groups of what earlier jobs have left. Call it before the command runs.
+// findDaemons sets t.daemons to the process groups of background processes from earlier jobs,
+// ignoring the PIDs in helpers. Call it before the command starts.
 func (t *Tree) findDaemons(helpers ...int) {
 	if !leftDaemons.Load() || !t.seesProcesses {
 		return

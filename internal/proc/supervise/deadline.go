@@ -10,26 +10,29 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// Deadline is when the tree must be dead. The zero value means never. It belongs to one Tree at a time. Any goroutine may set
-// it at any time, without blocking.
+// Deadline is the time by which all of a job's processes must be dead. The zero value means no
+// deadline. Only one Tree may use a Deadline at a time. Any goroutine may call Set, which does not
+// block.
 type Deadline struct {
-	mu    sync.Mutex // held only over a few instructions and a write that cannot block
+	mu    sync.Mutex // never held across a blocking operation
 	set   bool
 	term  time.Duration
 	kill  time.Duration
 	guard helper
-	wake  func() // makes the loop look again; may be nil
+	wake  func() // wakes the loop in Tree.Wait; may be nil
 }
 
-// Set makes the tree get TERM at term and KILL at kill, both on the clock of package boottime, and tells the guard. A
-// deadline that has passed stays: the guard of a frozen lockrun may have acted on it.
+// Set schedules SIGTERM for time term and SIGKILL for time kill, both measured by boottime.Now, and
+// sends kill to the guard process. A kill deadline that has already passed cannot be extended,
+// because the guard may already have killed the job.
 func (d *Deadline) Set(term, kill time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
 	d.send()
-	// Read the clock after the write, because this process may have been descheduled in between.
+	// Read the clock only after d.send. If this process was descheduled before sending, the guard
+	// may have enforced the old deadline.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}
@@ -38,7 +41,7 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	}
 }
 
-// get returns never if there is no deadline.
+// get returns the times for SIGTERM and SIGKILL. Without a deadline, both are the constant never.
 func (d *Deadline) get() (term, kill time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -55,7 +58,8 @@ func (d *Deadline) send() {
 	}
 }
 
-// attach makes g the guard that is told; the zero value for none.
+// attach sends the current deadline and all future deadlines to the guard g. Pass the zero helper
+// to stop sending.
 func (d *Deadline) attach(g helper) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,7 +68,7 @@ func (d *Deadline) attach(g helper) {
 	d.send()
 }
 
-// onChange sets the function that a new deadline calls. It must not block.
+// onChange registers wake to be called whenever the deadline is set. wake must not block.
 func (d *Deadline) onChange(wake func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -4,8 +4,9 @@ package supervise
 
 import "syscall"
 
-// childAttr has the kernel kill the command, though not what it started, when lockrun dies. Asking a kernel that
-// refuses that would fail the start.
+// childAttr gives the command its own process group and a parent-death signal, so that the kernel
+// kills the command (but not its descendants) when lockrun dies. The signal is omitted on kernels
+// that reject it, because starting the command would fail there.
 func childAttr() *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setpgid: true}
 	if allowsDeathSignal() {

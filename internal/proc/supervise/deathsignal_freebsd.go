@@ -2,5 +2,5 @@
 
 package supervise
 
-// FreeBSD has had it since 11.2, which is older than any version that Go supports.
+// FreeBSD has supported the parent-death signal since 11.2, and Go requires a newer version.
 func allowsDeathSignal() bool { return true }

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// descendants are the living processes of the tree, the command included. Without /proc it finds none.
+// descendants returns the job's live processes, including the command itself. It returns nil if
+// /proc is unavailable.
 func (t *Tree) descendants() []proctable.Process {
 	if !t.seesProcesses {
 		return nil
@@ -29,14 +30,17 @@ func (t *Tree) descendants() []proctable.Process {
 }
 
 func (t *Tree) isRoot(p proctable.Process) bool {
-	// Children in lockrun's own group were started by lockrun, or before it; they are not part of the job.
+	// A child in lockrun's own process group is not part of the job: lockrun either started that
+	// child for another purpose or inherited it across exec.
 	if p.Parent == t.self {
 		return p.Group != t.ownGroup && !t.daemons.Has(p.Group) && p.PID != t.guard.pid
 	}
-	return t.pid != 0 && p.Group == t.pid && t.signalsWholeGroup() // init may be in group 0
+	return t.pid != 0 && p.Group == t.pid && t.signalsWholeGroup() // a t.pid of 0 could match init's process group
 }
 
-// isStray recognises an orphan of the job that init has adopted. A hook has the mark too, but still descends from lockrun.
+// isEscapedOrphan reports whether p is an orphan of the job that was reparented to init. Such a
+// process has ownerEnv in its environment and no longer descends from lockrun. The ancestry check
+// excludes hooks, which also have ownerEnv.
 func (t *Tree) isStray(p proctable.Process, mark string) bool {
 	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(mark) {
 		return false
@@ -48,8 +52,10 @@ func (t *Tree) isStray(p proctable.Process, mark string) bool {
 	return p.PID != t.self
 }
 
-// countLeft counts the descendants that outlive the command. A subreaper without children has no descendants. That is
-// safer than a scan of /proc, which could miss a process that forks and exits during the scan.
+// countLeft returns the number of the job's processes that remain after the command has exited.
+//
+// If lockrun is a subreaper and has no children from the job, the count is certainly zero. That
+// test is safer than scanning /proc, because a scan can miss a process that forks and then exits.
 func (t *Tree) countLeft() int {
 	orphans := t.orphans()
 	t.groupEnded = t.groupEnded || !groupLives(t.pid)
@@ -62,18 +68,20 @@ func (t *Tree) countLeft() int {
 	case adopts():
 		return 0
 	case len(t.descendants()) == 0:
-		return len(t.descendants()) // the first scan may have missed the child of one that exited
+		return len(t.descendants()) // scan again, in case a process forked and exited during the first scan
 	}
 	return len(t.family.Members)
 }
 
-// countBlind works without /proc, and counts only to one.
+// countWithoutProc returns 1 if any process of the job remains, and 0 otherwise. It is used when
+// /proc is unavailable.
 func (t *Tree) countBlind() int {
 	if !t.groupEnded {
 		return 1
 	}
 
-	// The guard knows only the group. Once it is gone, any remaining child belongs to the job.
+	// Without /proc, the guard can only kill the command's process group, which is now empty. Kill
+	// and reap the guard, so that any remaining child of lockrun must belong to the job.
 	t.dismissGuard()
 	t.Close()
 	if hasAdopted() {
@@ -82,17 +90,21 @@ func (t *Tree) countBlind() int {
 	return 0
 }
 
-// watchesGroup reports whether lockrun may fail to find a member of the command's group, and so has to poll the group.
+// watchesGroup reports whether lockrun must poll the command's process group, because it cannot
+// reliably find the individual members on this system.
 func (t *Tree) watchesGroup() bool { return !t.seesProcesses || !adopts() || proctable.Hides() }
 
-// signalsWholeGroup reports whether the command's group is signalled by its number. That number may be reused once the
-// command is reaped and the group is empty, so members are then signalled one by one if all can be found.
+// signalsWholeGroup reports whether to signal the command's process group with kill(-pgid).
+//
+// After the command has been reaped, the kernel may reuse the group ID as soon as the group is
+// empty. lockrun then signals the members individually instead, if it can find them all.
 func (t *Tree) signalsWholeGroup() bool { return !t.ended || (!t.groupEnded && t.watchesGroup()) }
 
-// signalGroup signals the command's group, or what is left of it. It reports whether any process has got the signal.
+// signalGroup sends sig to the command's process group, and reports whether at least one process
+// received the signal.
 func (t *Tree) signalGroup(sig syscall.Signal) (reached bool) {
 	if asksStop(sig) && t.seesProcesses && !adopts() {
-		t.family.Scan(t.isRoot) // a dead parent would no longer lead to its children
+		t.family.Scan(t.isRoot) // record the descendants now, before the signal kills their parents
 	}
 
 	if t.signalsWholeGroup() {
@@ -112,7 +124,8 @@ func (t *Tree) signalGroup(sig syscall.Signal) (reached bool) {
 	return reached
 }
 
-// signalTree is signalGroup for the group, and then for the processes that have left it.
+// signalTree sends sig to the command's process group and to all descendants outside that group. It
+// reports whether at least one process received the signal.
 func (t *Tree) signalTree(sig syscall.Signal) (reached bool) {
 	whole := t.signalsWholeGroup()
 	if whole {
@@ -128,7 +141,8 @@ func (t *Tree) signalTree(sig syscall.Signal) (reached bool) {
 	return reached
 }
 
-// countForbidden counts the living processes of the tree, and those that lockrun may not signal.
+// countForbidden returns the number of the job's live processes that lockrun lacks permission to
+// signal, and the total number of the job's live processes.
 func (t *Tree) countForbidden() (forbidden, all int) {
 	if !t.seesProcesses && !t.ended && unix.Kill(t.pid, 0) == unix.EPERM {
 		return 1, 1

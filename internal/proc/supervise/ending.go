@@ -14,19 +14,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fatal lists the signals at which Go prints the stack of each goroutine. A real fault still does: Go passes on only those that
-// a process has sent.
+// fatal lists the signals that by default make a Go program dump its goroutine stacks and exit.
+// Catching them does not hide real faults, because os/signal delivers these signals only when a
+// process sent them.
 var fatal = append([]syscall.Signal{
 	unix.SIGQUIT, unix.SIGABRT, unix.SIGILL, unix.SIGTRAP, unix.SIGBUS, unix.SIGFPE, unix.SIGSEGV, unix.SIGSYS,
 }, fatalOfSystem...)
 
-// ending lists the signals that ask for an end. systemd's watchdog sends ABRT, and a batch system XCPU.
+// terminationSignals lists the signals that lockrun treats as a request to exit. They include
+// SIGABRT, which systemd's watchdog sends, and SIGXCPU, which batch schedulers send.
 var ending = slices.Concat([]syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGTERM, unix.SIGALRM, unix.SIGXCPU}, fatal, endingOfSystem)
 
-// listeners counts those who deal with all of ending.
+// listeners counts the active handlers for terminationSignals, installed by Listen or NotifyEnd.
 var listeners atomic.Int32
 
-// ExitOnFatalSignals makes this process exit with 128+N, and without a stack trace, at such a signal that nobody listens for.
+// ExitOnFatalSignals makes signals such as SIGQUIT and SIGABRT exit this process with code 128+N
+// instead of printing stack traces. A handler installed by Listen or NotifyEnd takes precedence.
 func ExitOnFatalSignals() {
 	caught := make(chan os.Signal, 1)
 	notify(caught, fatal)
@@ -40,7 +43,8 @@ func ExitOnFatalSignals() {
 	}()
 }
 
-// NotifyEnd sends the signals that ask for an end to c, until stop is called. It is for a command that has no job to supervise.
+// NotifyEnd relays termination signals, such as SIGTERM and SIGINT, to c until stop is called. It
+// is for subcommands that do not supervise a job.
 func NotifyEnd(c chan<- os.Signal) (stop func()) {
 	notify(c, ending)
 	listeners.Add(1)
@@ -51,18 +55,20 @@ func NotifyEnd(c chan<- os.Signal) (stop func()) {
 	}
 }
 
-// notify leaves out the signals that lockrun inherited as ignored.
+// notify is like signal.Notify, except that signals that were ignored when lockrun started remain
+// ignored.
 func notify(c chan<- os.Signal, signals []syscall.Signal) {
 	for _, sig := range signals {
 		if inherited.ignored.Has(sig) {
-			signal.Ignore(sig) // Go's runtime has replaced that
+			signal.Ignore(sig) // the Go runtime replaced the inherited SIG_IGN at startup
 		} else {
 			signal.Notify(c, sig)
 		}
 	}
 }
 
-// SignalName returns a name like TERM, or the number of a signal that has none. For 0 it returns "".
+// SignalName returns the name of sig without the SIG prefix, such as "TERM". It returns "signal N"
+// for an unnamed signal, and "" if sig is 0.
 func SignalName(sig syscall.Signal) string {
 	name := strings.TrimPrefix(unix.SignalName(sig), "SIG")
 	if name == "" && sig != 0 {

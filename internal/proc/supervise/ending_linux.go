@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// firstRealTime is SIGRTMIN as glibc counts, and so as container runtimes and systemd do.
+// firstRealTime is glibc's value of SIGRTMIN, which container runtimes and systemd also use.
 const firstRealTime = 34
 
 var (
 	fatalOfSystem = []syscall.Signal{unix.SIGSTKFLT}
 
-	// These halt or power off a container.
+	// Container runtimes send these signals to halt or power off a container.
 	endingOfSystem = []syscall.Signal{unix.SIGPWR, firstRealTime + 3, firstRealTime + 4}
 )

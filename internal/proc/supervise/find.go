@@ -18,8 +18,9 @@ import (
 // standardPath is searched if PATH is not set, as in execvp(3).
 const standardPath = "/bin:/usr/bin"
 
-// Find searches the PATH of env like execvp(3), and checks that the file can be executed, so that most failures show before a
-// lease is taken. The error is a *StartError. Start reports what only the kernel can judge, such as code for another CPU.
+// Find resolves cmd like execvp(3), using the PATH in env, and checks that the file is executable,
+// so that most failures are detected before a lease is acquired. Any error is a *StartError.
+// Failures that only execve can detect, such as a binary for another CPU, are reported by Start.
 func Find(cmd string, env []string) (string, error) {
 	if cmd == "" {
 		return "", &StartError{Path: `""`, Code: 127, Err: fs.ErrNotExist}
@@ -45,7 +46,7 @@ func Find(cmd string, env []string) (string, error) {
 			denied = err
 		}
 	}
-	if denied != nil && cmd != "." { // the shell's dot is also the name of each folder
+	if denied != nil && cmd != "." { // "." is a shell builtin, but would match every directory in PATH
 		return "", denied
 	}
 
@@ -53,13 +54,14 @@ func Find(cmd string, env []string) (string, error) {
 	return "", &StartError{Path: cmd, Code: 127, Err: errors.New("not found in PATH"), Remedy: remedy}
 }
 
-// shellWords start a line that only a shell can run.
+// shellWords lists shell keywords and builtins, which cannot be executed without a shell.
 var shellWords = []string{
 	"!", ".", ":", "[[", "case", "cd", "command", "eval", "exec", "exit", "export", "for", "if", "pushd", "set",
 	"source", "time", "trap", "ulimit", "umask", "unset", "until", "while",
 }
 
-// shellRemedy returns advice if a command that was not found looks like a part of a shell line.
+// shellRemedy returns advice for a "not found" error if cmd looks like shell syntax, or ""
+// otherwise.
 func shellRemedy(cmd string) string {
 	const useShell = "use -c 'LINE' in place of -- COMMAND, or -- sh -c 'LINE'"
 
@@ -90,7 +92,8 @@ func searchPath(env []string) string {
 	return path
 }
 
-// check finds the problems that show without executing the file.
+// check returns a *StartError if path is missing, is not executable, or names a missing
+// interpreter. It does not execute the file.
 func check(path string) error {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil {
@@ -105,7 +108,7 @@ func check(path string) error {
 	case unix.S_IFDIR:
 		return &StartError{Path: path, Code: 126, Err: unix.EISDIR, Remedy: "name a program in it"}
 	default:
-		return &StartError{Path: path, Code: 126, Err: unix.EACCES} // as the kernel says of pipes and devices
+		return &StartError{Path: path, Code: 126, Err: unix.EACCES} // execve returns EACCES for pipes and devices
 	}
 	if err := unix.Faccessat(unix.AT_FDCWD, path, unix.X_OK, unix.AT_EACCESS); err != nil {
 		return &StartError{Path: path, Code: 126, Err: err, Remedy: "make it executable for this user (chmod +x), or run it with its interpreter"}
@@ -116,7 +119,8 @@ func check(path string) error {
 	return nil
 }
 
-// interpreter reads the first line as the kernel does. A file that may be executed need not be readable.
+// interpreter returns the interpreter named in the file's #! line, or "" if it is unknown. Read
+// errors are ignored, because a file can be executable without being readable.
 func interpreter(path string) string {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -132,7 +136,7 @@ func interpreter(path string) string {
 	fields := bytes.Fields(line)
 	cutOff := !whole && n == len(head)
 	if len(fields) == 0 || cutOff {
-		return "" // let the kernel say what it makes of it
+		return "" // leave an empty or overlong #! line to the kernel
 	}
 	return string(fields[0])
 }

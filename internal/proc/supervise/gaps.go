@@ -9,17 +9,17 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// Gap is a protection that is missing where lockrun runs.
+// Gap describes a process supervision guarantee that lockrun cannot provide on this system.
 type Gap struct {
 	What   string // what is not protected, in one sentence
 	Remedy string // how to fix it
 }
 
-// abilities are what a kernel lets lockrun do.
+// abilities records which kernel features are available to lockrun.
 type abilities struct {
 	linux       bool
 	proc        bool // /proc shows the processes of our PID namespace
-	hides       bool // but not all of them
+	hides       bool // /proc hides some processes (hidepid)
 	subreaper   bool
 	deathSignal bool
 }
@@ -64,7 +64,8 @@ func (a abilities) gaps() (gaps []Gap) {
 	return gaps
 }
 
-// TryGuard starts a guard and ends it. It returns the gap if that fails.
+// TryGuard tests whether a guard process can be started, and kills the process again. It returns
+// one Gap on failure, and nil on success.
 func TryGuard() []Gap {
 	g, err := startGuard(nil)
 	if err == nil {

@@ -13,8 +13,9 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// groupLives reports whether a process group has a member, after reaping those that are our children. Its leader must
-// have been reaped. After a no, the number may be reused.
+// groupLives reaps any exited children in the process group, and reports whether the group still
+// has members. The caller must already have reaped the group leader. Once groupLives has returned
+// false, the kernel may reuse the group ID.
 func groupLives(group int) bool {
 	for pid := 1; pid > 0; {
 		pid, _ = wait4(-group, nil, unix.WNOHANG)
@@ -26,15 +27,17 @@ func groupLives(group int) bool {
 	return adopts() || !onlyZombies(group)
 }
 
-// AwaitFilters gives the processes that were left in the command's group a moment to finish. Call it after Wait.
+// AwaitFilters waits briefly for processes that remain in the command's process group, so that an
+// output filter such as tee can finish writing. Call it after Wait.
 func (t *Tree) AwaitFilters() {
 	for t.left > 0 && groupLives(t.pid) && boottime.Now() < t.endedAt+filterTime {
 		time.Sleep(groupPoll)
 	}
 }
 
-// onlyZombies is for a container whose init does not reap. Two scans must agree, because one alone could miss a process
-// that forks and exits.
+// onlyZombies reports whether all members of the process group are zombies, as happens in a
+// container whose init does not reap orphans. It requires two identical scans, because a single
+// scan can miss a process that forks and then exits.
 func onlyZombies(group int) bool {
 	if !guard.SeesProcesses() || proctable.Hides() {
 		return false

@@ -10,10 +10,10 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// maxGuardDeaths bounds the attempts on a system where no guard can live.
+// maxGuardDeaths limits how often the guard process is restarted if it keeps dying.
 const maxGuardDeaths = 10
 
-// assign makes g the guard of this tree.
+// assign sends the job's details to the guard process g, which then starts watching the job.
 func (t *Tree) assign(g helper) {
 	a := guard.Assignment{Lockrun: t.self, LockrunGroup: t.ownGroup, Owner: t.job.Owner, Adopts: adopts(), Surveyed: t.startedAt}
 	a.Daemons = t.daemons
@@ -24,9 +24,9 @@ func (t *Tree) assign(g helper) {
 		a.Keep = append(a.Keep, int(f.Fd()))
 	}
 
-	unix.SetNonblock(int(g.Socket), true) // a frozen guard must not hold up lockrun
+	unix.SetNonblock(int(g.Socket), true) // a frozen guard must not block lockrun
 	err := g.Assign(a)
-	if err != nil && err != unix.EPIPE { // reap replaces a dead guard
+	if err != nil && err != unix.EPIPE { // EPIPE means that the guard died, and t.reap will restart it
 		g.discard()
 		t.warnUnguarded(err)
 		return
@@ -40,14 +40,16 @@ const unguarded = "no guard could be started (%v): if lockrun is killed or froze
 
 func (t *Tree) warnUnguarded(cause error) { t.warnf(unguarded, cause) }
 
-// tellGuard never blocks.
+// notifyGuard sends a message to the guard process, if one is running. It never blocks.
 func (t *Tree) tellGuard(kind guard.Kind) {
 	if t.guard.pid != 0 {
 		t.guard.Send(kind, 0)
 	}
 }
 
-// reportLingering tells the guard that processes have outlived the command, and when to stop using the group's number.
+// reportLingering notifies the guard that some of the job's processes have outlived the command. If
+// the command's process group ID could now be reused, it sends CommandEnded, so that the guard
+// stops signalling that ID.
 func (t *Tree) reportLingering() {
 	switch {
 	case !t.numberFree && !t.signalsWholeGroup():
@@ -59,7 +61,8 @@ func (t *Tree) reportLingering() {
 	t.lingering = true
 }
 
-// replaceGuard starts another guard after one has died. It does not wait for it, because that could delay a kill.
+// replaceGuard starts a new guard process after the previous guard has died. It does not wait for
+// the new guard to become ready, because waiting could delay killing the job.
 func (t *Tree) replaceGuard(status syscall.WaitStatus) {
 	t.dropGuard()
 
@@ -86,7 +89,9 @@ func (t *Tree) dropGuard() {
 	t.guard = helper{}
 }
 
-// retireGuard is for a job that is gone, or was never started. The guard stays only if it has crash orders.
+// retireGuard ends the guard's supervision of a job that has finished or failed to start. A guard
+// with CrashOrders keeps running, so that it can still release the lease if lockrun dies. Any other
+// guard is killed.
 func (t *Tree) retireGuard() {
 	t.deadline.attach(helper{})
 
@@ -99,8 +104,9 @@ func (t *Tree) retireGuard() {
 	t.guard = helper{}
 }
 
-// dismissGuard kills the guard. Close reaps it later, so the release need not wait. The message covers the case that
-// lockrun is killed between the two steps.
+// dismissGuard kills the guard process, but leaves reaping it to Close so as not to delay the
+// release of the lease. StandDown is sent first, so that the guard exits without killing anything
+// if lockrun dies just before sending SIGKILL.
 func (t *Tree) dismissGuard() {
 	if t.guard.pid == 0 {
 		return

@@ -16,13 +16,14 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/process"
 )
 
-// helper is lockrun's handle on a guard or a gate. The zero value is none.
+// helper holds the PID and control socket of a guard or gate process. The zero value means no
+// process.
 type helper struct {
 	pid int
 	guard.Socket
 }
 
-// startGuard gives the new guard its crash orders, unless they are nil.
+// startGuard starts a guard process. If orders is not nil, it is sent to the new process.
 func startGuard(orders *guard.CrashOrders) (helper, error) {
 	g, err := startHelper(guard.Name, &syscall.SysProcAttr{Setpgid: true})
 	if err != nil || orders == nil {
@@ -30,14 +31,15 @@ func startGuard(orders *guard.CrashOrders) (helper, error) {
 	}
 
 	err = g.SetCrashOrders(*orders)
-	if err != nil && err != unix.EPIPE { // a dead guard is noticed later
+	if err != nil && err != unix.EPIPE { // EPIPE means that the guard died, which awaitReady or reap detects later
 		g.discard()
 		return helper{}, err
 	}
 	return g, nil
 }
 
-// startGate must run on the lasting thread.
+// startGate starts the gate, the process that later execs the command. Call it through
+// onPermanentThread, because the gate's parent-death signal is tied to the calling thread.
 func startGate() (helper, error) { return startHelper(guard.GateName, childAttr()) }
 
 func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
@@ -46,8 +48,10 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 		return helper{}, err
 	}
 
-	// Go's runtime needs /dev/null if a standard descriptor is closed, and a warning of the loader must not reach the
-	// socket. So stdout and stderr are the end of a pipe that cannot be written.
+	// Use the read end of a pipe as the helper's stdout and stderr, so that writes to them fail.
+	// They cannot be left closed, because the Go runtime would then need /dev/null, which may not
+	// exist. They cannot be the socket, because a warning from the dynamic loader would corrupt the
+	// protocol.
 	mute, unused, err := os.Pipe()
 	if err != nil {
 		return helper{}, err
@@ -73,7 +77,9 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 	return helper{pid: pid, Socket: guard.Socket(ours)}, nil
 }
 
-// socketPair holds off forks in other goroutines until both ends are close-on-exec. theirs is higher than other.
+// socketPair creates a connected pair of sockets, with descriptor numbers such that theirs > other.
+// It holds ForkLock until both sockets are close-on-exec, so that a concurrent fork cannot leak
+// them.
 func socketPair(other int) (ours, theirs int, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -86,7 +92,8 @@ func socketPair(other int) (ours, theirs int, err error) {
 	unix.CloseOnExec(ours)
 	unix.CloseOnExec(theirs)
 
-	// In the child, ForkExec may overwrite the descriptor after the highest that it is given. The job may need that one.
+	// In the child, ForkExec may use the highest descriptor in Files plus one as scratch space.
+	// Move theirs up until theirs+1 is not a descriptor that the job must inherit.
 	for theirs < other || guard.Inheritable(theirs+1) {
 		moved, err := unix.FcntlInt(uintptr(theirs), unix.F_DUPFD_CLOEXEC, theirs+1)
 		unix.Close(theirs)
@@ -99,10 +106,11 @@ func socketPair(other int) (ours, theirs int, err error) {
 	return ours, theirs, nil
 }
 
-// answer waits for the helper's next message.
+// awaitMessage waits for the helper's next message.
 func (h helper) answer() (guard.Kind, int64, error) {
 	for !h.Readable(time.Second) {
-		// Ctrl-Z may have hit the gate just before it became the command, and nobody else would continue it.
+		// Ctrl-Z may have stopped the helper just before it called exec, and no other process would
+		// send it SIGCONT.
 		unix.Kill(h.pid, unix.SIGCONT)
 	}
 	return h.Receive()
@@ -130,8 +138,11 @@ func (h helper) discard() {
 	wait4(h.pid, nil, 0)
 }
 
-// onLastingThread calls f in the background on a thread that never ends, and closes the result when f has returned. The
-// kernel sends the parent-death signal when the thread that started a process ends (golang/go#27505).
+// onPermanentThread calls f asynchronously on an OS thread that never exits. The returned channel
+// is closed when f returns.
+//
+// Children must be started from such a thread, because the kernel sends the parent-death signal as
+// soon as the thread that forked the child exits (golang/go#27505).
 func onLastingThread(f func()) <-chan struct{} {
 	done := make(chan struct{})
 	lastingThread() <- func() {
@@ -145,7 +156,7 @@ var lastingThread = sync.OnceValue(func() chan<- func() {
 	tasks := make(chan func(), 1)
 	go func() {
 		runtime.LockOSThread()
-		guard.SetTimerSlack(inherited.slack) // its children inherit that
+		guard.SetTimerSlack(inherited.slack) // processes forked from this thread inherit its timer slack
 		for task := range tasks {
 			task()
 		}

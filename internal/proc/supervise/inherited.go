@@ -9,24 +9,26 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// processState is what a process inherits and Go's runtime then changes.
+// processState holds the inherited process attributes that the Go runtime or lockrun changes at
+// startup.
 type processState struct {
 	ignored, blocked guard.SignalSet
-	closed           int           // bit N: standard descriptor N is not open
-	slack            time.Duration // of timers; positive only if lockrun may have changed it
+	closed           int           // bit N is set if standard descriptor N is closed
+	slack            time.Duration // timer slack; positive only if lockrun may have changed it
 }
 
-// inherited is the state in which lockrun was started. The command gets the same.
+// inherited is the state in which lockrun was started. The command is started in the same state.
 var inherited = readInherited()
 
-// WasClosed reports whether a standard descriptor was closed when lockrun started. Go's runtime opens /dev/null there,
-// so a build without cgo cannot tell.
+// WasClosed reports whether the standard descriptor fd was closed when lockrun started. Without cgo
+// it always returns false, because the Go runtime reopens closed standard descriptors on /dev/null
+// before any other Go code runs.
 func WasClosed(fd int) bool { return fd >= 0 && inherited.closed&(1<<fd) != 0 }
 
 // InheritedSlack returns the timer slack with which lockrun was started, for guard.SetTimerSlack.
 func InheritedSlack() time.Duration { return inherited.slack }
 
-// signalsFor returns the signals of this system for which is returns true.
+// signalsFor returns the set of all signals that satisfy the given predicate.
 func signalsFor(is func(syscall.Signal) bool) (set guard.SignalSet) {
 	for sig := syscall.Signal(1); sig <= guard.LastSignal; sig++ {
 		if is(sig) {

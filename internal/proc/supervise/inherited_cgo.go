@@ -15,7 +15,8 @@ uint64_t lockrun_ignored, lockrun_blocked;
 int lockrun_closed;
 long lockrun_slack;
 
-// A constructor runs before Go's runtime. It bypasses libc, which hides the signals that it reserves for itself.
+// This constructor records the inherited state before the Go runtime changes it. It uses raw system
+// calls, because libc's wrappers hide the signals that libc reserves for itself.
 __attribute__((constructor)) static void record_inherited(void) {
 	for (int sig = 1; sig <= 64; sig++) {
 		void (*action[8])(int); // the kernel's structure starts with the handler
@@ -30,8 +31,9 @@ __attribute__((constructor)) static void record_inherited(void) {
 			lockrun_closed |= 1 << fd;
 }
 
-// Go's monitor thread wakes every 20 us while a program starts, which is a third of all context switches of a run. Threads
-// inherit this slack, and a millisecond is precise enough for every timer of lockrun.
+// Raise the timer slack to 1 ms, which is precise enough for all of lockrun's timers. Otherwise the
+// Go runtime's sysmon thread wakes every 20 us during startup, causing a third of a run's context
+// switches. Threads created later inherit the setting.
 __attribute__((constructor)) static void relax_timers(void) {
 	lockrun_slack = syscall(SYS_prctl, PR_GET_TIMERSLACK, 0, 0, 0, 0);
 	if (lockrun_slack > 0 && lockrun_slack < 1000000)

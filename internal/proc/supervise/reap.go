@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// reap collects the status of the command and the guard, without blocking. Waiting for any child would steal the status of a
-// process that os/exec started.
+// reap collects the wait statuses of the command and the guard, without blocking. It waits for
+// specific PIDs, because wait4(-1) could steal the status of a process that os/exec started.
 func (t *Tree) reap() {
 	if !t.ended {
 		t.reapCommand()
@@ -51,8 +51,9 @@ func (t *Tree) reapCommand() {
 	}
 }
 
-// orphans reaps the dead orphans that we have inherited, and returns the job's living ones. It skips children in lockrun's own group,
-// which are not part of the job.
+// orphans reaps exited processes that were reparented to lockrun, and returns the PIDs of the job's
+// orphans that are still alive. It skips children in lockrun's own process group, which are not
+// part of the job.
 func (t *Tree) orphans() []int {
 	if !t.seesProcesses {
 		return nil
@@ -60,7 +61,7 @@ func (t *Tree) orphans() []int {
 
 	for {
 		var living []int
-		buried := false // a dead orphan's children become ours too
+		buried := false // if true, list again: the reaped process's children were reparented to lockrun
 		for _, pid := range proctable.Children(t.self) {
 			isCommand := pid == t.pid && !t.ended
 			if isCommand || pid == t.guard.pid {

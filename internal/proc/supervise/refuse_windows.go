@@ -1,4 +1,5 @@
 package supervise
 
-// Process groups, signals and their inheritance have no counterpart there that would keep lockrun's promises.
+// This undefined name deliberately breaks the build on Windows, which lacks the process groups and
+// signal semantics that lockrun's guarantees depend on.
 var _ = lockrun_does_not_support_windows_see_README

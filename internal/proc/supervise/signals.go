@@ -13,27 +13,30 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// forwarded lists the signals that lockrun passes on. It must not have URG, which Go's runtime sends to its own threads.
+// forwarded lists the signals that lockrun forwards to the job. It must not include SIGURG, which
+// the Go runtime sends to its own threads.
 var forwarded = append([]syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT}, ending...)
 
-// asksStop reports whether the signal asks for the end of the tree.
+// isTermination reports whether sig is a request to terminate, such as SIGTERM or SIGINT.
 func asksStop(sig syscall.Signal) bool { return slices.Contains(ending, sig) }
 
-// queueSize is how many signals may wait to be dealt with. More are dropped.
+// queueSize is the maximum number of queued signals. Further signals are dropped.
 const queueSize = 256
 
-// Signals receives the process's signals. They go to the Tree while one runs, and to the channel of C otherwise.
+// Signals dispatches the signals that this process receives. While a job runs, they go to the job's
+// Tree. At other times they go to the channel returned by [Signals.C].
 type Signals struct {
 	caught chan os.Signal
 	idle   chan syscall.Signal
 
 	mu sync.Mutex
-	to chan syscall.Signal // idle, or the channel of a Tree
+	to chan syscall.Signal // current destination: the idle channel, or the running Tree's channel
 
-	asked syscall.Signal // see Asked
+	asked syscall.Signal // first termination signal received, or 0
 }
 
-// Listen catches the forwarded signals, except those that lockrun inherited as ignored. Call it once.
+// Listen installs handlers for the signals that lockrun forwards to a job. Signals that were
+// ignored when lockrun started remain ignored. Call Listen only once.
 func Listen() *Signals {
 	idle := make(chan syscall.Signal, queueSize)
 	s := &Signals{caught: make(chan os.Signal, queueSize), idle: idle, to: idle}
@@ -55,14 +58,15 @@ func Listen() *Signals {
 
 func (s *Signals) catch(sig syscall.Signal) { signal.Notify(s.caught, sig) }
 
-// note needs the mutex.
+// note records sig if it is the first termination signal. The caller must hold s.mu.
 func (s *Signals) note(sig syscall.Signal) {
 	if s.asked == 0 && asksStop(sig) {
 		s.asked = sig
 	}
 }
 
-// Asked returns the first signal that has asked lockrun to exit, whoever has dealt with it, or 0.
+// Asked returns the first termination signal that lockrun received, even if the signal has already
+// been handled. It returns 0 if none has arrived.
 func (s *Signals) Asked() syscall.Signal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +74,7 @@ func (s *Signals) Asked() syscall.Signal {
 	return s.asked
 }
 
-// deliver needs the mutex.
+// deliver queues sig on s.to without blocking. The caller must hold s.mu.
 func (s *Signals) deliver(sig syscall.Signal) {
 	wanted := s.to != s.idle || isForwarded(sig)
 	if wanted && len(s.to) < cap(s.to) {
@@ -78,15 +82,17 @@ func (s *Signals) deliver(sig syscall.Signal) {
 	}
 }
 
-// C returns the channel that receives signals while no Tree runs. Start forwards those that are still in it.
+// C returns the channel that receives signals while no job is running. Signals that are still
+// unread when a job starts are forwarded to that job.
 func (s *Signals) C() <-chan syscall.Signal { return s.idle }
 
-// Await waits for done or timeout, either of which may be nil, and returns 0. If a signal asks lockrun to exit first,
-// it returns that signal. It drops other signals, because there is no command to forward them to.
+// Await blocks until done or timeout is ready, and returns 0. Either channel may be nil. If a
+// termination signal arrives first, Await returns that signal. Other signals are dropped, because
+// there is no command to forward them to.
 func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.Signal {
 	select {
 	case <-done:
-		return 0 // a queued signal stays for the next wait
+		return 0 // leave any queued signal for the next call
 	default:
 	}
 
@@ -104,7 +110,8 @@ func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.
 	}
 }
 
-// Pending is like Await, but only looks at the signals that have already arrived.
+// Pending returns the first queued termination signal, or 0, without blocking. Like Await, it drops
+// other signals.
 func (s *Signals) Pending() syscall.Signal {
 	for {
 		select {
@@ -118,7 +125,7 @@ func (s *Signals) Pending() syscall.Signal {
 	}
 }
 
-// take returns a channel that receives all signals until giveBack.
+// take redirects all signals to the returned channel until giveBack is called.
 func (s *Signals) take() <-chan syscall.Signal {
 	to := make(chan syscall.Signal, queueSize)
 	s.redirect(to)
@@ -127,7 +134,8 @@ func (s *Signals) take() <-chan syscall.Signal {
 
 func (s *Signals) giveBack() { s.redirect(s.idle) }
 
-// redirect also moves the signals that nobody has read yet.
+// redirect changes the destination channel for signals, and moves unread signals from the old
+// channel to the new channel.
 func (s *Signals) redirect(to chan syscall.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,14 +153,14 @@ func (s *Signals) redirect(to chan syscall.Signal) {
 
 func isForwarded(sig syscall.Signal) bool { return slices.Contains(forwarded, sig) }
 
-// receive deals with one signal that lockrun got.
+// receive handles a signal that lockrun received while the job is running.
 func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 	switch {
 	case sig == unix.SIGCHLD:
-		if !t.ended { // else over counts them
+		if !t.ended { // after the command exits, isFinished reaps the orphans instead
 			t.orphans()
 		}
-	case sig == unix.SIGTSTP: // from a terminal whose foreground group is lockrun's, or from kill
+	case sig == unix.SIGTSTP: // sent by kill(2), or by Ctrl-Z while lockrun is in the foreground
 		t.signalGroup(sig)
 	case sig == unix.SIGCONT:
 		t.resume()
@@ -161,7 +169,8 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 	}
 }
 
-// forward passes a signal on, once. The command may ignore it. If it exits, over stops what it leaves behind.
+// forward sends sig to the command's process group once. The command is free to ignore the signal.
+// If the command exits after a termination signal, isFinished terminates any remaining descendants.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	t.signalGroup(sig)
 	if !asksStop(sig) {

@@ -15,15 +15,18 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// ErrTooLate is the cause of a StartError if the deadline came first. A renewal may have moved it since.
+// ErrTooLate is wrapped in a StartError if the kill deadline passed before the command could start.
+// A lease renewal may have extended the deadline since then.
 var ErrTooLate = errors.New("its deadline has passed")
 
-// Start starts a job for which nothing was prepared.
+// Start starts a job with a new Starter, for callers that do not start the helper processes in
+// advance.
 func Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 	return new(Starter).Start(j, signals, d)
 }
 
-// Start starts the job, and Wait must follow. The error is a *StartError, and nothing is left behind then.
+// Start starts the job. On success, the caller must call Wait on the returned Tree. On failure, the
+// error is a *StartError and no process of the job remains.
 func (s *Starter) Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 	t := &Tree{
 		job:           j,
@@ -54,8 +57,9 @@ func (s *Starter) Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 	return t, nil
 }
 
-// spawn opens the gate only when the guard knows the pid and the deadline. So the command may kill or freeze lockrun
-// with its first instruction.
+// spawn starts the command, but only after sending its PID and deadline to the guard process. The
+// guard can therefore kill the job even if lockrun is killed or frozen the moment the command
+// starts.
 func (t *Tree) spawn() error {
 	h, err := t.starter.take()
 	t.findDaemons(h.guard.pid, h.gate.pid)
@@ -77,7 +81,9 @@ func (t *Tree) spawn() error {
 	return nil
 }
 
-// openGate returns when the gate has become the command. A gate that is killed just then counts as a killed command.
+// openGate sends the command to the gate process, and waits until the gate has called exec. If the
+// gate is killed during that wait, openGate returns nil and Wait reports that the command was
+// killed.
 func (t *Tree) openGate(gate helper) error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {
@@ -101,7 +107,8 @@ func (t *Tree) openGate(gate helper) error {
 	return t.job.noProcess(errors.New("a helper process crashed"))
 }
 
-// spawnUnguarded is the last resort, for a host whose limits allow the job but not the helpers.
+// spawnUnguarded starts the command directly, without a guard. It is the fallback for hosts whose
+// resource limits leave room for the job but not for the helper processes.
 func (t *Tree) spawnUnguarded() error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {
@@ -151,7 +158,8 @@ func (j *Job) noProcess(err error) error {
 	return &StartError{Path: j.Path, Code: 126, Err: fmt.Errorf("no process could be started: %w", err)}
 }
 
-// notExecuted explains an error of execve(2). ENOENT may refer to the file or to its interpreter.
+// notExecuted converts an error from execve(2) to a *StartError. ENOENT can mean that either the
+// file or its interpreter is missing.
 func (j *Job) notExecuted(err error) error {
 	e := &StartError{Path: j.Path, Code: codeOf(err), Err: err}
 	switch {

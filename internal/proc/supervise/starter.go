@@ -9,17 +9,19 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// Starter starts jobs, one at a time. It can start the guard and the gate ahead of time, while the store is asked.
-// The zero value is ready, and any goroutine may use it.
+// Starter starts jobs, one at a time. To save time, it can start a job's helper processes (the
+// guard and the gate) while the lease is still being acquired. The zero value is ready to use, and
+// is safe for concurrent use.
 type Starter struct {
 	mu       sync.Mutex
 	prepared *helpers
-	running  bool               // a job would count new helpers as its processes
+	running  bool               // a job is running, so new helpers would be mistaken for its processes
 	orders   *guard.CrashOrders // nil if there are none
-	retired  helper             // the guard of a job that is gone; it stays for the crash orders
+	retired  helper             // the previous job's guard, kept to release the lease if lockrun dies
 }
 
-// Prepare starts the helper processes in the background, unless they are there. Start or Discard must follow.
+// Prepare starts the helper processes in the background, unless they are already running. The
+// caller must later call Start or Discard.
 func (s *Starter) Prepare() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -29,9 +31,12 @@ func (s *Starter) Prepare() {
 	}
 }
 
-// SetCrashOrders leaves orders for the case that lockrun dies before Discard, be that before, during or between jobs. A guard
-// that has proof that nothing of the job is left then goes on to main, where [guard.Orders] returns the text. On a system where
-// no such proof can be had, SetCrashOrders does nothing.
+// SetCrashOrders sets the instructions that the guard process follows if lockrun dies. They apply
+// before, during and between jobs, until Discard is called.
+//
+// After lockrun dies, the guard verifies that all of the job's processes are dead, and then runs
+// main, which obtains text from [guard.Orders]. SetCrashOrders does nothing on systems where that
+// verification is impossible.
 func (s *Starter) SetCrashOrders(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,13 +52,14 @@ func (s *Starter) SetCrashOrders(text string) {
 	}
 }
 
-// newCrashOrders returns nil if processes of the job could be out of the guard's sight.
+// newCrashOrders combines text with the current working directory and environment. It returns nil
+// if the guard cannot see all processes on this system, or if the result is too large to send.
 func newCrashOrders(text string) *guard.CrashOrders {
 	if !seesAll() {
 		return nil
 	}
 
-	dir, _ := syscall.Getwd() // in a folder that is gone, no relative path worked either
+	dir, _ := syscall.Getwd() // ignore the error: relative paths are already unusable in a deleted directory
 	orders := &guard.CrashOrders{Text: text, Dir: dir, Env: syscall.Environ()}
 	if !orders.Fits() {
 		return nil
@@ -73,14 +79,15 @@ func (s *Starter) Discard() {
 	s.prepared, s.retired, s.orders = nil, helper{}, nil
 }
 
-// take returns helpers that are ready. It starts new ones if the prepared ones were killed during a long wait.
+// take returns helper processes that are ready to start a job. It uses the helpers from Prepare if
+// they are still alive, and otherwise starts new helpers.
 func (s *Starter) take() (*helpers, error) {
 	s.mu.Lock()
 	h, retired, orders := s.prepared, s.retired, s.orders
 	s.prepared, s.retired, s.running = nil, helper{}, true
 	s.mu.Unlock()
 
-	defer retired.discard() // it would follow the crash orders beside a job that it does not know
+	defer retired.discard() // after a crash, the old guard could release the lease while the new job runs
 
 	if h != nil && h.awaitReady() == nil {
 		return h, nil
@@ -97,7 +104,8 @@ func (s *Starter) currentCrashOrders() *guard.CrashOrders {
 	return s.orders
 }
 
-// retire notes that the job is gone, and keeps its guard, if there still is one.
+// retire records that the job has finished, and keeps the job's guard g until the next Start or
+// Discard. g may be the zero value.
 func (s *Starter) retire(g helper) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,7 +113,8 @@ func (s *Starter) retire(g helper) {
 	s.retired, s.running = g, false
 }
 
-// helpers are the two processes that one job needs.
+// helpers holds a job's two helper processes: the guard (a watchdog) and the gate (which execs the
+// command).
 type helpers struct {
 	started     <-chan struct{} // closed when the other fields are set
 	guard, gate helper
@@ -125,7 +134,7 @@ func startHelpers(orders *guard.CrashOrders) *helpers {
 	return h
 }
 
-// setCrashOrders passes the crash orders on in the background, once the guard is started.
+// setCrashOrders sends orders to the guard process asynchronously, after the guard has started.
 func (h *helpers) setCrashOrders(orders guard.CrashOrders) {
 	h.started = onLastingThread(func() {
 		if h.err == nil {
@@ -134,7 +143,7 @@ func (h *helpers) setCrashOrders(orders guard.CrashOrders) {
 	})
 }
 
-// awaitReady discards both helpers if one of them fails.
+// awaitReady waits until both helper processes are ready. If either fails, it kills both.
 func (h *helpers) awaitReady() error {
 	<-h.started
 

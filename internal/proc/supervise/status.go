@@ -4,7 +4,7 @@ package supervise
 
 import "syscall"
 
-// change is what wait4 reports about a child.
+// change is a child's state change, as reported by wait4.
 type change int
 
 const (
@@ -16,8 +16,10 @@ const (
 // continuedStatus is how each system reports that a child was continued; see its sys/wait.h.
 var continuedStatus = map[string]syscall.WaitStatus{"linux": 0xffff, "darwin": 0x137f, "freebsd": 0x13}
 
-// changeOf decodes a status, and returns the signal of a stop. Go's own methods are wrong off Linux: they take a stop by
-// STOP for a continue, and a continue for a stop (macOS) or a death (FreeBSD).
+// changeOf decodes a wait status. For a stopped child, it also returns the stop signal.
+//
+// The methods of syscall.WaitStatus are only correct on Linux. Elsewhere they report a child
+// stopped by SIGSTOP as continued, and a continued child as stopped (macOS) or killed (FreeBSD).
 func changeOf(system string, status syscall.WaitStatus) (change, syscall.Signal) {
 	const stopMark = 0x7f
 

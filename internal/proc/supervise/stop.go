@@ -13,12 +13,13 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// judge stops or kills the tree if it is time. It never waits.
+// stopIfDue sends SIGTERM to the job if there is a reason to stop it, and SIGKILL once the grace
+// period or the kill deadline has passed. It never blocks.
 func (t *Tree) judge(now time.Duration) {
 	term, kill := t.deadline.get()
 	due := t.due(now, term)
 	if due != CauseNone && !t.ended {
-		t.reapCommand() // it may have ended by itself while lockrun was frozen, even since the last look
+		t.reapCommand() // the command may have exited on its own if lockrun was frozen since the last reap
 	}
 	if due != CauseNone && t.needsStop() {
 		t.blame(due)
@@ -42,7 +43,8 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// needsStop reports whether anything is left to stop. While lockrun was frozen, the job may have ended.
+// needsStop reports whether the job still has processes that must be terminated. The job may have
+// exited on its own while lockrun was frozen.
 func (t *Tree) needsStop() bool {
 	if !t.ended || t.stopping {
 		return true
@@ -50,41 +52,44 @@ func (t *Tree) needsStop() bool {
 	return t.job.Descendants != Leave && t.countLeft() > 0
 }
 
-// blame records why the job was stopped. The first cause stays, unless it is only a forwarded signal.
+// recordCause records why the job was stopped. The first cause takes precedence, except that any
+// later cause replaces CauseSignal.
 func (t *Tree) blame(cause Cause) {
 	if t.cause == CauseNone || t.cause == CauseSignal {
 		t.cause = cause
 	}
 }
 
-// mayBeKilledByGuard reports whether the end of the job may be the guard's doing. Call it after the last look at the job:
-// lockrun may have been frozen at any point before, so no earlier reading of the clock counts.
+// mayBeKilledByGuard reports whether the guard process may have killed the job at the deadline.
+// Call it after the final check of the job's processes. It reads the clock itself, because lockrun
+// may have been frozen since any earlier reading.
 func (t *Tree) mayBeKilledByGuard() bool {
 	_, kill := t.deadline.get()
 
 	pastDeadline := boottime.Now() >= kill
 	commandKilled := t.status.Signaled() && t.status.Signal() == unix.SIGKILL
-	waitedFor := t.job.Descendants == Wait // nothing shows whether the descendants exited or were killed
+	waitedFor := t.job.Descendants == Wait // lockrun does not know whether the descendants exited or were killed
 
 	return pastDeadline && (commandKilled || waitedFor)
 }
 
-// stop sends TERM to the whole tree. judge sends KILL later.
+// stop sends SIGTERM to all of the job's processes. stopIfDue later escalates to SIGKILL.
 func (t *Tree) stop(now time.Duration) {
 	if t.stopping {
 		return
 	}
 	t.stopping, t.stopAt = true, now
 	t.untouched = !t.signalTree(unix.SIGTERM)
-	t.signalTree(unix.SIGCONT) // a stopped process cannot act on TERM
+	t.signalTree(unix.SIGCONT) // a stopped process cannot handle SIGTERM
 	t.stopped = false
 }
 
-// killTree sends KILL repeatedly, because the tree may be forking.
+// killTree sends SIGKILL to all of the job's processes. Later calls repeat the signal with
+// exponential backoff, because the job may still be forking.
 func (t *Tree) killTree(now time.Duration) {
 	if !t.killing {
 		t.killing, t.killAt, t.pause = true, now, time.Millisecond
-		defer t.tellGuard(guard.Scan) // it stays for those that survive
+		defer t.tellGuard(guard.Scan) // the guard must track any processes that survive SIGKILL
 	} else if now < t.nextRound {
 		return
 	}
@@ -93,7 +98,8 @@ func (t *Tree) killTree(now time.Duration) {
 	t.pause = min(2*t.pause, 50*time.Millisecond)
 }
 
-// over reports whether there is nothing left to wait for. It also applies the policy for descendants.
+// isFinished reports whether Wait can return. After the command has exited, it also applies the
+// Job.Descendants policy to the remaining processes.
 func (t *Tree) over(now time.Duration) bool {
 	if t.ended {
 		t.left = t.countLeft()
@@ -104,7 +110,7 @@ func (t *Tree) over(now time.Duration) bool {
 
 		t.reportLingering()
 		if unix.Kill(-t.pid, 0) == unix.ESRCH {
-			t.tty.giveBack() // or Ctrl-C would reach nobody
+			t.tty.giveBack() // the job's process group is empty, so Ctrl-C would reach no process
 		}
 		if t.sparesFilters(now) {
 			return false
@@ -125,8 +131,9 @@ func (t *Tree) over(now time.Duration) bool {
 	return false
 }
 
-// sparesFilters reports whether what a failed try has left gets another moment before it is stopped for the next try's sake.
-// Its log would otherwise lose the lines that say what went wrong.
+// waitsForFilters reports whether to wait briefly before terminating the background processes of a
+// failed command that will be retried. The delay lets an output filter such as tee write the
+// command's final error messages to the log.
 func (t *Tree) sparesFilters(now time.Duration) bool {
 	term, _ := t.deadline.get()
 
@@ -143,12 +150,14 @@ func (t *Tree) stopsDescendants() bool {
 		return true
 	}
 
-	// Leave is for daemons that were started on purpose. What a killed command leaves is unfinished work.
+	// The Leave policy is meant for daemons that were started on purpose. If the command was killed
+	// or will be retried, its background processes are unfinished work and must be terminated.
 	retrying := t.job.Retried && t.status != 0
 	return t.job.Descendants == Leave && (retrying || reportsKill(t.status))
 }
 
-// reportsKill reports whether the exit code is that of a shell whose command somebody killed.
+// reportsKill reports whether the exit code is 128+N for a common termination signal N, which is
+// how a shell reports that its child was killed.
 func reportsKill(status syscall.WaitStatus) bool {
 	switch syscall.Signal(status.ExitStatus() - 128) {
 	case unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGKILL:
@@ -170,7 +179,8 @@ func (t *Tree) leaveDescendants() {
 	}
 }
 
-// fate says what happens to the remaining processes when lockrun exits.
+// remainingStatus describes, for use in a message, what happens to the job's remaining processes
+// when lockrun exits.
 func (t *Tree) fate() string {
 	if t.self == 1 {
 		return "will be killed, because lockrun is PID 1"
@@ -181,8 +191,9 @@ func (t *Tree) fate() string {
 	return "are still running"
 }
 
-// checkPermission warns once if lockrun may signal none of the remaining processes. While it may signal one, such as
-// sudo, that one may pass the signal on.
+// checkPermission warns once if all of the job's remaining processes reject signals with EPERM.
+// There is no warning while at least one process can be signalled, because that process (sudo, for
+// example) may relay the signal to the others.
 func (t *Tree) checkPermission() {
 	if t.forbidden {
 		return
@@ -202,12 +213,17 @@ func (t *Tree) checkPermission() {
 	t.warnf("not allowed to kill the job, so %s; run lockrun as the job's user", effect)
 }
 
-// runsOn reports whether the whole job is out of lockrun's reach, and so works as if nobody had tried to stop it.
+// runsOn reports whether the job kept running unaffected by an attempt to stop it, because lockrun
+// lacks permission to signal any of its processes.
 func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
 
-// givesUp reports whether KILL has had enough time. Another user's process is still at work, so it is worth waiting
-// for as long as the lease can be kept. A job that runs on as a whole is worth it even after that, unless lockrun is asked to
-// exit: its success keeps other hosts from repeating it.
+// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun
+// normally gives up after killTimeout, with two exceptions:
+//   - If lockrun lacks permission to kill a process, that process is still working, so lockrun
+//     waits for as long as it holds the lease.
+//   - If no process of the job could be signalled, lockrun waits even after losing the lease,
+//     because recording a success prevents other hosts from repeating the job. A termination signal
+//     sent to lockrun cancels this exception.
 func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+unkillable {
 		return false
@@ -215,7 +231,7 @@ func (t *Tree) givesUp(now time.Duration) bool {
 
 	forbidden, all := t.countForbidden()
 	if t.watchesGroup() && t.signalsWholeGroup() && unix.Kill(-t.pid, 0) == unix.EPERM {
-		forbidden = 1 // macOS says the same of zombies, but those are reaped by now
+		forbidden = 1 // macOS also returns EPERM for zombies, but any zombies have been reaped by now
 	}
 
 	term, _ := t.deadline.get()

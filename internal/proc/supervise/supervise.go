@@ -1,24 +1,31 @@
 //go:build unix
 
-// Package supervise runs a command as a tree of processes, stops the tree as a whole, and reports when it is gone.
+// Package supervise runs a command, terminates it together with its descendants when required, and
+// reports when all of those processes have exited.
 //
 // # Guarantees
 //
-// The command gets its own process group, and everything else as lockrun inherited it. The tree is the command and all its
-// descendants. On Linux lockrun is a subreaper, so orphans stay in the tree. A second process, the guard, kills
-// the tree if lockrun dies, and enforces the deadline if lockrun is frozen. See package guard.
+// The command runs in its own process group, and otherwise inherits the state that lockrun was
+// started with. The command and all its descendants are called the tree. On Linux, lockrun is a
+// subreaper, so orphans stay in the tree. A watchdog process, the guard, kills the tree if lockrun
+// dies, and enforces the deadline if lockrun is frozen. See package guard.
 //
 // # Limits
 //
-// On other systems the tree is only the process group. If Linux refuses a subreaper, it is the group and what a scan
-// finds. [Unprotected] names such gaps. On Linux a descendant survives a SIGKILL of
-// lockrun if it has left the group, has dropped LOCKRUN_OWNER, and is newer than the guard's last scan, which is
-// usually a second old at most. The guard then leaves the lease alone.
-// An unprivileged lockrun cannot kill a process of another user, such as a setuid program.
+// On systems other than Linux, the tree is only the process group. If Linux does not let lockrun
+// become a subreaper, the tree is the process group plus the descendants found by scanning /proc.
+// [Unprotected] lists the limits that apply to the current system.
 //
-// # One loop
+// If lockrun is killed with SIGKILL on Linux, a descendant survives if it has left the process
+// group, has removed LOCKRUN_OWNER from its environment, and started after the guard's last scan
+// (usually within the last second). In that case the guard does not release the lease.
 //
-// Wait is a single loop that sleeps until a signal, a wake-up or a deadline. The kill depends on no other goroutine.
+// Without privileges, lockrun cannot kill another user's process, such as a setuid program.
+//
+// # Event loop
+//
+// [Tree.Wait] is a single loop that sleeps until a signal, a wake-up or a deadline. Killing the job
+// does not depend on any other goroutine.
 package supervise
 
 import (
@@ -28,48 +35,50 @@ import (
 	"time"
 )
 
-// Job is what to run and how.
+// Job describes a command and how to supervise it.
 type Job struct {
-	Path string   // what to execute, as Find returned it
+	Path string   // path of the executable, as returned by Find
 	Argv []string // Argv[0] included
-	Env  []string // the whole environment; LOCKRUN_OWNER in it marks the tree
+	Env  []string // complete environment, including LOCKRUN_OWNER, which identifies the job's processes
 
 	Owner       string        // the value of LOCKRUN_OWNER: unique to this run; "" if there is none
-	Grace       time.Duration // between TERM and KILL
-	Timeout     time.Duration // longest run of the tree, by the boot clock; 0: none
+	Grace       time.Duration // delay between SIGTERM and SIGKILL
+	Timeout     time.Duration // maximum running time, including system suspend; 0 means no limit
 	Descendants Policy        // what happens to processes that outlive the command
-	Retried     bool          // another try follows a failure, so Leave applies only to a success
+	Retried     bool          // a failure will be retried, so the Leave policy applies only after a success
 
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
-	// Keep lists files that the guard holds open until the tree is dead, to show the store that the holder is alive. They must
-	// stay open until Wait returns, because the guard may have to be replaced.
+	// Keep lists files that the guard process holds open until the job is dead. The SQLite store
+	// treats the lease holder as alive while these files are open. The caller must not close them
+	// before Wait returns, because a restarted guard needs them too.
 	Keep []*os.File
 
-	// Warn and Notice print one line. They may be nil. They must not block, because that would delay the kill.
+	// Warn and Notice each print a one-line message, and may be nil. They must not block, because
+	// blocking would delay killing the job.
 	Warn, Notice func(string)
 }
 
-// Policy says what happens to processes that outlive a command that exited by itself.
+// Policy determines what happens to background processes after the command exits on its own.
 type Policy int
 
 const (
-	Leave Policy = iota // they keep running, and a notice says so
-	Wait                // they are waited for; signals, timeout and deadline still act on them
-	Kill                // TERM, grace, KILL
+	Leave Policy = iota // leave the processes running, and print a notice
+	Wait                // wait for the processes; signals, the timeout and the deadline still apply
+	Kill                // send SIGTERM, then SIGKILL after the grace period
 )
 
 // Cause is why the tree was stopped.
 type Cause int
 
 const (
-	CauseNone     Cause = iota // the command ended by itself
-	CauseSignal                // lockrun forwarded a signal like TERM; any later cause replaces it
-	CauseDeadline              // the Deadline came
-	CauseTimeout               // Job.Timeout
-	CauseLost                  // a Stop: the lease was lost
-	CauseStopped               // a Stop: somebody asked for it, and the lease is still kept
+	CauseNone     Cause = iota // the command exited on its own
+	CauseSignal                // lockrun forwarded a termination signal; any later cause takes precedence
+	CauseDeadline              // the Deadline was reached
+	CauseTimeout               // Job.Timeout elapsed
+	CauseLost                  // Stop was called because the lease was lost
+	CauseStopped               // Stop was called for a stop request; the lease is still held
 )
 
 func (c Cause) String() string {
@@ -80,24 +89,24 @@ func (c Cause) String() string {
 type Result struct {
 	Code  int   // the command's exit code, or 128+N when signal N ended it; meaningless when Ended is false
 	Ended bool  // the command itself was reaped
-	Cause Cause // why it was stopped, if it was
+	Cause Cause // why the job was stopped, or CauseNone
 
-	Signal syscall.Signal // the first signal like TERM that lockrun forwarded; 0: none
-	RanOn  bool           // lockrun was not allowed to signal any process of the job, which then exited by itself
+	Signal syscall.Signal // first termination signal that lockrun forwarded, or 0
+	RanOn  bool           // lockrun lacked permission to signal the job, which later exited on its own
 
-	// Gone means that every descendant is dead, or was left running on purpose. Do not release the lease without it: a process
-	// that survived SIGKILL may still be working.
+	// Gone is true if every descendant is dead or was left running on purpose. Do not release the
+	// lease if Gone is false, because a process that survived SIGKILL may still be working.
 	Gone bool
-	Left int // how many were left running, or could not be seen dead
+	Left int // number of processes left running or not confirmed dead
 }
 
 // StartError means that the command was not started.
 type StartError struct {
-	Path string // what was to be executed
-	Code int    // 126: it is there but cannot be executed; 127: it, or the interpreter it names, is not there
+	Path string // path or name of the command
+	Code int    // exit code: 126 if not executable, 127 if the file or its interpreter is missing
 	Err  error
 
-	Remedy string // what to do about it; may be empty
+	Remedy string // advice for the user; may be empty
 }
 
 func (e *StartError) Error() string {

@@ -14,11 +14,11 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// portable means that only what every Unix system offers is used.
+// portable is true in builds that use no Linux-specific features.
 const portable = false
 
-// becomeSubreaper makes orphans of the tree children of lockrun, so that none gets out of sight. It reports whether
-// they will be.
+// becomeSubreaper makes the kernel reparent the job's orphans to lockrun, so that lockrun can still
+// find them. It reports whether it succeeded. PID 1 inherits orphans in any case.
 func becomeSubreaper() bool {
 	return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == nil || os.Getpid() == 1
 }
@@ -30,7 +30,8 @@ func allowsSubreaper() bool {
 
 func allowsDeathSignal() bool { return allows(unix.PR_GET_PDEATHSIG, unix.PR_SET_PDEATHSIG) }
 
-// allows tries an option of prctl(2) by setting the value that it has. Sandboxes and emulators refuse some.
+// allows reports whether a prctl(2) option is usable, by reading its value and writing the same
+// value back. Sandboxes and emulators reject some options.
 func allows(get, set uintptr) bool {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -48,7 +49,8 @@ func hasAdopted() bool {
 	return unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) != unix.ECHILD
 }
 
-// setForeground gives the terminal to a group, even from the background.
+// setForeground makes group the foreground process group of tty. It blocks SIGTTOU during the call,
+// so that it also works while lockrun is in the background.
 func setForeground(tty, group int) bool {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -61,11 +63,13 @@ func setForeground(tty, group int) bool {
 	return guard.SetForeground(tty, group)
 }
 
-// uncatch gives a signal its default action again, which signal.Reset does not.
+// uncatch restores the default action (SIG_DFL) for sig. signal.Reset is not enough, because it
+// leaves the Go runtime's handler installed.
 func uncatch(sig syscall.Signal) {
-	signal.Ignore(sig) // so that a later Notify installs Go's handler anew
+	signal.Ignore(sig) // makes a later signal.Notify reinstall the Go handler
 	guard.Reset(sig)
 }
 
-// alteredSignals are those whose default action lockrun could not get back.
+// alteredSignals returns the signals whose default action uncatch could not restore. On Linux the
+// set is always empty.
 func alteredSignals() guard.SignalSet { return 0 }

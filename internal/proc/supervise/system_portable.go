@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// This is for macOS and FreeBSD; system_linux.go describes the functions. The build tag "portable" selects it on Linux,
-// so that tests can run it.
+// This file is for macOS and FreeBSD; the functions are documented in system_linux.go. The build
+// tag "portable" also selects this file on Linux, for testing.
 
 const portable = true
 
@@ -25,10 +25,11 @@ func setForeground(tty, group int) bool {
 	return guard.SetForeground(tty, group)
 }
 
-// altered belongs to the goroutine that starts and waits for trees.
+// altered records the signals that uncatch has set to be ignored. Only the goroutine that calls
+// Start and Wait may access it.
 var altered guard.SignalSet
 
-// uncatch can only ignore the signal, because os/signal has no way back to the default action.
+// uncatch stops catching sig by ignoring it, because os/signal cannot restore the default action.
 func uncatch(sig syscall.Signal) {
 	signal.Ignore(sig)
 	altered.Add(sig)

@@ -13,25 +13,27 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// terminal is the controlling terminal. The command has its own group, so it can only use the terminal while that group is in
-// the foreground.
+// terminal manages the controlling terminal. The command runs in its own process group, so it can
+// only use the terminal while that group is in the foreground.
 //
-// If lockrun is the whole foreground job, the command gets the terminal from the start, and the kernel sends it Ctrl-C and
-// Ctrl-Z directly. In a pipeline or a script that would take the terminal from the others, so the command gets it on first
-// use.
+// If lockrun is the only process in the shell's foreground job, the command is moved to the
+// foreground when it starts, and receives Ctrl-C and Ctrl-Z directly. In a pipeline or script,
+// other processes also need the terminal, so the command is moved to the foreground only when it
+// first tries to use the terminal.
 type terminal struct {
-	fd    int // 0: there is none
-	own   int // lockrun's group
-	job   int // the command's group
+	fd    int // descriptor of /dev/tty, or 0 without a controlling terminal
+	own   int // lockrun's process group
+	job   int // the command's process group
 	eager bool
 	given bool // the command's group has been put in the foreground
 
-	suspended bool          // lockrun has stopped itself, and has not seen CONT yet
-	resumeBy  time.Duration // when to conclude that the system did not let it stop
+	suspended bool          // lockrun has sent itself a stop signal and has not yet received SIGCONT
+	resumeBy  time.Duration // if no SIGCONT arrives by this time, assume that the stop signal was discarded
 }
 
-// orphanPatience is how long CONT may take to arrive after lockrun wakes up. If none comes, lockrun was never stopped: the
-// kernel does not stop an orphaned group.
+// sigcontTimeout is how long lockrun waits for SIGCONT when it is running after sending itself a
+// stop signal. If no SIGCONT arrives, lockrun was never stopped, because the kernel discards
+// terminal stop signals sent to an orphaned process group.
 const orphanPatience = 100 * time.Millisecond
 
 func (tt *terminal) open(own int) {
@@ -50,7 +52,8 @@ func (tt *terminal) close() {
 	}
 }
 
-// inPipeline guesses whether a shell has put others into our group: the leader of a pipeline writes into a pipe.
+// inPipeline reports whether stdin, stdout or stderr is a pipe or socket. If so, lockrun is
+// probably part of a shell pipeline and shares its process group with other commands.
 func inPipeline() bool {
 	for fd := range 3 {
 		var st unix.Stat_t
@@ -61,7 +64,7 @@ func inPipeline() bool {
 	return false
 }
 
-// foreground returns the group that has the terminal, or 0.
+// foreground returns the terminal's foreground process group, or 0.
 func (tt *terminal) foreground() int {
 	if tt.fd == 0 {
 		return 0
@@ -71,7 +74,8 @@ func (tt *terminal) foreground() int {
 
 func (tt *terminal) inForeground() bool { return tt.fd > 0 && tt.foreground() == tt.own }
 
-// started records the command's group, and gives it the terminal if lockrun is the whole foreground job.
+// started records the command's process group, and moves that group to the foreground if lockrun is
+// the only process in the shell's foreground job.
 func (tt *terminal) started(job int) {
 	tt.job = job
 	if tt.eager && tt.inForeground() {
@@ -87,7 +91,8 @@ func (tt *terminal) give() bool {
 	return true
 }
 
-// giveBack takes the terminal back from the command's group, or from a group that has died.
+// giveBack returns lockrun's process group to the foreground, if the current foreground group is
+// the command's group or no longer exists.
 func (tt *terminal) giveBack() {
 	fg := tt.foreground()
 	if fg <= 0 || fg == tt.own {
@@ -100,8 +105,8 @@ func (tt *terminal) giveBack() {
 	}
 }
 
-// interrupted reports whether Ctrl-C or Ctrl-\ ended the command. In the foreground it gets them directly, so its exit code is
-// the only sign.
+// interrupted reports whether Ctrl-C or Ctrl-\ terminated the command. lockrun has to infer this
+// from the exit code, because the terminal sends those signals directly to a foreground command.
 func (tt *terminal) interrupted(code int) bool {
 	return tt.given && (code == 128+int(unix.SIGINT) || code == 128+int(unix.SIGQUIT))
 }
@@ -113,7 +118,7 @@ func (tt *terminal) dueAt() time.Duration {
 	return never
 }
 
-// onStop deals with the command having been stopped.
+// onStop implements job control after the command has been stopped by sig.
 func (t *Tree) onStop(sig syscall.Signal) {
 	if t.tty.fd == 0 || t.stopping {
 		return
@@ -131,18 +136,19 @@ func (t *Tree) onStop(sig syscall.Signal) {
 	case unix.SIGTSTP:
 		t.suspend(sig)
 	case unix.SIGSTOP:
-		// Stop too, so that the shell takes the terminal back and shows its prompt.
+		// Suspend lockrun too, so that the shell takes the terminal back and shows its prompt.
 		if fg == t.pid {
 			t.suspend(unix.SIGTSTP)
 		}
 	}
 }
 
-// suspend stops lockrun's group the way the command was stopped, so that the shell sees one job. The guard keeps running and
-// enforces the deadline.
+// suspend sends the stop signal sig to lockrun's own process group, so that the shell sees its job
+// stop when the command stops. The guard keeps running and enforces the deadline.
 //
-// The kernel may choose another thread to take the signal, so that this one runs on for a moment: the default action
-// stays in place until resume, and nothing here relies on having been stopped.
+// suspend may return before the process stops, because the kernel can deliver the signal to another
+// thread. The signal's default action therefore stays in place until resume is called, and no code
+// may assume that the process has already been stopped.
 func (t *Tree) suspend(sig syscall.Signal) {
 	t.tty.giveBack()
 	t.tty.suspended = true
@@ -151,12 +157,14 @@ func (t *Tree) suspend(sig syscall.Signal) {
 		t.catchTSTP(false)
 	}
 	if alteredSignals().Has(sig) {
-		sig = unix.SIGTTIN // it still stops lockrun
+		sig = unix.SIGTTIN // lockrun now ignores the original signal, but SIGTTIN still stops the process
 	}
 	unix.Kill(0, sig)
 }
 
-// resumeOrphan continues the command if the kernel did not stop lockrun. If we overslept, it did, and CONT is on its way.
+// resumeOrphan resumes the command if lockrun's attempt to suspend itself had no effect, as happens
+// in an orphaned process group. If resumeDeadline is long past, lockrun probably was suspended and
+// has just woken up, so the deadline is extended to let SIGCONT arrive.
 func (t *Tree) resumeOrphan(now time.Duration) {
 	switch late := now - t.tty.resumeBy; {
 	case !t.tty.suspended || late < 0:
@@ -167,7 +175,8 @@ func (t *Tree) resumeOrphan(now time.Duration) {
 	}
 }
 
-// resume continues the command. It hands over the terminal first, or the command would be stopped again.
+// resume sends SIGCONT to the command. It first returns the command to the foreground where
+// appropriate, because terminal access from the background would stop the command again.
 func (t *Tree) resume() {
 	if t.tty.suspended {
 		t.tty.suspended = false
@@ -180,11 +189,12 @@ func (t *Tree) resume() {
 	t.stopped = false
 }
 
-// catchTSTP makes a Ctrl-Z that the terminal sends to lockrun's group reach the command's too, or undoes that.
+// catchTSTP starts or stops catching SIGTSTP. lockrun catches the signal in order to forward Ctrl-Z
+// to the command's process group.
 func (t *Tree) catchTSTP(yes bool) {
 	switch {
 	case t.tty.fd == 0 || inherited.ignored.Has(unix.SIGTSTP):
-	case portable && t.tty.eager: // the command gets Ctrl-Z directly, and catching could not be undone
+	case portable && t.tty.eager: // the command receives Ctrl-Z directly, and this build cannot restore SIG_DFL
 	case yes:
 		t.signals.catch(unix.SIGTSTP)
 	default:

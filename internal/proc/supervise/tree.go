@@ -17,38 +17,40 @@ import (
 const (
 	never = guard.Never
 
-	// unkillable is how long Wait waits after KILL. A process that lasts longer is stuck in the kernel, for example on a dead file
-	// server, and may never die.
+	// killTimeout is how long to wait for processes to exit after SIGKILL. A process that survives
+	// longer is stuck in the kernel, for example on a dead file server, and may never exit.
 	unkillable = 5 * time.Second
 
-	// groupPoll is how often Wait looks at a group whose members are not lockrun's children.
+	// groupPoll is the interval for polling a process group whose members are not lockrun's
+	// children, and therefore exit without a SIGCHLD.
 	groupPoll = 20 * time.Millisecond
 
-	// scanPoll takes its place if each look is a scan of /proc.
+	// scanPoll is the longer interval used when each poll requires a scan of /proc.
 	scanPoll = 200 * time.Millisecond
 
-	// filterTime is how long a filter like tee may take to print the last words of a command that has failed. Nothing tells it
-	// apart from a process that was left on purpose, and the lease must not wait for that.
+	// filterTime is how long to wait for a filter such as tee to write a failed command's final
+	// output. The wait is short because lockrun cannot distinguish a filter from a daemon, and a
+	// daemon must not delay the release of the lease.
 	filterTime = 500 * time.Millisecond
 )
 
-// Tree is a job that was started.
+// Tree is a started job: the command and all its descendants.
 type Tree struct {
 	job      Job
 	starter  *Starter
 	signals  *Signals
 	deadline *Deadline
 	wakeUp   chan struct{}
-	wanted   atomic.Int32 // the Cause of the first Stop
-	lost     atomic.Bool  // some Stop had CauseLost
+	wanted   atomic.Int32 // the Cause passed to the first call of Stop
+	lost     atomic.Bool  // Stop has been called with CauseLost
 
-	// All below belongs to the goroutine in Wait.
+	// Only the goroutine that calls Wait may access the remaining fields.
 	self, pid     int
 	ownGroup      int
 	seesProcesses bool
 	guard         helper
 	guardDeaths   int
-	dismissed     int // a guard that was killed, and has to be reaped
+	dismissed     int // PID of a killed guard that Close must reap, or 0
 	tty           terminal
 	incoming      <-chan syscall.Signal
 	timeoutAt     time.Duration
@@ -61,26 +63,27 @@ type Tree struct {
 	gone    bool
 
 	family     proctable.Family
-	daemons    proctable.Groups // of what earlier jobs have left running
-	startedAt  time.Duration    // no descendant is older, except for the gate
+	daemons    proctable.Groups // process groups that earlier jobs left running
+	startedAt  time.Duration    // lower bound for the start times of the command's descendants
 	lingering  bool             // processes have outlived the command
-	groupEnded bool             // the command's group was seen empty
-	numberFree bool             // the guard was told that the group's number may be reused
+	groupEnded bool             // the command's process group was found to be empty
+	numberFree bool             // the guard has been notified that the process group ID may be reused
 
 	cause     Cause
-	signal    syscall.Signal // the first forwarded signal that asks for a stop
+	signal    syscall.Signal // first termination signal that was forwarded
 	stopping  bool
-	stopAt    time.Duration // when TERM was sent
-	untouched bool          // that TERM has reached no process
+	stopAt    time.Duration // when SIGTERM was sent
+	untouched bool          // SIGTERM could not be delivered to any process
 	killing   bool
-	forbidden bool          // no remaining process may be signalled, and a warning has said so
-	killAt    time.Duration // when KILL was first sent
-	nextRound time.Duration // when to look again whether KILL has worked
+	forbidden bool          // lockrun lacks permission to signal the remaining processes, and has warned
+	killAt    time.Duration // when SIGKILL was first sent
+	nextRound time.Duration // when to check for survivors and send SIGKILL again
 	pause     time.Duration
 }
 
-// Stop asks for TERM now and KILL after the grace, but never later than the deadline says. It may be called by any
-// goroutine, any number of times (the first cause stays), and does not wait for anything.
+// Stop makes Wait send SIGTERM to the job now, and SIGKILL after the grace period or at the kill
+// deadline, whichever is earlier. Stop does not block and is safe for concurrent use. If it is
+// called more than once, the first cause is reported.
 func (t *Tree) Stop(c Cause) {
 	if c == CauseLost {
 		t.lost.Store(true)
@@ -90,7 +93,7 @@ func (t *Tree) Stop(c Cause) {
 	}
 }
 
-// wake makes the loop look again. It never blocks.
+// wake triggers another iteration of the loop in Wait. It never blocks.
 func (t *Tree) wake() {
 	select {
 	case t.wakeUp <- struct{}{}:
@@ -113,7 +116,7 @@ func (t *Tree) Wait() Result {
 		t.receive(received, now)
 		for range len(t.incoming) {
 			t.receive(<-t.incoming, now)
-			t.wake() // it may be a CHLD that came after reap
+			t.wake() // the signal may be a SIGCHLD that arrived after t.reap, so iterate again
 		}
 		if t.over(now) {
 			return t.finish()
@@ -124,8 +127,9 @@ func (t *Tree) Wait() Result {
 	}
 }
 
-// sleep waits for a signal, which it returns, a wake-up or the next deadline. It wakes each second, because Go's timers
-// stop while the host is suspended.
+// sleep blocks until a signal arrives, wake is called or the next deadline is reached. It returns
+// the signal, or 0. It sleeps for at most a second, because Go's timers do not advance while the
+// host is suspended.
 func (t *Tree) sleep() syscall.Signal {
 	now := boottime.Now()
 	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt())
@@ -135,7 +139,7 @@ func (t *Tree) sleep() syscall.Signal {
 		until = min(until, now+scanPoll)
 	}
 
-	if t.ended && t.job.Retried && !t.stopping && t.job.Descendants == Leave { // see sparesFilters
+	if t.ended && t.job.Retried && !t.stopping && t.job.Descendants == Leave { // poll while output filters finish; see waitsForFilters
 		until = min(until, now+groupPoll)
 	}
 
@@ -162,8 +166,12 @@ func (t *Tree) nextRoundAt() time.Duration {
 	return never
 }
 
-// finish retires the guard, unless processes survive. Then it stays after lockrun's exit, and holds Job.Keep until
-// they are dead. It loses its crash orders: lockrun has not crashed, and reports that the lease stays until it runs out.
+// finish ends supervision and returns the job's result.
+//
+// If some processes could not be killed, the guard outlives lockrun and holds the files in Job.Keep
+// open until those processes are dead. finish then revokes the guard's CrashOrders, so that the
+// guard does not treat lockrun's exit as a crash: lockrun reports that the lease is held until it
+// expires.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
 		t.blame(CauseDeadline)
@@ -184,7 +192,7 @@ func (t *Tree) finish() Result {
 	return r
 }
 
-// detach hands back the terminal and the signals.
+// detach returns control of the terminal to lockrun and stops routing signals to t.
 func (t *Tree) detach() {
 	t.tty.giveBack()
 	t.catchTSTP(false)

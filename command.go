@@ -39,7 +39,7 @@ type command struct {
 	path          string // of the program
 	starter       supervise.Starter
 	instructGuard func()
-	input         input.Mark // zero without --retries
+	input         input.Checkpoint // zero without --retries
 	output        output.Tail
 }
 
@@ -86,11 +86,11 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	began := boottime.Now()
 	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 
-	if shellline.LeavesAtOnce(c.path, c.Cfg.Command) {
+	if shellline.DetachesImmediately(c.path, c.Cfg.Command) {
 		c.UI.Alarm("setsid exits at once here, so the lock is freed while the job runs; write setsid -w, or leave it out")
 	}
 	if c.Cfg.Retries > 0 {
-		c.input = input.NewMark(c.In)
+		c.input = input.NewCheckpoint(c.In)
 		defer c.input.Close()
 	}
 

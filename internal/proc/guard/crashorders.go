@@ -52,7 +52,7 @@ func Orders() string { return lastOrders }
 
 // apply switches this process to lockrun's working directory and environment, so that it opens the
 // same stores as lockrun did.
-func (o CrashOrders) takeOver() {
+func (o CrashOrders) apply() {
 	lastOrders = o.Text
 	syscall.Chdir(o.Dir) // ignore the error, which only affects relative paths
 

@@ -19,15 +19,15 @@ const Never = time.Duration(math.MaxInt64)
 // usualScanInterval. If scans are expensive, as for a job with thousands of threads, the interval
 // grows further (up to maxScanInterval) to limit the guard to 0.1% of a CPU.
 const (
-	firstScan      = 20 * time.Millisecond
-	usualScanPause = time.Second
-	maxScanPause   = 15 * time.Second
-	pausePerCost   = 1000
+	firstScan         = 20 * time.Millisecond
+	usualScanInterval = time.Second
+	maxScanInterval   = 15 * time.Second
+	intervalPerCost   = 1000
 )
 
 // defaultHoldTime is how long the guard holds the files in Assignment.Keep open if it cannot
 // confirm that the job is dead and does not know when the lease expires.
-const blindHold = time.Minute
+const defaultHoldTime = time.Minute
 
 // Assignment tells the guard what to watch.
 type Assignment struct {
@@ -167,19 +167,19 @@ func (w *watcher) proveJobGone() bool {
 	now := boottime.Now()
 	switch {
 	case !keepsFiles:
-		return w.job.awaitProof(now + strayPatience)
+		return w.job.awaitProof(now + proofTimeout)
 	case w.leaseEnd == Never:
-		return w.job.awaitProof(now + blindHold)
+		return w.job.awaitProof(now + defaultHoldTime)
 	}
-	return w.job.awaitProof(max(now+strayPatience, w.leaseEnd))
+	return w.job.awaitProof(max(now+proofTimeout, w.leaseEnd))
 }
 
 // watch enforces the deadline and periodically scans for the job's processes until lockrun dies.
 // The scans are needed for commands such as `su - user -c job`, whose child has a new process group
 // and environment, and can therefore be identified only while its parent is alive.
 func (w *watcher) watch() {
-	pause := firstScan
-	nextScan := boottime.Now() + pause
+	delay := firstScan
+	nextScan := boottime.Now() + delay
 
 	for !w.job.orphaned {
 		// Wake at least once a second, because poll timeouts do not advance while the host is
@@ -198,12 +198,12 @@ func (w *watcher) watch() {
 		case now >= w.deadline:
 			w.killJob()
 		case now >= nextScan:
-			if pause == firstScan {
+			if delay == firstScan {
 				detach()
 			}
 			cost := processorTimeOf(w.job.scan)
-			pause = min(2*pause, max(usualScanPause, pausePerCost*cost), maxScanPause)
-			nextScan = now + pause
+			delay = min(2*delay, max(usualScanInterval, intervalPerCost*cost), maxScanInterval)
+			nextScan = now + delay
 		}
 	}
 }
@@ -265,19 +265,19 @@ func (w *watcher) awaitLockrunsExit() {
 // process survives, the guard keeps the files in Assignment.Keep open, so that the SQLite store
 // still treats the lease holder as alive.
 func (w *watcher) killJob() {
-	w.job.strike()
+	w.job.stopAndKill()
 
-	pause := time.Millisecond
+	delay := time.Millisecond
 	for emptyRounds := 0; emptyRounds < 2 && !w.retired; {
-		if w.job.orphaned && pause < time.Second {
+		if w.job.orphaned && delay < time.Second {
 			w.job.returnTerminal()
 		}
 
 		emptyRounds++
 		if w.job.killRest() {
 			emptyRounds = 0
-			time.Sleep(pause)
-			pause = min(2*pause, time.Second)
+			time.Sleep(delay)
+			delay = min(2*delay, time.Second)
 		}
 		w.listen(0)
 	}

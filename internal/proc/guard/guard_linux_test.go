@@ -97,7 +97,7 @@ func TestCrashOrdersReplaceTheGuardsEnvironment(t *testing.T) {
 	}
 	t.Setenv("STORE", "")
 
-	CrashOrders{Dir: "/", Env: []string{"STORE=first", "STORE=second"}}.takeOver()
+	CrashOrders{Dir: "/", Env: []string{"STORE=first", "STORE=second"}}.apply()
 
 	if got := os.Environ(); !slices.Equal(got, []string{"STORE=first"}) {
 		t.Errorf("the environment has %d variables, and STORE is %q", len(got), os.Getenv("STORE"))

@@ -17,7 +17,7 @@ const (
 
 	// groupExitTimeout limits the wait for a killed process group whose members are not visible in
 	// /proc. The group might never become empty, because unreaped zombies still count as members.
-	groupPatience = 250 * time.Millisecond
+	groupExitTimeout = 250 * time.Millisecond
 )
 
 // SeesProcesses reports whether /proc is usable. Without /proc, lockrun cannot find processes that
@@ -26,7 +26,7 @@ func SeesProcesses() bool { return hasProc && proctable.Available() }
 
 // OwnerEnv returns the environment entry "LOCKRUN_OWNER=owner", which a job's processes inherit and
 // can be identified by. It returns "" if owner is empty.
-func Mark(owner string) string {
+func OwnerEnv(owner string) string {
 	if owner == "" {
 		return ""
 	}
@@ -42,7 +42,7 @@ type job struct {
 	Assignment
 	orphaned bool // lockrun has died
 	family   proctable.Family
-	struckAt time.Duration
+	killedAt time.Duration
 }
 
 func (j *job) seesAll() bool { return j.Adopts && SeesAll() }
@@ -115,11 +115,11 @@ func (j *job) commandEnded() {
 // It sends SIGSTOP to the known processes before scanning, because on a busy host the scan can
 // outlast the lease, and because stopped processes cannot fork during the scan. It sends SIGKILL
 // only after scanning, because children cannot be traced through a dead parent.
-func (j *job) strike() {
+func (j *job) stopAndKill() {
 	j.signal(syscall.SIGSTOP)
 	j.scan()
 	j.signal(syscall.SIGKILL)
-	j.struckAt = boottime.Now()
+	j.killedAt = boottime.Now()
 
 	if j.Command != 0 {
 		syscall.Setpriority(syscall.PRIO_PGRP, j.Command, highestPriority) // killed processes need CPU time to exit
@@ -131,12 +131,12 @@ func (j *job) killRest() bool {
 	if j.Command != 0 && syscall.Kill(-j.Command, syscall.SIGKILL) == syscall.ESRCH {
 		j.Command = 0
 	}
-	groupLeft := j.Command != 0 && boottime.Now() < j.struckAt+groupPatience
+	groupLeft := j.Command != 0 && boottime.Now() < j.killedAt+groupExitTimeout
 	if !SeesProcesses() {
 		return groupLeft
 	}
 
-	j.scanHost(Mark(j.Owner))
+	j.scanHost(OwnerEnv(j.Owner))
 	j.signal(syscall.SIGKILL)
 	return len(j.family.Members) > 0 || (groupLeft && proctable.Hides())
 }

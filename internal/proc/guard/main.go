@@ -44,7 +44,7 @@ func init() {
 		if orders == nil {
 			syscall.Exit(0)
 		}
-		orders.takeOver()
+		orders.apply()
 	case isFor(GateName, env):
 		setName(GateName)
 		runGate()

@@ -33,7 +33,7 @@ import (
 
 // proofTimeout is how long the guard waits for processes that might belong to the job to exit. For
 // example, the guard of a nested lockrun may still be killing its own job.
-const strayPatience = 2 * time.Second
+const proofTimeout = 2 * time.Second
 
 // proof holds the state of the guard's check that no process of the job has survived.
 type proof struct {
@@ -51,7 +51,7 @@ func (j *job) awaitProof(limit time.Duration) bool {
 	// Require two successful checks. /proc lists children per thread, so a single check can miss
 	// children that move to another thread when their parent thread exits.
 	for clearRounds := 0; clearRounds < 2; {
-		if p.noStray() {
+		if p.noneFromJob() {
 			clearRounds++
 			continue
 		}
@@ -68,7 +68,7 @@ func (j *job) awaitProof(limit time.Duration) bool {
 // noneFromJob examines the children of the guard's current parent, which inherits the job's
 // orphans. It returns true if none of the children can belong to the job. It also kills any suspect
 // child that has the job's LOCKRUN_OWNER in its environment.
-func (p *proof) noStray() bool {
+func (p *proof) noneFromJob() bool {
 	var found bool
 	p.self, found = proctable.Read(syscall.Getpid())
 	if !found || p.self.Parent == p.Lockrun {
@@ -98,7 +98,7 @@ func (p *proof) allHarmless(children []int) bool {
 
 		if !found || !p.harmless(child) { // a process that has disappeared may have forked first
 			all = false
-			p.killIfMarked(child)
+			p.killIfOwned(child)
 		}
 	}
 	p.dead = dead
@@ -130,9 +130,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 
 	// The job has its own process group, so a process in lockrun's group belongs to lockrun's
 	// caller, such as a shell that restarts lockrun in a loop.
-	besideLockrun := other.Group == p.LockrunGroup && other.Session == p.self.Session
+	inCallersGroup := other.Group == p.LockrunGroup && other.Session == p.self.Session
 
-	return old || besideLockrun || p.startedBySystemd(other)
+	return old || inCallersGroup || p.startedBySystemd(other)
 }
 
 // startedBySystemd reports whether systemd started the process directly, for example as a service
@@ -164,9 +164,9 @@ func (p *proof) inOutsidersSession(child proctable.Process) bool {
 
 // killIfOwned kills child if its environment contains the job's LOCKRUN_OWNER. This catches job
 // processes that are too short-lived for a full scan of /proc to find.
-func (p *proof) killIfMarked(child proctable.Process) {
-	mark := Mark(p.Owner)
-	if mark != "" && child.HasVariable(mark) {
+func (p *proof) killIfOwned(child proctable.Process) {
+	ownerEnv := OwnerEnv(p.Owner)
+	if ownerEnv != "" && child.HasVariable(ownerEnv) {
 		child.Signal(syscall.SIGKILL)
 	}
 }

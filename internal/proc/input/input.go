@@ -21,7 +21,7 @@ import (
 
 // Checkpoint records the position of each input before the command first runs. The zero value
 // tracks no input.
-type Mark struct {
+type Checkpoint struct {
 	files   []*file
 	pending map[int]int // number of unread bytes in each pipe or socket, by descriptor
 	reads   *readWatch  // detects reads from the pipes and sockets; may be nil
@@ -29,23 +29,23 @@ type Mark struct {
 
 // NewCheckpoint records the state of stdin and the other inherited inputs, without consuming any
 // data.
-func NewMark(stdin *os.File) Mark {
-	m := Mark{pending: map[int]int{}}
-	m.add(ui.FdOf(stdin))
+func NewCheckpoint(stdin *os.File) Checkpoint {
+	c := Checkpoint{pending: map[int]int{}}
+	c.add(ui.FdOf(stdin))
 
 	for _, fd := range process.Inherited() {
 		if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0); err == nil && flags&unix.O_ACCMODE == unix.O_RDONLY {
-			m.add(fd)
+			c.add(fd)
 		}
 	}
 
-	m.reads = watchReads(m.pending)
-	return m
+	c.reads = watchReads(c.pending)
+	return c
 }
 
 // add tracks fd if it is a file, block device, pipe or socket. Terminals are not tracked, because
 // the user can type the input again.
-func (m *Mark) add(fd int) {
+func (c *Checkpoint) add(fd int) {
 	var stat unix.Stat_t
 	if unix.Fstat(fd, &stat) != nil {
 		return
@@ -53,14 +53,14 @@ func (m *Mark) add(fd int) {
 
 	switch stat.Mode & unix.S_IFMT {
 	case unix.S_IFREG, unix.S_IFBLK:
-		m.addFile(fd)
+		c.addFile(fd)
 	case unix.S_IFIFO, unix.S_IFSOCK:
-		m.pending[fd] = pendingIn(fd)
+		c.pending[fd] = pendingIn(fd)
 	}
 }
 
-func (m *Mark) addFile(fd int) {
-	for _, f := range m.files {
+func (c *Checkpoint) addFile(fd int) {
+	for _, f := range c.files {
 		if shareOffset(f.fds[0], fd) {
 			f.fds = append(f.fds, fd)
 			return
@@ -68,17 +68,17 @@ func (m *Mark) addFile(fd int) {
 	}
 
 	if offset, err := unix.Seek(fd, 0, io.SeekCurrent); err == nil {
-		m.files = append(m.files, &file{fds: []int{fd}, start: offset})
+		c.files = append(c.files, &file{fds: []int{fd}, start: offset})
 	}
 }
 
 // CheckPipes returns an error if data was read from a pipe or socket. The reader may be any process that shares it.
-func (m Mark) CheckPipes() error {
-	if fd, found := m.reads.first(); found {
+func (c Checkpoint) CheckPipes() error {
+	if fd, found := c.reads.first(); found {
 		return consumedError(fd)
 	}
-	for _, fd := range slices.Sorted(maps.Keys(m.pending)) {
-		if pendingIn(fd) < m.pending[fd] {
+	for _, fd := range slices.Sorted(maps.Keys(c.pending)) {
+		if pendingIn(fd) < c.pending[fd] {
 			return consumedError(fd)
 		}
 	}
@@ -103,8 +103,8 @@ func nameOf(fd int) string {
 
 // Replay lets the next try read each file from where the first try began. Call it immediately before that try, because other
 // processes can move a shared offset at any time.
-func (m Mark) Replay() error {
-	for _, f := range m.files {
+func (c Checkpoint) Replay() error {
+	for _, f := range c.files {
 		if err := f.replay(); err != nil {
 			return replayError(f, err)
 		}
@@ -113,8 +113,8 @@ func (m Mark) Replay() error {
 }
 
 // Err returns a read error that truncated the replayed input of the last try.
-func (m Mark) Err() error {
-	for _, f := range m.files {
+func (c Checkpoint) Err() error {
+	for _, f := range c.files {
 		if f.feed != nil && len(f.feed.failed) > 0 {
 			return replayError(f, <-f.feed.failed)
 		}
@@ -127,11 +127,11 @@ func replayError(f *file, err error) error {
 }
 
 // Close restores the inherited descriptors and stops watching the pipes.
-func (m Mark) Close() {
-	for _, f := range m.files {
+func (c Checkpoint) Close() {
+	for _, f := range c.files {
 		f.restore()
 	}
-	m.reads.close()
+	c.reads.close()
 }
 
 func pendingIn(fd int) int {

@@ -18,7 +18,7 @@ func TestReadErrorBehindAPipeIsReported(t *testing.T) {
 	defer r.Close()
 
 	got, _ := io.ReadAll(r)
-	err = Mark{files: []*file{{fds: []int{0}, feed: feed}}}.Err()
+	err = Checkpoint{files: []*file{{fds: []int{0}, feed: feed}}}.Err()
 	if string(got) != "ann\n" || !errors.Is(err, syscall.EIO) {
 		t.Errorf("read %q, error %v", got, err)
 	}

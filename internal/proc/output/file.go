@@ -27,13 +27,13 @@ type file struct {
 }
 
 // ending is the end of the output in a file.
-type ending struct {
+type fileTail struct {
 	text     []byte
 	fullDisk bool
 }
 
-// openBack returns nil unless the outlet is a regular file that can be read. writers are its descriptors.
-func openBack(o outlet, s stream, writers []*os.File) *file {
+// openForReadBack returns nil unless the outlet is a regular file that can be read. writers are its descriptors.
+func openForReadBack(o outlet, s stream, writers []*os.File) *file {
 	flags, err := unix.FcntlInt(uintptr(o.fd), unix.F_GETFL, 0)
 	if err != nil || !o.is(unix.S_IFREG) {
 		return nil
@@ -72,19 +72,19 @@ func (f *file) offset() (furthest int64) {
 }
 
 // readEnd returns the last bytes that the command has written, up to limit.
-func (f *file) readEnd(limit int) ending {
+func (f *file) readEnd(limit int) fileTail {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	offset := f.offset() // before Stat, or a concurrent write would look like a truncation
 	info, err := f.reader.Stat()
 	if err != nil {
-		return ending{}
+		return fileTail{}
 	}
 
 	var disk unix.Statfs_t
 	err = unix.Fstatfs(ui.FdOf(f.reader), &disk)
-	return ending{text: f.text(info.Size(), offset, limit), fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
+	return fileTail{text: f.text(info.Size(), offset, limit), fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
 }
 
 // text selects the command's output, given the file's current size and the offset of the shared descriptors.

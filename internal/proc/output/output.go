@@ -105,7 +105,7 @@ func (t *Tail) isLog(f *os.File) bool {
 // capture returns what the command gets in place of these descriptors of one file.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
-	if place.refuses() {
+	if place.rejectsWrites() {
 		return nil, nil
 	}
 
@@ -114,7 +114,7 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 		return to[0], nil
 	}
 
-	if f := openBack(place, s, to); f != nil {
+	if f := openForReadBack(place, s, to); f != nil {
 		if t.Follow && f.appends {
 			f.follower, f.reopened = newFollower(f.reader, f.size), reopened
 		}
@@ -153,7 +153,7 @@ func (t *Tail) Collect() {
 	}
 
 	for _, p := range t.pipes {
-		if !p.to.hasReader() {
+		if !p.to.isPipeOrSocket() {
 			select {
 			case <-p.written:
 			case <-time.After(stallTime):
@@ -164,13 +164,13 @@ func (t *Tail) Collect() {
 
 // keepEndOf adds the end of a file to the buffer, and closes its reader.
 func (t *Tail) keepEndOf(f *file) {
-	read := make(chan ending, 1)
+	read := make(chan fileTail, 1)
 	go func(size int) {
 		defer f.reader.Close()
 		read <- f.readEnd(size)
 	}(t.kept.size)
 
-	var end ending
+	var end fileTail
 	select {
 	case end = <-read:
 	case <-time.After(stallTime):

@@ -116,7 +116,7 @@ func TestAReaderThatLeavesIsNoticedWithoutAWrite(t *testing.T) {
 	defer finish()
 
 	reader.Close()
-	await(t, "the pipe is closed", outletOf(ui.FdOf(writer)).refuses)
+	await(t, "the pipe is closed", outletOf(ui.FdOf(writer)).rejectsWrites)
 
 	if _, err := writer.WriteString("x"); !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("the write ends with %v", err)

@@ -61,7 +61,7 @@ func startPipe(to outlet, s stream, keep *buffer, warn warner) (_ *pipe, err err
 		return nil, err
 	}
 
-	to.lendRights(ui.FdOf(p.w))
+	to.copyPermissions(ui.FdOf(p.w))
 	go p.run(warn)
 	return p, nil
 }

@@ -26,7 +26,7 @@ type Helper struct {
 // Start runs the current binary with the arguments, environment, stderr and attributes of cmd, and
 // sends request to it. The helper's reply is decoded into response, which the caller must not read
 // until the Answered channel is closed. If the helper dies without replying, response is unchanged.
-func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
+func Start(cmd *exec.Cmd, request, response any) (*Helper, error) {
 	cmd.Path, cmd.Err = Executable()
 	stdin, inErr := cmd.StdinPipe()
 	stdout, outErr := cmd.StdoutPipe()
@@ -36,8 +36,8 @@ func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
 	}
 	h := &Helper{Answered: make(chan struct{}), Exited: make(chan struct{}), cmd: cmd, stdin: stdin}
 	go func() {
-		if h.Send(orders) == nil {
-			_ = json.NewDecoder(stdout).Decode(answer)
+		if h.Send(request) == nil {
+			_ = json.NewDecoder(stdout).Decode(response)
 		}
 		close(h.Answered)
 		_ = cmd.Wait()
@@ -47,7 +47,7 @@ func Start(cmd *exec.Cmd, orders, answer any) (*Helper, error) {
 }
 
 // Send writes a request to the helper's stdin as JSON.
-func (h *Helper) Send(order any) error { return json.NewEncoder(h.stdin).Encode(order) }
+func (h *Helper) Send(request any) error { return json.NewEncoder(h.stdin).Encode(request) }
 
 // HangUp closes the helper's stdin. It may be called more than once.
 func (h *Helper) HangUp() { _ = h.stdin.Close() }

@@ -34,16 +34,16 @@ func StartOf(pid int) string {
 //
 // Without /proc, Script can only track the process itself and any process group that it leads.
 type Script struct {
-	pid      int
-	session  int
-	members  map[int]proctable.Process // by pid
-	lookedAt time.Duration
+	pid       int
+	session   int
+	members   map[int]proctable.Process // by pid
+	checkedAt time.Duration
 }
 
 // Follow starts tracking the process pid. start is the value that StartOf returned for the process,
 // and protects against PID reuse.
 func Follow(pid int, start string) *Script {
-	s := &Script{pid: pid, members: map[int]proctable.Process{}, lookedAt: boottime.Now()}
+	s := &Script{pid: pid, members: map[int]proctable.Process{}, checkedAt: boottime.Now()}
 
 	if p, ok := proctable.Read(pid); ok && (p.Hidden || p.Start.String() == start) {
 		s.session = p.Session
@@ -61,23 +61,23 @@ func (s *Script) Working() bool {
 	}
 
 	known := slices.Collect(maps.Values(s.members))
-	since := s.lookedAt
-	s.lookedAt = boottime.Now()
+	since := s.checkedAt
+	s.checkedAt = boottime.Now()
 	clear(s.members)
 
-	var bereaved []int // process groups in which a tracked process has died
+	var groupsWithExits []int // process groups in which a tracked process has died
 	for _, old := range known {
 		p, ok := proctable.Read(old.PID)
 		if ok && p.Is(old) {
 			s.add(p)
 		}
 		if !old.Lives() { // check after s.add, because the process may have died while s.add listed its children
-			bereaved = append(bereaved, old.Group)
+			groupsWithExits = append(groupsWithExits, old.Group)
 		}
 	}
 
-	if len(bereaved) > 0 {
-		s.addOrphans(bereaved, since)
+	if len(groupsWithExits) > 0 {
+		s.addOrphans(groupsWithExits, since)
 	}
 	return len(s.members) > 0
 }

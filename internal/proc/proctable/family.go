@@ -61,7 +61,7 @@ type descent struct {
 // It returns true if the caller must list the parent's children again. That is necessary after the
 // first visit to a process that has exited or that started before d.began, because such a process
 // may have left orphans that were reparented to an ancestor during the walk.
-func (d *descent) visit(pid int, accept func(Process) bool) (news bool) {
+func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	if d.seen[pid] {
 		return false
 	}

@@ -17,7 +17,7 @@ var launchers = []string{"exec", "env", "nice", "ionice", "nohup", "chrt", "task
 //
 // Normally setsid execs its argument directly. Under lockrun, however, setsid is a process group
 // leader, so it forks and exits 0 while the real job continues in the background.
-func LeavesAtOnce(path string, argv []string) bool {
+func DetachesImmediately(path string, argv []string) bool {
 	isShell := slices.Contains(posixShells, filepath.Base(path))
 	if isShell && len(argv) > 2 && argv[1] == "-c" {
 		argv = lastCommand(path, argv[2])

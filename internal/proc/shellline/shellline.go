@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	longestLine = 8 << 10 // longer lines are not parsed, because deep nesting uses too much memory
-	patience    = 5 * time.Second
+	longestLine  = 8 << 10 // longer lines are not parsed, because deep nesting uses too much memory
+	queryTimeout = 5 * time.Second
 )
 
 // posixShells lists the shells whose syntax the parser understands and that support `command -v`.
@@ -42,7 +42,7 @@ func Check(shell, line string, env []string) error {
 		return nil
 	}
 
-	name, known := c.ask(shell, env)
+	name, known := c.queryShell(shell, env)
 	foundByShell := known && !strings.Contains(name, "/")
 	if name == "" || foundByShell {
 		return nil
@@ -123,23 +123,23 @@ func (c command) guess(env []string) string {
 
 // queryShell runs the shell to expand c.program. It returns the expanded name and whether `command
 // -v` found that name. If the query fails, name is "".
-func (c command) ask(shell string, env []string) (name string, known bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (c command) queryShell(shell string, env []string) (name string, known bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
 
 	// Delimit the results with NUL bytes, because the shell's startup files or an exit trap may
 	// also write to stdout.
 	script := "set -- " + c.program + "\n" + c.path + "\n" + `command -v "$1" >/dev/null; printf '\000%s\000%s\000%s\000' "$?" "$1" "$PWD"`
-	question := exec.CommandContext(ctx, shell, "-c", script)
-	question.Env = config.ChildEnv(env, nil)
-	question.WaitDelay = time.Second
+	query := exec.CommandContext(ctx, shell, "-c", script)
+	query.Env = config.ChildEnv(env, nil)
+	query.WaitDelay = time.Second
 
-	out, err := question.Output()
-	answer := strings.Split(string(out), "\x00")
-	if err != nil || len(answer) != 5 {
+	out, err := query.Output()
+	fields := strings.Split(string(out), "\x00")
+	if err != nil || len(fields) != 5 {
 		return "", false
 	}
-	return resolveIn(answer[3], answer[2]), answer[1] == "0"
+	return resolveIn(fields[3], fields[2]), fields[1] == "0"
 }
 
 // resolveIn makes a relative path absolute if a startup file has changed the shell's working directory to dir.

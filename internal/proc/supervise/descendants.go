@@ -23,9 +23,9 @@ func (t *Tree) descendants() []proctable.Process {
 		return t.family.Members
 	}
 
-	mark := guard.Mark(t.job.Owner)
-	goesByMark := !adopts() && mark != ""
-	t.family.Scan(func(p proctable.Process) bool { return t.isRoot(p) || (goesByMark && t.isStray(p, mark)) })
+	ownerEnv := guard.OwnerEnv(t.job.Owner)
+	matchEnv := !adopts() && ownerEnv != ""
+	t.family.Scan(func(p proctable.Process) bool { return t.isRoot(p) || (matchEnv && t.isEscapedOrphan(p, ownerEnv)) })
 	return t.family.Members
 }
 
@@ -41,8 +41,8 @@ func (t *Tree) isRoot(p proctable.Process) bool {
 // isEscapedOrphan reports whether p is an orphan of the job that was reparented to init. Such a
 // process has ownerEnv in its environment and no longer descends from lockrun. The ancestry check
 // excludes hooks, which also have ownerEnv.
-func (t *Tree) isStray(p proctable.Process, mark string) bool {
-	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(mark) {
+func (t *Tree) isEscapedOrphan(p proctable.Process, ownerEnv string) bool {
+	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(ownerEnv) {
 		return false
 	}
 
@@ -62,7 +62,7 @@ func (t *Tree) countLeft() int {
 
 	switch {
 	case !t.seesProcesses:
-		return t.countBlind()
+		return t.countWithoutProc()
 	case len(orphans) > 0 || t.signalsWholeGroup():
 		return max(1, len(t.descendants()))
 	case adopts():
@@ -75,7 +75,7 @@ func (t *Tree) countLeft() int {
 
 // countWithoutProc returns 1 if any process of the job remains, and 0 otherwise. It is used when
 // /proc is unavailable.
-func (t *Tree) countBlind() int {
+func (t *Tree) countWithoutProc() int {
 	if !t.groupEnded {
 		return 1
 	}
@@ -103,7 +103,7 @@ func (t *Tree) signalsWholeGroup() bool { return !t.ended || (!t.groupEnded && t
 // signalGroup sends sig to the command's process group, and reports whether at least one process
 // received the signal.
 func (t *Tree) signalGroup(sig syscall.Signal) (reached bool) {
-	if asksStop(sig) && t.seesProcesses && !adopts() {
+	if isTermination(sig) && t.seesProcesses && !adopts() {
 		t.family.Scan(t.isRoot) // record the descendants now, before the signal kills their parents
 	}
 

@@ -23,7 +23,7 @@ var fatal = append([]syscall.Signal{
 
 // terminationSignals lists the signals that lockrun treats as a request to exit. They include
 // SIGABRT, which systemd's watchdog sends, and SIGXCPU, which batch schedulers send.
-var ending = slices.Concat([]syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGTERM, unix.SIGALRM, unix.SIGXCPU}, fatal, endingOfSystem)
+var terminationSignals = slices.Concat([]syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGTERM, unix.SIGALRM, unix.SIGXCPU}, fatal, systemTerminationSignals)
 
 // listeners counts the active handlers for terminationSignals, installed by Listen or NotifyEnd.
 var listeners atomic.Int32
@@ -46,7 +46,7 @@ func ExitOnFatalSignals() {
 // NotifyEnd relays termination signals, such as SIGTERM and SIGINT, to c until stop is called. It
 // is for subcommands that do not supervise a job.
 func NotifyEnd(c chan<- os.Signal) (stop func()) {
-	notify(c, ending)
+	notify(c, terminationSignals)
 	listeners.Add(1)
 
 	return func() {

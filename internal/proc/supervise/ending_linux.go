@@ -13,5 +13,5 @@ var (
 	fatalOfSystem = []syscall.Signal{unix.SIGSTKFLT}
 
 	// Container runtimes send these signals to halt or power off a container.
-	endingOfSystem = []syscall.Signal{unix.SIGPWR, firstRealTime + 3, firstRealTime + 4}
+	systemTerminationSignals = []syscall.Signal{unix.SIGPWR, firstRealTime + 3, firstRealTime + 4}
 )

@@ -4,4 +4,4 @@ package supervise
 
 import "syscall"
 
-var fatalOfSystem, endingOfSystem = []syscall.Signal{syscall.SIGEMT}, []syscall.Signal(nil)
+var fatalOfSystem, systemTerminationSignals = []syscall.Signal{syscall.SIGEMT}, []syscall.Signal(nil)

@@ -41,7 +41,7 @@ const unguarded = "no guard could be started (%v): if lockrun is killed or froze
 func (t *Tree) warnUnguarded(cause error) { t.warnf(unguarded, cause) }
 
 // notifyGuard sends a message to the guard process, if one is running. It never blocks.
-func (t *Tree) tellGuard(kind guard.Kind) {
+func (t *Tree) notifyGuard(kind guard.Kind) {
 	if t.guard.pid != 0 {
 		t.guard.Send(kind, 0)
 	}
@@ -52,11 +52,11 @@ func (t *Tree) tellGuard(kind guard.Kind) {
 // stops signalling that ID.
 func (t *Tree) reportLingering() {
 	switch {
-	case !t.numberFree && !t.signalsWholeGroup():
-		t.numberFree = true
-		t.tellGuard(guard.CommandEnded)
+	case !t.groupIDReusable && !t.signalsWholeGroup():
+		t.groupIDReusable = true
+		t.notifyGuard(guard.CommandEnded)
 	case !t.lingering:
-		t.tellGuard(guard.Scan)
+		t.notifyGuard(guard.Scan)
 	}
 	t.lingering = true
 }
@@ -112,7 +112,7 @@ func (t *Tree) dismissGuard() {
 		return
 	}
 
-	t.tellGuard(guard.StandDown)
+	t.notifyGuard(guard.StandDown)
 	unix.Kill(t.guard.pid, unix.SIGKILL)
 	t.dismissed = t.guard.pid
 	t.dropGuard()

@@ -107,7 +107,7 @@ func socketPair(other int) (ours, theirs int, err error) {
 }
 
 // awaitMessage waits for the helper's next message.
-func (h helper) answer() (guard.Kind, int64, error) {
+func (h helper) awaitMessage() (guard.Kind, int64, error) {
 	for !h.Readable(time.Second) {
 		// Ctrl-Z may have stopped the helper just before it called exec, and no other process would
 		// send it SIGCONT.
@@ -118,7 +118,7 @@ func (h helper) answer() (guard.Kind, int64, error) {
 
 // awaitReady waits until the helper is set up, and checks that it has not died since.
 func (h helper) awaitReady() error {
-	kind, version, err := h.answer()
+	kind, version, err := h.awaitMessage()
 	if err != nil || kind != guard.Ready || version != guard.Version || h.Readable(0) {
 		return errors.New("a helper process failed at its start; check the limits on processes and memory")
 	}
@@ -143,16 +143,16 @@ func (h helper) discard() {
 //
 // Children must be started from such a thread, because the kernel sends the parent-death signal as
 // soon as the thread that forked the child exits (golang/go#27505).
-func onLastingThread(f func()) <-chan struct{} {
+func onPermanentThread(f func()) <-chan struct{} {
 	done := make(chan struct{})
-	lastingThread() <- func() {
+	permanentThread() <- func() {
 		defer close(done)
 		f()
 	}
 	return done
 }
 
-var lastingThread = sync.OnceValue(func() chan<- func() {
+var permanentThread = sync.OnceValue(func() chan<- func() {
 	tasks := make(chan func(), 1)
 	go func() {
 		runtime.LockOSThread()

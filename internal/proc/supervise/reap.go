@@ -61,7 +61,7 @@ func (t *Tree) orphans() []int {
 
 	for {
 		var living []int
-		buried := false // if true, list again: the reaped process's children were reparented to lockrun
+		reaped := false // if true, list again: the reaped process's children were reparented to lockrun
 		for _, pid := range proctable.Children(t.self) {
 			isCommand := pid == t.pid && !t.ended
 			if isCommand || pid == t.guard.pid {
@@ -74,12 +74,12 @@ func (t *Tree) orphans() []int {
 			}
 
 			if got, _ := wait4(pid, nil, unix.WNOHANG); got == pid {
-				buried = true
+				reaped = true
 			} else if !t.daemons.Has(group) {
 				living = append(living, pid)
 			}
 		}
-		if !buried {
+		if !reaped {
 			return living
 		}
 	}

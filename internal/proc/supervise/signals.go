@@ -15,10 +15,10 @@ import (
 
 // forwarded lists the signals that lockrun forwards to the job. It must not include SIGURG, which
 // the Go runtime sends to its own threads.
-var forwarded = append([]syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT}, ending...)
+var forwarded = append([]syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGCONT}, terminationSignals...)
 
 // isTermination reports whether sig is a request to terminate, such as SIGTERM or SIGINT.
-func asksStop(sig syscall.Signal) bool { return slices.Contains(ending, sig) }
+func isTermination(sig syscall.Signal) bool { return slices.Contains(terminationSignals, sig) }
 
 // queueSize is the maximum number of queued signals. Further signals are dropped.
 const queueSize = 256
@@ -60,7 +60,7 @@ func (s *Signals) catch(sig syscall.Signal) { signal.Notify(s.caught, sig) }
 
 // note records sig if it is the first termination signal. The caller must hold s.mu.
 func (s *Signals) note(sig syscall.Signal) {
-	if s.asked == 0 && asksStop(sig) {
+	if s.asked == 0 && isTermination(sig) {
 		s.asked = sig
 	}
 }
@@ -103,7 +103,7 @@ func (s *Signals) Await(done <-chan struct{}, timeout <-chan time.Time) syscall.
 		case <-timeout:
 			return 0
 		case sig := <-s.idle:
-			if asksStop(sig) {
+			if isTermination(sig) {
 				return sig
 			}
 		}
@@ -116,7 +116,7 @@ func (s *Signals) Pending() syscall.Signal {
 	for {
 		select {
 		case sig := <-s.idle:
-			if asksStop(sig) {
+			if isTermination(sig) {
 				return sig
 			}
 		default:
@@ -173,7 +173,7 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 // If the command exits after a termination signal, isFinished terminates any remaining descendants.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	t.signalGroup(sig)
-	if !asksStop(sig) {
+	if !isTermination(sig) {
 		return
 	}
 	if t.stopped {

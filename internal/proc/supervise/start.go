@@ -93,7 +93,7 @@ func (t *Tree) openGate(gate helper) error {
 		return t.job.noProcess(err)
 	}
 
-	kind, errno, err := gate.answer()
+	kind, errno, err := gate.awaitMessage()
 	switch {
 	case err != nil: // exec has closed the socket
 		return nil
@@ -121,7 +121,7 @@ func (t *Tree) spawnUnguarded() error {
 	}
 
 	var err error
-	<-onLastingThread(func() { t.pid, err = syscall.ForkExec(c.Path, c.Argv, attr) })
+	<-onPermanentThread(func() { t.pid, err = syscall.ForkExec(c.Path, c.Argv, attr) })
 	if err != nil {
 		return t.job.notExecuted(err)
 	}

@@ -123,7 +123,7 @@ type helpers struct {
 
 func startHelpers(orders *guard.CrashOrders) *helpers {
 	h := new(helpers)
-	h.started = onLastingThread(func() {
+	h.started = onPermanentThread(func() {
 		adopts()
 
 		h.guard, h.err = startGuard(orders)
@@ -136,7 +136,7 @@ func startHelpers(orders *guard.CrashOrders) *helpers {
 
 // setCrashOrders sends orders to the guard process asynchronously, after the guard has started.
 func (h *helpers) setCrashOrders(orders guard.CrashOrders) {
-	h.started = onLastingThread(func() {
+	h.started = onPermanentThread(func() {
 		if h.err == nil {
 			h.err = h.guard.SetCrashOrders(orders)
 		}

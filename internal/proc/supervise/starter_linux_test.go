@@ -95,7 +95,7 @@ func TestGateStaysShutAfterTheDeadline(t *testing.T) {
 	defer h.discard()
 	h.gate.Open(guard.Command{Path: "/bin/true", Argv: []string{"true"}, Deadline: boottime.Now()})
 
-	if kind, errno, err := h.gate.answer(); kind != guard.Failed || errno != int64(unix.ETIMEDOUT) {
+	if kind, errno, err := h.gate.awaitMessage(); kind != guard.Failed || errno != int64(unix.ETIMEDOUT) {
 		t.Errorf("it answered %v, %v, %v", kind, errno, err)
 	}
 }

@@ -15,14 +15,14 @@ import (
 
 // stopIfDue sends SIGTERM to the job if there is a reason to stop it, and SIGKILL once the grace
 // period or the kill deadline has passed. It never blocks.
-func (t *Tree) judge(now time.Duration) {
+func (t *Tree) stopIfDue(now time.Duration) {
 	term, kill := t.deadline.get()
 	due := t.due(now, term)
 	if due != CauseNone && !t.ended {
 		t.reapCommand() // the command may have exited on its own if lockrun was frozen since the last reap
 	}
 	if due != CauseNone && t.needsStop() {
-		t.blame(due)
+		t.recordCause(due)
 		t.stop(now)
 	}
 	if t.stopping && (now >= kill || now >= t.stopAt+t.job.Grace) {
@@ -54,7 +54,7 @@ func (t *Tree) needsStop() bool {
 
 // recordCause records why the job was stopped. The first cause takes precedence, except that any
 // later cause replaces CauseSignal.
-func (t *Tree) blame(cause Cause) {
+func (t *Tree) recordCause(cause Cause) {
 	if t.cause == CauseNone || t.cause == CauseSignal {
 		t.cause = cause
 	}
@@ -88,19 +88,19 @@ func (t *Tree) stop(now time.Duration) {
 // exponential backoff, because the job may still be forking.
 func (t *Tree) killTree(now time.Duration) {
 	if !t.killing {
-		t.killing, t.killAt, t.pause = true, now, time.Millisecond
-		defer t.tellGuard(guard.Scan) // the guard must track any processes that survive SIGKILL
+		t.killing, t.killAt, t.killDelay = true, now, time.Millisecond
+		defer t.notifyGuard(guard.Scan) // the guard must track any processes that survive SIGKILL
 	} else if now < t.nextRound {
 		return
 	}
 	t.signalTree(unix.SIGKILL)
-	t.nextRound = now + t.pause
-	t.pause = min(2*t.pause, 50*time.Millisecond)
+	t.nextRound = now + t.killDelay
+	t.killDelay = min(2*t.killDelay, 50*time.Millisecond)
 }
 
 // isFinished reports whether Wait can return. After the command has exited, it also applies the
 // Job.Descendants policy to the remaining processes.
-func (t *Tree) over(now time.Duration) bool {
+func (t *Tree) isFinished(now time.Duration) bool {
 	if t.ended {
 		t.left = t.countLeft()
 		if t.left == 0 {
@@ -112,7 +112,7 @@ func (t *Tree) over(now time.Duration) bool {
 		if unix.Kill(-t.pid, 0) == unix.ESRCH {
 			t.tty.giveBack() // the job's process group is empty, so Ctrl-C would reach no process
 		}
-		if t.sparesFilters(now) {
+		if t.waitsForFilters(now) {
 			return false
 		}
 		if t.stopsDescendants() {
@@ -134,7 +134,7 @@ func (t *Tree) over(now time.Duration) bool {
 // waitsForFilters reports whether to wait briefly before terminating the background processes of a
 // failed command that will be retried. The delay lets an output filter such as tee write the
 // command's final error messages to the log.
-func (t *Tree) sparesFilters(now time.Duration) bool {
+func (t *Tree) waitsForFilters(now time.Duration) bool {
 	term, _ := t.deadline.get()
 
 	failedByItself := t.status.Exited() && t.status != 0 && !reportsKill(t.status)
@@ -175,13 +175,13 @@ func (t *Tree) leaveDescendants() {
 		say = t.job.Warn
 	}
 	if say != nil {
-		say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.fate()))
+		say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.remainingStatus()))
 	}
 }
 
 // remainingStatus describes, for use in a message, what happens to the job's remaining processes
 // when lockrun exits.
-func (t *Tree) fate() string {
+func (t *Tree) remainingStatus() string {
 	if t.self == 1 {
 		return "will be killed, because lockrun is PID 1"
 	}
@@ -225,7 +225,7 @@ func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
 //     because recording a success prevents other hosts from repeating the job. A termination signal
 //     sent to lockrun cancels this exception.
 func (t *Tree) givesUp(now time.Duration) bool {
-	if !t.killing || now < t.killAt+unkillable {
+	if !t.killing || now < t.killAt+killTimeout {
 		return false
 	}
 
@@ -236,9 +236,9 @@ func (t *Tree) givesUp(now time.Duration) bool {
 
 	term, _ := t.deadline.get()
 	keepsLease := now < term && !t.lost.Load()
-	endCounts := t.runsOn() && t.signal == 0
+	awaitsResult := t.runsOn() && t.signal == 0
 
-	if forbidden > 0 && (keepsLease || endCounts) {
+	if forbidden > 0 && (keepsLease || awaitsResult) {
 		t.nextRound = now + time.Second
 		return false
 	}

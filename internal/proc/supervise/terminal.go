@@ -27,14 +27,14 @@ type terminal struct {
 	eager bool
 	given bool // the command's group has been put in the foreground
 
-	suspended bool          // lockrun has sent itself a stop signal and has not yet received SIGCONT
-	resumeBy  time.Duration // if no SIGCONT arrives by this time, assume that the stop signal was discarded
+	suspended      bool          // lockrun has sent itself a stop signal and has not yet received SIGCONT
+	resumeDeadline time.Duration // if no SIGCONT arrives by this time, assume that the stop signal was discarded
 }
 
 // sigcontTimeout is how long lockrun waits for SIGCONT when it is running after sending itself a
 // stop signal. If no SIGCONT arrives, lockrun was never stopped, because the kernel discards
 // terminal stop signals sent to an orphaned process group.
-const orphanPatience = 100 * time.Millisecond
+const sigcontTimeout = 100 * time.Millisecond
 
 func (tt *terminal) open(own int) {
 	fd, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NOCTTY, 0)
@@ -113,7 +113,7 @@ func (tt *terminal) interrupted(code int) bool {
 
 func (tt *terminal) dueAt() time.Duration {
 	if tt.suspended {
-		return tt.resumeBy
+		return tt.resumeDeadline
 	}
 	return never
 }
@@ -152,7 +152,7 @@ func (t *Tree) onStop(sig syscall.Signal) {
 func (t *Tree) suspend(sig syscall.Signal) {
 	t.tty.giveBack()
 	t.tty.suspended = true
-	t.tty.resumeBy = boottime.Now() + orphanPatience
+	t.tty.resumeDeadline = boottime.Now() + sigcontTimeout
 	if sig == unix.SIGTSTP {
 		t.catchTSTP(false)
 	}
@@ -166,10 +166,10 @@ func (t *Tree) suspend(sig syscall.Signal) {
 // in an orphaned process group. If resumeDeadline is long past, lockrun probably was suspended and
 // has just woken up, so the deadline is extended to let SIGCONT arrive.
 func (t *Tree) resumeOrphan(now time.Duration) {
-	switch late := now - t.tty.resumeBy; {
+	switch late := now - t.tty.resumeDeadline; {
 	case !t.tty.suspended || late < 0:
-	case late > orphanPatience/2:
-		t.tty.resumeBy = now + orphanPatience
+	case late > sigcontTimeout/2:
+		t.tty.resumeDeadline = now + sigcontTimeout
 	default:
 		t.resume()
 	}

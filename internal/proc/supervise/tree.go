@@ -19,7 +19,7 @@ const (
 
 	// killTimeout is how long to wait for processes to exit after SIGKILL. A process that survives
 	// longer is stuck in the kernel, for example on a dead file server, and may never exit.
-	unkillable = 5 * time.Second
+	killTimeout = 5 * time.Second
 
 	// groupPoll is the interval for polling a process group whose members are not lockrun's
 	// children, and therefore exit without a SIGCHLD.
@@ -62,12 +62,12 @@ type Tree struct {
 	left    int
 	gone    bool
 
-	family     proctable.Family
-	daemons    proctable.Groups // process groups that earlier jobs left running
-	startedAt  time.Duration    // lower bound for the start times of the command's descendants
-	lingering  bool             // processes have outlived the command
-	groupEnded bool             // the command's process group was found to be empty
-	numberFree bool             // the guard has been notified that the process group ID may be reused
+	family          proctable.Family
+	daemons         proctable.Groups // process groups that earlier jobs left running
+	startedAt       time.Duration    // lower bound for the start times of the command's descendants
+	lingering       bool             // processes have outlived the command
+	groupEnded      bool             // the command's process group was found to be empty
+	groupIDReusable bool             // the guard has been notified that the process group ID may be reused
 
 	cause     Cause
 	signal    syscall.Signal // first termination signal that was forwarded
@@ -78,7 +78,7 @@ type Tree struct {
 	forbidden bool          // lockrun lacks permission to signal the remaining processes, and has warned
 	killAt    time.Duration // when SIGKILL was first sent
 	nextRound time.Duration // when to check for survivors and send SIGKILL again
-	pause     time.Duration
+	killDelay time.Duration
 }
 
 // Stop makes Wait send SIGTERM to the job now, and SIGKILL after the grace period or at the kill
@@ -111,14 +111,14 @@ func (t *Tree) Wait() Result {
 		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may
 		// have suspended lockrun for any length of time.
 		now := boottime.Now()
-		t.judge(now)
+		t.stopIfDue(now)
 
 		t.receive(received, now)
 		for range len(t.incoming) {
 			t.receive(<-t.incoming, now)
 			t.wake() // the signal may be a SIGCHLD that arrived after t.reap, so iterate again
 		}
-		if t.over(now) {
+		if t.isFinished(now) {
 			return t.finish()
 		}
 
@@ -174,13 +174,13 @@ func (t *Tree) nextRoundAt() time.Duration {
 // expires.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
-		t.blame(CauseDeadline)
+		t.recordCause(CauseDeadline)
 	}
 
 	if t.gone {
 		t.retireGuard()
 	} else {
-		t.tellGuard(guard.Revoke)
+		t.notifyGuard(guard.Revoke)
 	}
 	t.detach()
 

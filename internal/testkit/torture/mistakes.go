@@ -23,7 +23,7 @@ var mutants = []mutant{
 		{"internal/proc/supervise/stop.go", `t.left = t.countLeft()`, `t.left = 0`},
 	}},
 	{name: "a guard that kills nothing", store: "sqlite", fault: "none", rules: []string{ruleOverlap, ruleGone}, edits: []edit{
-		{"internal/proc/guard/guard.go", `w.job.strike()`, `syscall.Exit(0)`},
+		{"internal/proc/guard/guard.go", `w.job.stopAndKill()`, `syscall.Exit(0)`},
 	}},
 	{name: "a guard that ends the lease beside a stray", store: "redis", fault: "none", key: failover, rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/proc/guard/guard.go", `!w.proveJobGone()`, `false`},

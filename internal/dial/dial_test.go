@@ -63,3 +63,22 @@ func TestAddressFamiliesAlternate(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTraceReportsTheStepAtTheDeadline(t *testing.T) {
+	for _, c := range []struct{ timedOut, retried Step }{{Lookup, Lookup}, {Login, Connect}} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+
+			var trace Trace
+			end := trace.Begin(c.timedOut)
+			time.Sleep(time.Second + time.Millisecond)
+			end()
+			trace.Begin(c.retried)
+
+			if err := trace.Attribute(ctx, ctx.Err()); !FailedAt(c.timedOut, err) {
+				t.Errorf("got %v, want a timeout of %v", err, c.timedOut)
+			}
+		})
+	}
+}

@@ -70,6 +70,9 @@ type span struct {
 	began, ended time.Time
 }
 
+// retryGap is the longest interruption within a span. It joins a step that has timed out to its immediate retry.
+const retryGap = 50 * time.Millisecond
+
 type traceKey struct{}
 
 // Context returns a context with which a [Dialer] records its steps in t.
@@ -91,7 +94,7 @@ func (t *Trace) Begin(step Step) (end func()) {
 	defer t.mu.Unlock()
 
 	s := &t.steps[step]
-	if s.active == 0 {
+	if s.active == 0 && time.Since(s.ended) > retryGap {
 		s.began = time.Now()
 	}
 	s.active++

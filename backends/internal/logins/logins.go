@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/backoff"
+	"github.com/lockrun/lockrun/internal/besteffort"
 	"github.com/lockrun/lockrun/internal/secret"
 )
 
@@ -131,7 +132,7 @@ func (g *Gate) choose(ctx context.Context, wanted credentials) (credentials, err
 		return wanted, nil
 	case g.fallback != nil && *g.fallback != wanted.Login:
 		return credentials{Login: *g.fallback, files: wanted.files}, nil
-	case !last.throttle.Allows(ctx):
+	case besteffort.Is(ctx), !last.throttle.Allows(ctx):
 		return credentials{}, last.err
 	}
 

@@ -49,7 +49,9 @@ type wrapping struct {
 	options string // SERVER is the URL of a server that accepts everything
 }
 
-func (w wrapping) keepsOutput() bool { return strings.Contains(w.options, "--keep-output") }
+func (w wrapping) keepsOutput() bool {
+	return strings.Contains(w.options, "--keep-output") || strings.Contains(w.options, "--live-output")
+}
 
 // readmeRecipe has the options that lockrun crontab gives a line, but for the store and the key.
 var readmeRecipe = wrapping{"the recipe", "--schedule @hourly " + recipeDefaults[strings.Index(recipeDefaults, "--ttl"):]}
@@ -58,6 +60,7 @@ var wrappings = []wrapping{
 	readmeRecipe,
 	{"no option", ""},
 	{"--keep-output", "--keep-output 1KB"},
+	{"--live-output", "--live-output"},
 	{"--hook", "--hook started=wc>../started --hook succeeded=wc>../ended --hook problem=wc>../ended"},
 	{"--ping", "--ping SERVER"},
 	{"--trace", "--trace SERVER"},

@@ -21,6 +21,7 @@ const connections = 10
 // SparesConnections tests a store whose server limits its connections. Its requests go through p.
 func SparesConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	t.Run("a heartbeat needs no new connection", func(t *testing.T) { testFullServer(t, p, opened(t, open)) })
+	t.Run("a renewal follows a hanging snapshot", func(t *testing.T) { testHangingSnapshot(t, p, opened(t, open)) })
 	t.Run("a crowd shares a few connections", func(t *testing.T) { testCrowd(t, p, opened(t, open)) })
 	t.Run("a release bypasses dead connections", func(t *testing.T) { testDeadConnections(t, p, open) })
 }

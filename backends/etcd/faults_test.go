@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -26,6 +27,10 @@ func enableLoginsWith(t *testing.T, client *backends.HTTP, server *testserver.Et
 		{"role/add", object{"name": "reading"}},
 		{"role/grant", object{"name": "reading", "perm": object{"permType": "READ", "key": []byte("/lockrun/"), "range_end": []byte("/lockrun0")}}},
 		{"user/grant", object{"user": "reader", "role": "reading"}},
+		{"user/add", object{"name": "writer", "password": "right"}},
+		{"role/add", object{"name": "writing"}},
+		{"role/grant", object{"name": "writing", "perm": object{"permType": "READWRITE", "key": []byte("/lockrun/"), "range_end": []byte("/lockrun0")}}},
+		{"user/grant", object{"user": "writer", "role": "writing"}},
 		{"enable", object{}},
 	} {
 		if _, err := client.Ask(t.Context(), "POST", server.URL()+"/v3/auth/"+step.what, nil, step.body, new(any)); err != nil {
@@ -48,6 +53,7 @@ func TestErrors(t *testing.T) {
 	}
 	reader := driver.Open(t, "etcd://reader:right@"+closed.Addr())
 	backendtest.Sees(t, reader, 1)
+	snapshottest.Lifecycle(t, driver.Open(t, "etcd://writer:right@"+closed.Addr()), "live")
 	files := "/lockrun?" + certs.Query()
 	backendtest.Acquire(t, driver.Open(t, "etcd://"+secure.Addr()+files), "k")
 	at := func(rest string) backends.Store { return driver.Open(t, "etcd://"+rest) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -141,6 +142,7 @@ func testJobUser(t *testing.T, k *testserver.Kafka) {
 
 	rotate("4")
 	backendtest.Acquire(t, s, "job")
+	snapshottest.Lifecycle(t, s, "live")
 	backendtest.Findings(t, s, "^advice settings: not checked.*DescribeConfigs.*$")
 
 	refuses(t, "kafka://job256:4@"+rest+"&sasl=scram-sha-512", backendtest.Permanent, "login was refused")

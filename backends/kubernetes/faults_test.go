@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -49,6 +50,7 @@ func testRole(t *testing.T, server *testserver.Kubernetes) {
 	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 2 {
 		t.Errorf("after the release, kubectl shows %q", shown)
 	}
+	snapshottest.Lifecycle(t, s, "live")
 }
 
 // The longest output that lockrun keeps fits into an object even if it is noise.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -67,6 +68,7 @@ func TestErrors(t *testing.T) {
 	backendtest.Findings(t, job, "^$")
 	reader := driver.Open(t, "nats://reader:right@"+closed.Addr()+"/b")
 	backendtest.Sees(t, reader, 1)
+	snapshottest.Lifecycle(t, job, "live")
 	at := func(rest string) backends.Store { return driver.Open(t, "nats://"+rest) }
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at(addr + "/b") })
 	backendtest.Refuses(t, at(plain.Addr()+"/b"+files), backendtest.Permanent, "does not speak TLS")

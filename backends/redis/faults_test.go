@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/quorum"
 	"github.com/lockrun/lockrun/backends/redis"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -288,6 +289,8 @@ func TestRights(t *testing.T) {
 	}
 
 	testRightsOfATeam(t, lease.New(driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), backends.Options{}))
+	snapshottest.Lifecycle(t, s, "live")
+	snapshottest.Lifecycle(t, driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), "team-a-live")
 }
 
 func testRightsOfATeam(t *testing.T, team backends.Backend) {

@@ -79,6 +79,7 @@ func (d *database) faults(t *testing.T) {
 	t.Run("lost answers", d.testLostAnswers)
 	t.Run("exchanges", d.testExchanges)
 	t.Run("connections", d.testConnections)
+	t.Run("snapshots", d.testSnapshots)
 	t.Run("crowd", d.testCrowd)
 	t.Run("lost data", d.testLostData)
 	t.Run("read-only", d.testReadOnly)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -14,7 +15,7 @@ func withLogin(url, login string) string { return strings.Replace(url, "://", ":
 
 func testSharedParent(t *testing.T, server *testserver.ZooKeeper) {
 	driver.Init(t, withLogin(server.URL("/apps/one"), "ann:secret"))
-	driver.Init(t, withLogin(server.URL("/apps/two"), "bob:secret"))
+	snapshottest.Lifecycle(t, driver.Init(t, withLogin(server.URL("/apps/two"), "bob:secret")), "live")
 
 	backendtest.Refuses(t, driver.Open(t, server.URL("/apps/one")), backendtest.Permanent, "without a login")
 }

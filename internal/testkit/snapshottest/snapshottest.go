@@ -90,14 +90,11 @@ func Lifecycle(t *testing.T, store backends.Store, key string) {
 	}
 }
 
-// SurvivesFault checks that the first renewal after a failed snapshot succeeds on the same client. inject must make the
-// next snapshot of the key fail or hang, and return a context that ends once that has happened.
-func SurvivesFault(t *testing.T, store backends.Store, key string, inject func() context.Context) {
+// SurvivesFault checks that the first renewal after a failed snapshot succeeds on the same client. sabotage injects a
+// fault and calls save, which writes a snapshot.
+func SurvivesFault(t *testing.T, store backends.Store, key string, sabotage func(save func(context.Context) error)) {
 	r := start(t, store, key)
-
-	if r.save(inject(), "running", false) == nil {
-		t.Error("the snapshot succeeded despite the fault")
-	}
+	sabotage(func(ctx context.Context) error { return r.save(ctx, "running", false) })
 
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()

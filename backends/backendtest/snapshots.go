@@ -1,0 +1,26 @@
+package backendtest
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// testHangingSnapshot drops the response to a snapshot's request, and leaves the connection open.
+func testHangingSnapshot(t *testing.T, p *testserver.Proxy, s backends.Store) {
+	defer p.Heal()
+
+	snapshottest.SurvivesFault(t, s, "hanging-snapshot", func(save func(context.Context) error) {
+		lost := p.LoseReply("", testserver.KeepOpen)
+
+		// On a busy host the timeout can pass before the request is sent. Some clients recover by themselves, so ignore the error.
+		Await(t, "a snapshot to hang", func() bool {
+			_ = save(Within(t, 100*time.Millisecond))
+			return lost()
+		})
+	})
+}

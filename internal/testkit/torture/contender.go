@@ -78,6 +78,9 @@ func (g *game) contend(p plan) {
 	defer stderr.Close()
 	cmd := exec.Command(g.program(r), g.args(r)...)
 	cmd.Env, cmd.Dir, cmd.Stdout, cmd.Stderr = append(g.environ(), "WRONG_CLOCK="+p.clock.String()), g.dir, write, stderr
+	if p.liveOutput {
+		bypassCapture(cmd, write)
+	}
 	err = testserver.StartCommand(cmd)
 	write.Close()
 	if err != nil {
@@ -154,7 +157,12 @@ func (g *game) args(r *run) []string {
 	if r.timeout > 0 {
 		args = append(args, "--timeout", r.timeout.String())
 	}
-	return append(args, "--", g.job, fmt.Sprint(r.n), r.work.String(), r.mode, fmt.Sprint(r.slots))
+	if r.liveOutput {
+		args = slices.Concat(args, []string{"--live-output", "--"}, liveOutputWrapper)
+	} else {
+		args = append(args, "--")
+	}
+	return append(args, g.job, fmt.Sprint(r.n), r.work.String(), r.mode, fmt.Sprint(r.slots))
 }
 
 // environ is what all contenders get: the store, and nothing that the caller's environment says to lockrun.

@@ -27,6 +27,7 @@ type config struct {
 	grants    int           // jobs to start before the game ends
 	atMost    time.Duration // how long it may last
 	workers   int
+	longJobs  int // additional workers; see contendWithLongJobs
 	harmed    int // of a hundred runs
 	failovers int // likewise
 	ttls      []time.Duration
@@ -147,6 +148,9 @@ func (g *game) attack() {
 				g.contend(g.newPlan(w, n))
 			}
 		})
+	}
+	for w := range g.longJobs {
+		all.Go(func() { g.contendWithLongJobs(rand.New(rand.NewPCG(g.seed, 1<<61|uint64(w)))) })
 	}
 	over := make(chan struct{})
 	all.Go(func() { g.watch(over) })

@@ -38,7 +38,7 @@ type options struct {
 }
 
 func main() {
-	o := &options{config: config{harmed: 20, failovers: 2, timeout: 2 * time.Second, slack: 2 * time.Second, leisure: time.Second,
+	o := &options{config: config{harmed: 20, longJobs: 2, failovers: 2, timeout: 2 * time.Second, slack: 2 * time.Second, leisure: time.Second,
 		ttls: []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}}}
 	flag.StringVar(&o.on, "on", "", "stores to torture, with commas; \"\": all")
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "what all schedules follow from")

@@ -27,6 +27,8 @@ type plan struct {
 	harm    harm
 	setting string // of a failover
 	follows int    // the run whose successor it is in a failover
+
+	liveOutput bool
 }
 
 // harm is what is done to one run.
@@ -141,6 +143,7 @@ func (c *config) newPlan(worker, n int) plan {
 	if p.harm.kind == killJob && !p.older.basic {
 		p.mode = "script"
 	}
+	p.liveOutput = p.older.program == "" && r.IntN(4) == 0
 
 	return p
 }

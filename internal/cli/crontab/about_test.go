@@ -35,3 +35,9 @@ func TestDescriptionOfAnEarlierReleaseIsRecognized(t *testing.T) {
 		t.Errorf("the generated description of\n%sbecame an option in\n%s", earlier, source)
 	}
 }
+
+func TestLineWithAnEmptyConditionIsDescribed(t *testing.T) {
+	if got := about(readScript("if; then backup; fi", nil), nil); got != "backup" {
+		t.Errorf("got %q", got)
+	}
+}

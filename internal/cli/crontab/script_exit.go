@@ -57,7 +57,7 @@ func (r *scriptReader) findGuards(statements []*syntax.Stmt) {
 
 		switch c := statement.Cmd.(type) {
 		case *syntax.IfClause:
-			negated := r.isNegated(c.Cond[len(c.Cond)-1])
+			negated := len(c.Cond) > 0 && r.isNegated(c.Cond[len(c.Cond)-1]) // the parser accepts "if; then"
 			onlyWork := !negated && isLast && (c.Else == nil || r.succeeds(c.Else.Then, true))
 			if onlyWork || (negated && r.succeeds(c.Then, false)) {
 				r.guards = append(r.guards, r.decide(c.Cond...)...)

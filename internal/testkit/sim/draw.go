@@ -61,6 +61,7 @@ func Draw(seed uint64) Plan {
 	}
 
 	d.marks()
+	d.liveOutput()
 
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
 	return d.plan

@@ -24,6 +24,8 @@ var mistakes = []mistake{
 	{"a holder runs on although its lease is gone", NoOverlap, inLease, `return «d.Renew(l.slot.Owner, l.slot.Token, ttl, at)»`, `nil`},
 	{"a holder takes a loss for an outage", Notices, inHolder, "case «errors.Is(err, backends.ErrLost)»:\n\t\tl.enter(Lost", `false`},
 
+	{"a snapshot outlasts the gap between renewals", HarmlessSnapshots, inHolder, `min(«untilDue», l.options.timeout())`, `time.Hour`},
+
 	{"a release starts no lock delay", Delays, inState, `case «!endedByItself(end)»:`, `false`},
 	{"a renewal does not move the lock delay", Delays, inState, "l.Provisional = false\n\t«l.startLockDelay(0, at)»", ``},
 	{"the guard starts no lock delay", Delays, inState, "«l.startLockDelay(0, at)»\n\tl.Expires = at.Early", ``},

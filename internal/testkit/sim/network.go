@@ -81,6 +81,7 @@ func (x *exchange[T]) send() {
 		return
 	}
 
+	x.checkSnapshots()
 	x.fate = p.nextFate(x.server)
 	p.w.log(p.name, "%s: %s", x.server.name, x.what)
 	if x.fate != delivered {
@@ -215,6 +216,9 @@ func (x *exchange[T]) finish(value T, err error) {
 		}
 		if x.fate != delivered {
 			x.p.mishaps[x.nthMishap].to = now()
+		}
+		if x.writesSnapshot() {
+			x.p.snapshots.inFlight = nil
 		}
 
 		x.unwatch()

@@ -78,7 +78,8 @@ type Run struct {
 	Step     string        // the key of a nested run that it starts halfway; "": none
 	Stubborn bool          // it ignores TERM
 
-	Mishap Mishap
+	Snapshots Snapshots
+	Mishap    Mishap
 }
 
 // Verb is what an operator does.

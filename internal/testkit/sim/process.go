@@ -24,7 +24,8 @@ type process struct {
 	random *rand.Rand
 	old    bool // see oldConnection
 
-	clients []client // nil until it has opened its stores
+	clients   []client // nil until it has opened its stores
+	snapshots snapshotWrites
 
 	ctx       context.Context // ends with TERM or death
 	interrupt context.CancelFunc

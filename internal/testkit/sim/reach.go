@@ -12,7 +12,7 @@ import (
 
 var kinds = map[string]string{
 	"a": "a roster", "c": "a request to stop", "h": "a page", "k": "a key", "o": "an output",
-	"q": "a place", "r": "an archived run id", "s": "a refusal", "t": "a range of ticks",
+	"q": "a place", "r": "an archived run id", "s": "a refusal", "t": "a range of ticks", "l": "a snapshot",
 }
 
 func (w *world) observeWrite(_ *server, it backends.Item) {

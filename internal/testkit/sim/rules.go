@@ -51,6 +51,8 @@ const (
 	CatchesUp        Rule = "--catch-up runs what is owed, in order"
 	Bounded          Rule = "stores stay small"
 	Progress         Rule = "what can run does run"
+
+	HarmlessSnapshots Rule = "output snapshots are opt-in, sequential, and never delay a renewal"
 )
 
 func (w *world) violate(rule Rule, format string, args ...any) {

@@ -73,6 +73,7 @@ func (w *world) startTurn(spec Run, t turn) *run {
 	r.job = job{r: r, ran: span{never, never}, deadlines: holder.Deadlines{Stop: never}, ended: make(chan struct{})}
 	r.storeDownAt, r.namedByClock = never, spec.Schedule != "" && spec.RunID == "" && t.series == nil
 	r.name, r.old = cmp.Or(spec.Holder, r.name), spec.Old
+	r.snapshots.fault = spec.Snapshots
 	r.joinProgram()
 	r.onTerm = r.job.forward
 
@@ -120,6 +121,7 @@ func (r *run) main(set *storeset.Set, spec product.Spec) {
 	u := &user{r: r, shutdown: product.ContextShutdown{Context: r.ctx}}
 	u.run = product.New(spec, set, now, &u.shutdown)
 	u.run.Listener, u.run.Observer, u.run.Series = u, u, r.series
+	u.run.LiveOutput = r.liveOutput()
 
 	if r.Script {
 		u.playScript()

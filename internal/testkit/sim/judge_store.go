@@ -26,6 +26,7 @@ func (w *world) examine() {
 	for _, key := range w.keys() {
 		w.judgeHistory(key, w.carryOut(Command{Verb: History, Key: key}).records)
 		w.judgeFates(key)
+		w.judgeUnresolved(key)
 		w.tryDoneRuns(key)
 		w.liftSelfPause(key)
 

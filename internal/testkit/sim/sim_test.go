@@ -49,6 +49,7 @@ var rareCases = []string{
 	"a run has a further slot",
 	"a run has no attempt left",
 	"a run is marked as done",
+	"a run is unresolved",
 	"a run meets a minimum hold",
 	"a run meets a pause",
 	"a run outwaits a wrong answer",

@@ -1,0 +1,113 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/unresolved"
+)
+
+// ListsUnresolved is the rule that this file checks.
+const ListsUnresolved Rule = "an interrupted last attempt is listed until it is resolved"
+
+// The limits of that list, according to the manual.
+const (
+	unresolvedAge    = 30 * day
+	unresolvedPerKey = 20
+)
+
+// judgeUnresolved compares the unresolved runs that check would list with what happened to the jobs of a key.
+func (w *world) judgeUnresolved(key string) {
+	listed := w.unresolvedIDs(key)
+
+	for _, id := range listed {
+		w.reach("a run is unresolved")
+		w.judgeListedAsUnresolved(key, id)
+	}
+
+	for _, r := range w.runs {
+		if r.Key != key || slices.Contains(listed, r.RunID) || !w.leavesUnresolved(r) {
+			continue
+		}
+
+		always := span{0, never} // an earlier loss resets the count of attempts
+		limits := []limit{w.forgot(key, r.RunID, always), w.lostData(always, never), w.oldWrote(key, span{r.life.from, never}),
+			limitIf(len(listed) == unresolvedPerKey || now()-r.life.from+w.setForward(always) > unresolvedAge-time.Hour, retention)}
+		w.violateUnless(limits, ListsUnresolved, "%s was interrupted in the last attempt of %q, which is not listed", r.name, r.RunID)
+	}
+}
+
+// leavesUnresolved reports whether r was interrupted in its last permitted attempt, and nothing can have resolved its run id.
+func (w *world) leavesUnresolved(r *run) bool {
+	interrupted := r.job.interrupted() || r.job.outcome == backends.Stopped
+	if !interrupted || r.RunID == "" || r.Attempts == 0 || r.outage || w.mayBeMarked(r.Key, r.RunID, never) {
+		return false
+	}
+
+	starts := 0
+	for _, o := range w.runsOfID(r.Key, r.RunID) {
+		if o.job.outcome == backends.Succeeded {
+			return false
+		}
+		if o.started() && !o.outage && o.grantedAt <= r.grantedAt {
+			starts++
+		}
+	}
+	return starts >= r.Attempts
+}
+
+// judgeListedAsUnresolved checks that a listed run id had an attempt without a normal end, and was not resolved.
+func (w *world) judgeListedAsUnresolved(key, id string) {
+	lost := w.lostData(span{0, never}, never)
+
+	mayLookInterrupted := func(r *run) bool {
+		mayHaveID := r.RunID == id || (r.Schedule != "" && r.troubled()) // it may have held a tick that it never reported
+		endedNormally := r.job.outcome == backends.Succeeded || (r.job.outcome == backends.Failed && r.job.signal == "")
+		reported := !r.troubled() && (!r.granted() || (endedNormally && r.released()))
+
+		return r.Key == key && mayHaveID && r.Attempts > 0 && r.bid && (!reported || w.commanded(Unlock, key, r.life))
+	}
+	if !slices.ContainsFunc(w.runs, mayLookInterrupted) {
+		w.violateUnless([]limit{lost}, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)
+	}
+
+	for _, r := range w.runsOfID(key, id) {
+		if r.outcome == backends.Succeeded && r.released() && !r.outage {
+			w.violateUnless([]limit{w.markRemoved(r, now()), lost}, ListsUnresolved, "%q is listed, although %s succeeded", id, r.name)
+		}
+	}
+	for _, c := range w.commands {
+		if c.Verb == Done && c.Key == key && c.RunID == id && c.succeeded() {
+			w.violateUnless(w.markedLimits(c, now()), ListsUnresolved, "%q is listed, although %s marked it as done", id, c.name)
+		}
+	}
+}
+
+func (w *world) runsOfID(key, id string) []*run {
+	return slices.DeleteFunc(slices.Clone(w.runs), func(r *run) bool { return r.Key != key || r.RunID != id })
+}
+
+// unresolvedIDs reads the unresolved run ids of a key from the main store.
+func (w *world) unresolvedIDs(key string) (ids []string) {
+	p := newProcess(w, "check", "", Mishap{})
+	p.launch(func(set *storeset.Set) {
+		report := storeset.Report{Set: storeset.New(set.Main())}
+		entries, err := survey.Collect(report.Survey(unresolved.Request(p.ctx), backends.Selection{Keys: []string{key}}))
+
+		p.sync(func() {
+			if err != nil {
+				w.violate(Progress, "check of %q fails after the faults: %v", key, err)
+				return
+			}
+			for _, r := range unresolved.Of(entries[0]) {
+				ids = append(ids, r.RunID)
+			}
+		})
+	})
+
+	w.settle(time.Minute)
+	return ids
+}

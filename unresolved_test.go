@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // interrupt starts an attempt whose host dies.
@@ -134,4 +138,37 @@ func TestUnresolvedRunSuppressesTheAdviceToForget(t *testing.T) {
 	c.at("11 02:00:00").finish("2026-10-11T02:00:00Z", 1, backends.Succeeded)
 
 	c.at("13 09:00:00").lockrun("check").omits(t, "forget").says(t, 1, "is late")
+}
+
+// requestCounter is a store that counts reads and writes.
+type requestCounter struct {
+	backends.Store
+	requests atomic.Int64
+}
+
+func (s *requestCounter) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	s.requests.Add(1)
+	return s.Store.Load(ctx, names...)
+}
+
+func (s *requestCounter) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+	s.requests.Add(1)
+	return s.Store.Swap(ctx, name, version, data)
+}
+
+func TestUnresolvedRunsAddNoRequestToAHealthyRun(t *testing.T) {
+	requests := func(attempts int, options string) int64 {
+		c := newCalendar(t).at("10 02:00:00")
+		c.interrupt("may", attempts)
+		c.manyRuns("may", backends.Succeeded)
+
+		store := &requestCounter{Store: c.store.Store}
+		c.open = func(*config.Config) (full.Backend, error) { return full.Of(lease.New(store, backends.Options{})), nil }
+		c.lockrun("--key k --run-id june --hook recovered=true "+options+" -- true").want(t, 0)
+		return store.requests.Load()
+	}
+
+	if plain, tracked := requests(0, ""), requests(1, "--attempts 1 --hook slow=true"); plain == 0 || tracked != plain {
+		t.Errorf("the run made %d requests, want %d", tracked, plain)
+	}
 }

@@ -13,7 +13,7 @@ var checkRow = &config.Verb{
 	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
 	Help: "exit 0 if the jobs are healthy, or say why not and exit 1",
 	Long: "Without KEY it names each job that needs a look, as the page does: what it is, how it failed, what it printed, and how to run it again. " +
-		"It also names hosts that have gone silent, which alone is no reason to exit 1. " +
+		"It also lists silent hosts and unresolved runs (interrupted, with no attempt left), which do not change the exit code. " +
 		"With KEY it asks for a recent success.\n" +
 		"Use it in monitoring, or before a job that needs the result of another:\n" +
 		"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load",

@@ -85,6 +85,7 @@ func TestUnderCron(t *testing.T) {
 	original := add(1, "")
 	converted := add(3, "")
 	dying := add(3, "ttl = '10s'\n")
+	logging := add(3, "ttl = '10s'\nattempts = 1\n").withLoggingJobs()
 	fromExample := add(2, "")
 	fromSource := add(2, "")
 	originalBusyBox := add(1, "").withBusyBox()
@@ -129,6 +130,9 @@ func TestUnderCron(t *testing.T) {
 
 		dying.install(cronAt(tick, "0 2 * * * hostname >>ran; test $LOCKRUN_ATTEMPT = 2 || sleep 600\n"))
 		dying.byHand(convert)
+
+		logging.install(cronAt(tick, loggingJobs))
+		logging.byHand(strings.Replace(convert, "--adopt", "--adopt --live-output", 1))
 	}
 
 	for _, h := range hosts {
@@ -147,6 +151,11 @@ func TestUnderCron(t *testing.T) {
 		}
 
 		dying.wants(t, 2, `lockrun: warning: .* starts again, because attempt 1 on web-. was interrupted.*\n`)
+	})
+
+	t.Run("a fourth host reads the output of any run", func(t *testing.T) {
+		first := logging.hosts[0]
+		logging.wantsOutputOn(t, newCronHost(t, "laptop", t.TempDir(), first.read(first.file("etc/lockrun/config.toml"))))
 	})
 
 	t.Run("once and in silence", func(t *testing.T) {

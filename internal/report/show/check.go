@@ -39,7 +39,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 	var unresolvedRuns []string
 
 	fleet := roster.Fleet{}
-	snapshots := snapshotQuoter{from: from, room: p.terminal}
+	snapshots := snapshotQuoter{from: from, advise: AdviserFor(cfg), room: p.terminal}
 	for e, err := range from.Survey(ctx, sel) {
 		if err != nil {
 			return found, err

@@ -103,7 +103,7 @@ func withOutput(run *backends.Record, records []backends.Record) *backends.Recor
 
 func failureFacts(r *backends.Record, snapshot []string, room bool) (all []string) {
 	if sign := lastSign(r); sign != "" {
-		all = append(all, sign+"; nobody knows how far it came")
+		all = append(all, sign+"; the job may have continued after that")
 	}
 	if r.Failures > 1 {
 		all = append(all, fmt.Sprintf("%d runs in a row have not succeeded", r.Failures))

@@ -44,7 +44,7 @@ func LastSign(r *backends.Record) time.Time {
 // lastSign is LastSign in words, or "".
 func lastSign(r *backends.Record) string {
 	if at := LastSign(r); !at.IsZero() {
-		return "last sign of life at " + utc(at)
+		return "last heartbeat at " + utc(at)
 	}
 	return ""
 }

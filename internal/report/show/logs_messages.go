@@ -13,6 +13,9 @@ func (l *Log) Caption() (text string, essential bool) {
 	if l.snapshot != nil {
 		text += "; captured " + ago(l.snapshot.CapturedAt, l.now)
 	}
+	if l.snapshot != nil && !l.snapshot.Final && l.run.Outcome != stillRunning {
+		text += ", and the job may have continued after that"
+	}
 
 	newest := l.newest()
 	if newest == nil || byStart(*newest, *l.run) <= 0 {

@@ -104,6 +104,7 @@ func TestLogsSelectsAndIdentifiesARun(t *testing.T) {
 
 		time.Sleep(time.Hour)
 		j.wantLog(latest, "progress", "crashed")
+		j.wantLog(latest, "progress", "may have continued")
 		j.end(j.start("recovery"), backends.Succeeded, "")
 		j.wantLog(plain, "progress", "crashed")
 		j.wantLog(LogQuery{Token: success}, "success", "the latest run")

@@ -1,6 +1,7 @@
 package show
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -11,9 +12,10 @@ import (
 
 // snapshotQuoter quotes the snapshots of slow and crashed jobs for check.
 type snapshotQuoter struct {
-	from snapshot.Reader
-	room bool  // quote several lines instead of one
-	err  error // the first error; it ends further reads, so that an outage costs one timeout instead of one per job
+	from   snapshot.Reader
+	advise Adviser
+	room   bool  // quote several lines instead of one
+	err    error // the first error; it ends further reads, so that an outage costs one timeout instead of one per job
 }
 
 // quote returns the lines about the snapshot of the run that makes a job unhealthy, or nil if there is no snapshot.
@@ -34,7 +36,9 @@ func (q *snapshotQuoter) quote(ctx context.Context, e *backends.Entry, v health.
 	case s == nil:
 		return nil
 	}
-	return quoted(s.Output, "by "+utc(s.CapturedAt)+" it had printed", fmt.Sprint("lockrun logs --token ", token), q.room)
+
+	command := cmp.Or(q.advise.line("logs", e.Key, "--token", fmt.Sprint(token)), "lockrun logs")
+	return quoted(s.Output, "by "+utc(s.CapturedAt)+" it had printed", command, q.room)
 }
 
 // unfinishedRun returns the token of the slow or crashed run that makes a job unhealthy, or 0.

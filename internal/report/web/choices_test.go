@@ -41,7 +41,7 @@ func TestACrashHasNoDuration(t *testing.T) {
 	crash[0].LastSeen, crash[0].EndedAt = crash[0].StartedAt.Add(3*time.Minute), crash[0].StartedAt.Add(13*time.Minute)
 
 	pages := pagesOf(t, assessed(crash))
-	wants(t, "the pages", pages, "Started at 03:00, and crashed", "last sign of life at 03:03", "lockrun done k --run-id "+crash[0].RunID)
+	wants(t, "the pages", pages, "Started at 03:00, and crashed", "last heartbeat at 03:03", "lockrun done k --run-id "+crash[0].RunID)
 	if strings.Contains(pages, "13 min") || strings.Contains(pages, "at 03:13") {
 		t.Errorf("the end of the lease is shown as that of the job:\n%s", pages)
 	}

@@ -27,7 +27,7 @@ func lastLines(s string) string { return strings.Join(show.Excerpt(s, 8), "\n") 
 // lastSign says when a run whose end is unknown was last heard of, or returns "".
 func lastSign(r *backends.Record, now time.Time) string {
 	if at := show.LastSign(r); !at.IsZero() {
-		return "last sign of life " + moment(at, now)
+		return "last heartbeat " + moment(at, now)
 	}
 	return ""
 }

@@ -214,7 +214,7 @@ cross: # other systems compile; on Windows the library does, and the command is 
 	{ ! GOOS=windows $(GO) build ./internal/proc/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 
 # It measures an installed copy, because Linux may cache the linker's output in huge pages, which changes time and memory.
-bench: build ## measure lockrun and its peers (BENCHFLAGS=-update rewrites the tables of bench/README.md)
+bench: build ## measure lockrun and its peers (BENCHFLAGS=-update rewrites the tables of bench/results.md)
 	dir=$$(mktemp -d); trap 'rm -r $$dir' EXIT; install '$(OUT)' $$dir/lockrun; $(GO) run ./bench -lockrun $$dir/lockrun $(BENCHFLAGS)
 
 dist: ## archives, deb, rpm, apk, checksums and bills of materials for all systems, unpublished, into dist/

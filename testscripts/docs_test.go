@@ -54,6 +54,7 @@ var documents = map[string]func(*document){
 	"docs/catch-up.md":            (*document).catchUp,
 	"docs/monitoring.md":          (*document).monitoring,
 	"docs/operating.md":           (*document).operating,
+	"docs/output.md":              (*document).output,
 	"docs/stores.md":              (*document).stores,
 	"docs/backends/dynamo.md":     (*document).dynamo,
 	"docs/backends/etcd.md":       (*document).etcd,

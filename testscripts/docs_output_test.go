@@ -1,0 +1,12 @@
+package testscripts
+
+// output installs the page's crontab, and runs its line once as cron would.
+func (d *document) output() {
+	d.withProd()
+	write(d.t, d.home("report"), []byte("#!/bin/sh\necho sent 214 reports\n"), 0o755)
+
+	d.install(recipeDefaults + "MAILTO=ops@example.org\n" + d.block("cron"))
+	d.shell("lockrun retry shop/report; grep 'sent 214' ~/report.log")
+
+	d.on("6h12m ago", "1s ago")
+}

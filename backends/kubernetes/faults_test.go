@@ -50,7 +50,7 @@ func testRole(t *testing.T, server *testserver.Kubernetes) {
 	if shown := strings.Fields(server.Kubectl("get", "leases", "-l", "lockrun/folder=k", "--no-headers")); len(shown) != 2 {
 		t.Errorf("after the release, kubectl shows %q", shown)
 	}
-	snapshottest.Lifecycle(t, s, "live")
+	snapshottest.Lifecycle(t, s, "k.1")
 }
 
 // The longest output that lockrun keeps fits into an object even if it is noise.

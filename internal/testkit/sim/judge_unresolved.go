@@ -10,10 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
-// ListsUnresolved is the rule that this file checks.
-const ListsUnresolved Rule = "an interrupted last attempt is listed until it is resolved"
-
-// The limits of that list, according to the manual.
+// The limits of the list of unresolved runs, according to the manual.
 const (
 	unresolvedAge    = 30 * day
 	unresolvedPerKey = 20

@@ -26,6 +26,9 @@ var mistakes = []mistake{
 
 	{"a snapshot outlasts the gap between renewals", HarmlessSnapshots, inHolder, `min(«untilDue», l.options.timeout())`, `time.Hour`},
 
+	{"a last attempt is never unresolved", ListsUnresolved, inState, `l.Attempt >= l.MaxAttempts`, `l.Attempt > l.MaxAttempts`},
+	{"an ordinary failure is unresolved", ListsUnresolved, inState, `neverStarted || «!health.Interrupted(rec)»`, `false`},
+
 	{"a release starts no lock delay", Delays, inState, `case «!endedByItself(end)»:`, `false`},
 	{"a renewal does not move the lock delay", Delays, inState, "l.Provisional = false\n\t«l.startLockDelay(0, at)»", ``},
 	{"the guard starts no lock delay", Delays, inState, "«l.startLockDelay(0, at)»\n\tl.Expires = at.Early", ``},

@@ -46,6 +46,7 @@ const (
 	TrueAnswers      Rule = "outcome and exit code say what happened"
 	TrueEvents       Rule = "hooks hear of each problem and each recovery"
 	SaysWhatHappened Rule = "a second start and a half-done job are told"
+	ListsUnresolved  Rule = "an interrupted last attempt is listed until it is resolved"
 	TrueHistory      Rule = "the history is what happened"
 	OneFate          Rule = "every tick has exactly one fate, and the history tells it"
 	CatchesUp        Rule = "--catch-up runs what is owed, in order"

@@ -74,7 +74,7 @@ func (d *document) moveToPostgres() *testserver.Postgres {
 
 	d.config("holder = 'web-1'\n[backends.prod]\nurl = 'postgres://lockrun@" + server.Addr() + "/jobs'\n" +
 		"password_file = '" + filepath.Join(d.dir, "password") + "'\n")
-	d.shell("lockrun init -b prod; lockrun -b prod --key shop/backup -- true")
+	d.shell("lockrun init -b prod; lockrun -b prod --key shop/backup --schedule '0 2 * * *' -- false || test $? = 1")
 
 	return server
 }

@@ -207,14 +207,15 @@ func TestEnsemble(t *testing.T) {
 // The server closes the connection of a session that is silent for too long, and may be full when the next heartbeat is due.
 func testIdleSession(t *testing.T, server *testserver.ZooKeeper) {
 	p := testserver.StartProxy(t, server.Addr())
-	s := driver.Open(t, "zookeeper://"+p.Addr()+"/spared")
+	driver.Init(t, server.URL("/idle"))
+	s := driver.Open(t, "zookeeper://"+p.Addr()+"/idle")
 	s.greeting = func() []byte {
 		hello := greeting("", "")
 		binary.BigEndian.PutUint32(hello[16:], 1500) // the session's timeout
 
 		return hello
 	}
-	backendtest.Sees(t, s, 1)
+	backendtest.Sees(t, s, 0)
 
 	before := p.Requests()
 	backendtest.Await(t, "a ping", func() bool { return p.Requests() > before })

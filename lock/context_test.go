@@ -58,9 +58,10 @@ func TestAFunctionThatRanIsNotSkipped(t *testing.T) {
 	}
 }
 
-// afterDeadline runs a function that returns this error once its time is up.
+// afterDeadline calls client.Run with a function that waits for its context's deadline and then
+// returns result.
 func afterDeadline(t *testing.T, client *lock.Client, result error, options ...lock.Option) error {
-	for limit := 50 * time.Millisecond; ; limit *= 2 { // on a busy machine, the time may be up before the function starts
+	for limit := 50 * time.Millisecond; ; limit *= 2 { // on a busy machine, the deadline may pass before the function starts
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		called := false
 

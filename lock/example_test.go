@@ -47,7 +47,8 @@ func Example() {
 	// nothing to do
 }
 
-// A system that remembers the highest token it has seen can reject a holder that was frozen past its lease.
+// A downstream system that stores the highest fencing token it has seen can reject writes from a
+// holder whose lease has expired.
 func ExampleToken() {
 	client, err := lock.Open(memory.Open, "memory://")
 	if err != nil {
@@ -73,7 +74,8 @@ func ExampleToken() {
 	// newer than the last writer: true
 }
 
-// A deploy needs the database and the CDN. It gets both, or neither.
+// A deployment needs the locks for both the database and the CDN, and acquires either both or
+// neither.
 func ExampleWith() {
 	client, err := lock.Open(memory.Open, "memory://")
 	if err != nil {
@@ -91,7 +93,7 @@ func ExampleWith() {
 		return nil
 	}
 
-	// The first try comes while another job has the CDN.
+	// Try to deploy while another job holds the "cdn" key.
 	if err := client.Run(context.Background(), "cdn", tryDeploy); err != nil {
 		log.Fatal(err)
 	}
@@ -103,7 +105,8 @@ func ExampleWith() {
 	// skipped: false
 }
 
-// At most two heavy jobs use the database at once, and each knows which of the two slots it has.
+// At most two heavy jobs use the database concurrently, and each job can look up which of the two
+// slots it holds.
 func ExampleWithSlot() {
 	client, err := lock.Open(memory.Open, "memory://")
 	if err != nil {
@@ -126,7 +129,8 @@ func ExampleWithSlot() {
 	// exporting in slot 0
 }
 
-// A host that finds tonight's tick running elsewhere waits, and takes over if that host dies.
+// If another host is already running tonight's scheduled job, this host waits, and takes over if
+// the other host dies.
 func ExampleStandby() {
 	client, err := lock.Open(memory.Open, "memory://")
 	if err != nil {
@@ -152,7 +156,8 @@ func ExampleStandby() {
 	// closing the day at 02:00
 }
 
-// payOnce is the program's own function. It is safe to call again, since no order starts twice.
+// payOnce is an example of application code. Calling it repeatedly is safe, because pay is started
+// at most once per order.
 func payOnce(ctx context.Context, client *lock.Client, order string, pay func(context.Context) error) string {
 	if order == "" {
 		return "no order number"
@@ -171,7 +176,8 @@ func payOnce(ctx context.Context, client *lock.Client, order string, pay func(co
 	}
 }
 
-// A test gives the function a client on the memory store, which follows the same rules as any other.
+// Tests can use a client with the in-memory store, which follows the same lease rules as every
+// other store.
 func Example_testing() {
 	client, err := lock.Open(memory.Open, "memory://")
 	if err != nil {

@@ -41,7 +41,8 @@ import (
 
 func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
 
-// everyStore has URLs with ADDR for a server, and DIR for a folder.
+// everyStore maps a URL template for each store to its driver. ADDR is a placeholder for a server
+// address, and DIR for a directory.
 var everyStore = map[string]backends.OpenFunc{
 	"sqlite://DIR/locks.db":             sqlite.Open,
 	"redis://ADDR":                      redis.Open,
@@ -61,10 +62,10 @@ var everyStore = map[string]backends.OpenFunc{
 	"azblob://a/b?endpoint=http://ADDR": objects.Open,
 }
 
-// stderr is the real one, which go test -json replaces once the tests begin.
+// stderr saves the original os.Stderr, which go test -json replaces when the tests begin.
 var stderr = os.Stderr
 
-// globals describes what a library could change for the whole program.
+// globals returns a snapshot of the process-wide state that an imported library could modify.
 func globals() map[string]string {
 	var kafkaTypes []string
 	for key := range protocol.ApiKey(64) {
@@ -97,12 +98,12 @@ func globals() map[string]string {
 	}
 }
 
-// redisLog counts the lines of go-redis.
+// redisLog is a go-redis logger that counts the lines logged.
 type redisLog struct{ lines atomic.Int32 }
 
 func (l *redisLog) Printf(context.Context, string, ...any) { l.lines.Add(1) }
 
-// tracing is a program's own http.DefaultTransport.
+// tracing simulates an application's custom replacement for http.DefaultTransport.
 type tracing struct{ http.RoundTripper }
 
 func TestTheLibraryChangesNothingGlobal(t *testing.T) {
@@ -155,7 +156,8 @@ func TestTheLibraryChangesNothingGlobal(t *testing.T) {
 	}
 }
 
-// refusingServer stands in for any store. It fills in the URLs of everyStore, and sets the logins that they need.
+// refusingServer starts a server that rejects all connections, and sets the credentials that the
+// store drivers require. The returned Replacer fills in the URL templates in everyStore.
 func refusingServer(t *testing.T) (*testserver.Proxy, *strings.Replacer) {
 	server := testserver.StartProxy(t, backendtest.Answering(t, ""))
 	server.TurnAway()

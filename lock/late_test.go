@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/lock"
 )
 
-// slowStore takes its time over the first write.
+// slowStore delays its first write.
 type slowStore struct {
 	*testStore
 	first sync.Once
@@ -34,7 +34,8 @@ func TestALeaseThatComesTooLateCostsNoAttempt(t *testing.T) {
 	calls := 0
 	pay := func(context.Context) error { calls++; return nil }
 
-	// With this grace, the function would have to be told to stop before the store has answered.
+	// With this TTL and grace period, the cancellation deadline passes before the slow store grants
+	// the lease, so the function must not be called.
 	err = client.Run(t.Context(), "k", pay, lock.RunID("1"), lock.Attempts(1), lock.TTL(time.Second), lock.Grace(600*time.Millisecond))
 	wantError(t, err, lock.ErrLost)
 	store.wantOutcome(t, backends.NotStarted)

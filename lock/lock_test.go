@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/lock"
 )
 
-// testStore is a store in memory whose writes a test can disturb. operator uses it undisturbed.
+// testStore is an in-memory store into whose writes a test can inject faults. The operator field
+// accesses the same data without faults.
 type testStore struct {
 	*memory.Store
 	operator backends.Backend

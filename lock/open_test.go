@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lock"
 )
 
-// The package reads no config file, so a name is no way out.
+// Package lock reads no config file, so the error for an invalid URL must not suggest using a
+// configured backend name.
 func TestOpenAsksForAURL(t *testing.T) {
 	_, err := lock.Open(sqlite.Open, "prod")
 	if err == nil || !strings.HasSuffix(err.Error(), "write scheme://host/path") {
@@ -30,7 +31,8 @@ func TestEachStoreRefusesTheURLsOfTheOthers(t *testing.T) {
 
 	for own, open := range drivers.ByScheme {
 		for other, right := range drivers.ByScheme {
-			// A quorum gives each of its servers to the store that it is made of.
+			// The quorum driver passes each server's URL to the underlying Redis driver, so it
+			// accepts Redis URLs too.
 			inQuorum := strings.HasSuffix(own, "+quorum") && strings.HasPrefix(other, "redis")
 			if inQuorum || nameOf(open) == nameOf(right) {
 				continue

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// These tests try payOnce, which docs/go.md shows.
+// These tests cover payOnce, the example shown in docs/go.md.
 
 func TestOrdersThatComeAtOnceAreEachPaidOnce(t *testing.T) {
 	client, _ := newClient(t)

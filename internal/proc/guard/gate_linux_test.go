@@ -7,11 +7,12 @@ import (
 	"testing"
 )
 
-// lockrun prints the error, so it must be the true one. And a gate that went on to main would be a second lockrun.
+// The gate must report the actual error, because lockrun prints it. The gate must then exit,
+// because continuing to main would start a second lockrun.
 func TestAGateWithoutACommandSaysWhyAndExits(t *testing.T) {
 	lockrun, theirs := connect(t)
 
-	// The file has a descriptor of its own, because connect closes the other.
+	// Duplicate the descriptor for os.NewFile, because connect's cleanup closes the original.
 	fd, err := syscall.Dup(int(theirs))
 	if err != nil {
 		t.Fatal(err)
@@ -19,7 +20,7 @@ func TestAGateWithoutACommandSaysWhyAndExits(t *testing.T) {
 	stdin := os.NewFile(uintptr(fd), "socket")
 	defer stdin.Close()
 
-	if err := lockrun.Send(Scan, 0); err != nil { // which is for a guard
+	if err := lockrun.Send(Scan, 0); err != nil { // a guard message, which is invalid for the gate
 		t.Fatal(err)
 	}
 

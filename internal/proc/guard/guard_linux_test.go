@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// Package supervise tests the guard as a process. These tests are for moments that cannot be brought about from outside.
+// Package supervise tests the guard as a separate process. The tests in this file cover conditions
+// that cannot be triggered from outside the process.
 
 func connect(t *testing.T) (lockrun, guard Socket) {
 	t.Helper()
@@ -49,7 +50,8 @@ func TestTheAssignmentArrivesWhole(t *testing.T) {
 	}
 }
 
-// The guard would take the error for the death of lockrun, and kill the job.
+// If a signal made the read fail with EINTR, the guard would conclude that lockrun had died, and
+// would kill the job.
 func TestASignalDoesNotEndARead(t *testing.T) {
 	lockrun, guard := connect(t)
 
@@ -84,7 +86,8 @@ func TestASignalDoesNotEndARead(t *testing.T) {
 	}
 }
 
-// isReading reports whether a thread of this process is blocked in recvmsg, or whether the kernel does not tell.
+// isReading reports whether a thread of this process is blocked in recvmsg. It also returns true if
+// /proc does not provide that information.
 func isReading(thread int) bool {
 	call, err := os.ReadFile(fmt.Sprintf("/proc/self/task/%d/syscall", thread))
 	return err != nil || strings.HasPrefix(string(call), fmt.Sprint(syscall.SYS_RECVMSG, " "))
@@ -93,7 +96,7 @@ func isReading(thread int) bool {
 func TestCrashOrdersReplaceTheGuardsEnvironment(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, variable := range slices.Concat(os.Environ(), Environment(Name)) {
-		t.Setenv(splitVariable(variable)) // which also restores it afterwards
+		t.Setenv(splitVariable(variable)) // makes the test's cleanup restore the variable
 	}
 	t.Setenv("STORE", "")
 
@@ -104,7 +107,8 @@ func TestCrashOrdersReplaceTheGuardsEnvironment(t *testing.T) {
 	}
 }
 
-// Any program can hand lockrun such an environment. The guard must still carry out its crash orders.
+// lockrun can inherit an environment entry without "=". Such an entry must not crash the guard when
+// it restores lockrun's environment.
 func TestAVariableNeedsNoEqualsSign(t *testing.T) {
 	if name, value := splitVariable("ODD"); name != "ODD" || value != "" {
 		t.Errorf("it is split into %q and %q", name, value)
@@ -134,7 +138,8 @@ func TestWhichProcessesAreRootsOfTheJob(t *testing.T) {
 	}
 }
 
-// It may have been a worker that has started the next, after the adopter's children were listed.
+// A process that disappears between being listed and being inspected may have belonged to the job,
+// and may have forked a successor that is missing from the list.
 func TestAChildThatHasVanishedIsNotHarmless(t *testing.T) {
 	vanished := exec.Command("true")
 	if err := vanished.Run(); err != nil {

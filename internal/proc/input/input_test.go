@@ -9,7 +9,8 @@ import (
 	"testing/iotest"
 )
 
-// The command sees only end-of-file, so it could succeed on a part of its input.
+// If reading the replayed file fails, the command only sees EOF on its pipe and could succeed with
+// truncated input, so lockrun must report the error.
 func TestReadErrorBehindAPipeIsReported(t *testing.T) {
 	r, feed, err := startFeed(io.MultiReader(strings.NewReader("ann\n"), iotest.ErrReader(syscall.EIO)))
 	if err != nil {

@@ -13,17 +13,19 @@ const (
 	stderrStream
 )
 
-// buffer holds the end of what one try has printed, in the order in which it was read.
+// buffer holds the last size bytes of the command's stdout and stderr, in the order in which
+// lockrun read them.
 //
-// That is not quite the order of printing: older output may still wait in one pipe when the last words arrive in the
-// other. So the end of each stream has a share of the buffer that the other cannot take.
+// The read order can differ from the write order, so a backlog of old output in one pipe could
+// evict the final lines from the other pipe. To prevent that, part of the buffer is reserved for
+// each stream; see share.
 type buffer struct {
 	size int
 
 	mu     sync.Mutex
 	chunks []chunk
-	held   [2]int // bytes, by stream
-	err    error  // why some output could not be passed on
+	held   [2]int // number of buffered bytes, indexed by stream
+	err    error  // last error from forwarding the output
 }
 
 type chunk struct {
@@ -38,7 +40,7 @@ func (b *buffer) share(s stream) int {
 	return b.size / 8
 }
 
-// add copies as much of the text as can be kept.
+// add appends a copy of text, or of only its last b.size bytes if text is longer.
 func (b *buffer) add(from stream, text []byte) {
 	text = text[max(len(text)-b.size, 0):]
 	if len(text) == 0 {
@@ -51,7 +53,7 @@ func (b *buffer) add(from stream, text []byte) {
 	b.chunks = append(b.chunks, chunk{from: from, text: string(text)})
 	b.held[from] += len(text)
 
-	if b.excess() > b.size { // trimming at each write would cost too much
+	if b.excess() > b.size { // trim in batches, because trimming on every write is too slow
 		b.trim()
 	}
 }
@@ -80,7 +82,8 @@ func (b *buffer) clone() *buffer {
 
 func (b *buffer) excess() int { return b.held[stdoutStream] + b.held[stderrStream] - b.size }
 
-// trim drops the oldest bytes that are not in their stream's share.
+// trim discards the oldest bytes until the buffer fits in b.size, without shrinking either stream
+// below its reserved share.
 func (b *buffer) trim() {
 	for i, c := range b.chunks {
 		drop := max(0, min(len(c.text), b.excess(), b.held[c.from]-b.share(c.from)))

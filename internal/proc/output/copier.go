@@ -13,13 +13,17 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// copierName is the name of the process that passes on the output of what a job has left running. Without it, their next write
-// would kill them. It ends when they have closed the pipe, or its own reader has left.
+// copierName is the process name of the copier, a helper that keeps forwarding the output of a
+// job's background processes after the command has exited. Without a reader on the pipe, those
+// processes would die of SIGPIPE. The copier exits when all writers have closed the pipe, or when
+// the reader of its own stdout goes away.
 //
-// It stays in lockrun's process group, so package supervise does not take it for a part of a later job.
+// The copier stays in lockrun's process group, so that package supervise does not mistake it for
+// part of a later job.
 const copierName = "job-output"
 
-// Like the guard, the copier branches off before main. So any program that can start one can also be one.
+// The copier process runs from init and never reaches main, so any binary that imports this
+// package, including a test binary, can be re-executed as the copier.
 func init() {
 	if len(os.Args) == 1 && os.Args[0] == copierName {
 		runCopier()
@@ -27,7 +31,8 @@ func init() {
 	}
 }
 
-// startCopier returns when the copier is safe from the signals that may follow lockrun's exit.
+// startCopier starts a process that copies from descriptor pipe to descriptor to. It waits until
+// that process ignores signals such as SIGHUP, which may arrive as soon as lockrun exits.
 func startCopier(pipe, to int) error {
 	path, err := process.Executable()
 	if err != nil {
@@ -40,14 +45,16 @@ func startCopier(pipe, to int) error {
 	}
 	defer ready.Close()
 
-	// Its stderr cannot be written, and holds nothing else open. It closes the last descriptor with all that it has inherited.
+	// The child's stderr is the read end of pipe, so writes to stderr fail and no extra file is
+	// held open. The child signals readiness by closing descriptor 3, along with its other
+	// inherited descriptors.
 	files := []uintptr{uintptr(pipe), uintptr(to), uintptr(pipe), uintptr(ui.FdOf(starting))}
 	pid, err := syscall.ForkExec(path, []string{copierName}, &syscall.ProcAttr{Env: []string{"GOMAXPROCS=1"}, Files: files})
 	starting.Close()
 	if err != nil {
 		return err
 	}
-	go syscall.Wait4(pid, nil, 0, nil) // with --catch-up, lockrun may outlive it
+	go syscall.Wait4(pid, nil, 0, nil) // reap the copier, which can exit before lockrun does with --catch-up
 
 	_ = ready.SetReadDeadline(time.Now().Add(stallTime))
 	_, _ = io.Copy(io.Discard, ready)
@@ -56,7 +63,7 @@ func startCopier(pipe, to int) error {
 
 // runCopier copies stdin to stdout.
 func runCopier() {
-	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGABRT, unix.SIGTSTP, unix.SIGTTOU) // the writers may survive them
+	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGABRT, unix.SIGTSTP, unix.SIGTTOU) // the processes writing to the pipe may survive these signals
 	process.ShowName()
 
 	_ = os.Chdir("/")

@@ -11,28 +11,33 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// file is a regular file that the command writes to by itself. Its output begins where the first write would have gone, and
-// ends at the offset of its descriptors. So in a log that others append to, only their lines in between are mistaken for it.
+// file is a regular file that the command writes to directly, and from which lockrun reads the
+// output back.
+//
+// The output is taken to be the range from the command's first write position to the current offset
+// of its descriptors. In a shared log, this range also includes any lines that other programs
+// appended within it.
 type file struct {
 	stream   stream
 	reader   *os.File
-	writers  []int // the descriptors that the command shares with us
+	writers  []int // descriptors whose file offset lockrun shares with the command
 	appends  bool
-	reopened bool // the command writes through a descriptor of its own; see Tail.Log
+	reopened bool // the command opens the file itself; see Tail.Log
 
-	start, size, firstOffset int64 // before the command
+	start, size, firstOffset int64 // write position, file size and descriptor offset before the command started
 
 	mu       sync.Mutex // serializes readEnd
-	follower *follower  // nil unless everything that is appended counts as output
+	follower *follower  // set if all data appended to the file is captured; see Tail.Follow
 }
 
-// ending is the end of the output in a file.
+// fileTail is the last part of the command's output, as read back from a file.
 type fileTail struct {
 	text     []byte
 	fullDisk bool
 }
 
-// openForReadBack returns nil unless the outlet is a regular file that can be read. writers are its descriptors.
+// openForReadBack opens the output destination o for reading. It returns nil unless o is a readable
+// regular file. writers are the descriptors through which the command writes to that file.
 func openForReadBack(o outlet, s stream, writers []*os.File) *file {
 	flags, err := unix.FcntlInt(uintptr(o.fd), unix.F_GETFL, 0)
 	if err != nil || !o.is(unix.S_IFREG) {
@@ -62,7 +67,7 @@ func openForReadBack(o outlet, s stream, writers []*os.File) *file {
 	return f
 }
 
-// offset returns where the latest write through one of the descriptors has ended.
+// offset returns the highest current file offset among f.writers.
 func (f *file) offset() (furthest int64) {
 	for _, fd := range f.writers {
 		at, _ := unix.Seek(fd, 0, io.SeekCurrent)
@@ -76,7 +81,7 @@ func (f *file) readEnd(limit int) fileTail {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	offset := f.offset() // before Stat, or a concurrent write would look like a truncation
+	offset := f.offset() // get the offset before Stat, or a concurrent write would look like a truncation
 	info, err := f.reader.Stat()
 	if err != nil {
 		return fileTail{}
@@ -92,7 +97,9 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// A command that writes through the shared descriptors is still captured after a truncation, as without a follower.
+		// The follower stops when the log is truncated. If the command has written through the
+		// shared descriptors, fall back to their offset below, so that output after the truncation
+		// is still captured.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}
@@ -100,9 +107,9 @@ func (f *file) text(size, offset int64, limit int) []byte {
 
 	start, end := f.start, offset
 	switch {
-	case size < f.size || size < end: // it was truncated, by logrotate or by a write to /dev/stderr
+	case size < f.size || size < end: // the file was truncated, by logrotate or by a redirection such as >/dev/stderr
 		start, end = 0, size
-	case size > f.size && !f.appends: // such a write does not move our offset
+	case size > f.size && !f.appends: // writes through a reopened /dev/stderr do not move the shared offset
 		end = size
 	}
 

@@ -8,12 +8,13 @@ import (
 // anchorSize is how many bytes a follower compares to detect that a log was truncated and has grown again.
 const anchorSize = 256
 
-// follower reads what is appended to a log through any descriptor, including one that the command opened itself. It stops
-// for good when the log is truncated, and keeps what it had read until then.
+// follower reads data appended to a log through any descriptor, including descriptors that the
+// command opened itself. If the log is truncated, the follower stops reading permanently and
+// retains the text that it has already read.
 type follower struct {
 	log        *os.File
 	start, end int64  // the log's size before the command started, and at the last read
-	anchor     []byte // the bytes just before end
+	anchor     []byte // the bytes just before offset end, compared to detect truncation
 	text       []byte // the result of the last read
 	truncated  bool
 }

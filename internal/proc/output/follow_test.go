@@ -13,7 +13,9 @@ func TestCaptureOfALog(t *testing.T) {
 	needLinux(t)
 	const appends = os.O_WRONLY | os.O_APPEND
 
-	// In the steps, 2 writes to lockrun's stderr, + appends through another descriptor, > truncates and writes, and ? checks SoFar.
+	// The first character of each step selects an action: "2" writes to lockrun's stderr, "+"
+	// appends through another descriptor, ">" truncates and writes, and "?" checks the result of
+	// SoFar.
 	for name, c := range map[string]struct {
 		follow, reopened bool
 		steps, want      string

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// outlet is where lockrun's own stdout or stderr leads.
+// outlet is the file, pipe or device that lockrun's own stdout or stderr refers to.
 type outlet struct {
 	fd   int
 	stat unix.Stat_t // zero if the descriptor is not open
@@ -21,10 +21,13 @@ func outletOf(fd int) outlet {
 
 func (o outlet) is(kind uint32) bool { return uint32(o.stat.Mode)&unix.S_IFMT == kind }
 
-// hasReader reports whether a write can fail only because another process has left.
+// isPipeOrSocket reports whether o is a pipe or socket. For those, a write error only means that
+// the reader has closed its end.
 func (o outlet) isPipeOrSocket() bool { return o.is(unix.S_IFIFO) || o.is(unix.S_IFSOCK) }
 
-// hangupPoll asks poll(2) whether the reader has left. That is reported without being asked for, and a negative descriptor never is.
+// hangupPoll returns a poll(2) entry that becomes ready when the reader of o closes its end. Events
+// is empty because poll always reports POLLERR and POLLHUP. If o is not a pipe or socket, the entry
+// has descriptor -1, which poll ignores.
 func (o outlet) hangupPoll() unix.PollFd {
 	if !o.isPipeOrSocket() {
 		return unix.PollFd{Fd: -1}
@@ -32,30 +35,35 @@ func (o outlet) hangupPoll() unix.PollFd {
 	return unix.PollFd{Fd: int32(o.fd)}
 }
 
-// refuses reports whether each write fails already, as to /dev/full or to a pipe that nobody reads.
+// rejectsWrites reports whether every write to o would fail, as with /dev/full or a pipe without a
+// reader.
 func (o outlet) rejectsWrites() bool {
 	if o.is(unix.S_IFCHR) && !isatty.IsTerminal(uintptr(o.fd)) {
 		_, err := unix.Write(o.fd, nil)
-		return err == unix.ENOSPC || err == unix.EBADF || err == unix.EIO // not EINVAL, which may mean only the length
+		return err == unix.ENOSPC || err == unix.EBADF || err == unix.EIO // EINVAL may only mean that the device rejects zero-length writes
 	}
 
 	n, _ := unix.Poll([]unix.PollFd{o.hangupPoll()}, 0)
 	return n > 0
 }
 
-// copyPermissions lets the same users open a pipe that may open the outlet. A job that changes its user needs that for /dev/stdout.
+// copyPermissions gives pipe the owner, group and write permissions of o. A job that switches to
+// another user can then open /dev/stdout, as it could without the pipe.
 func (o outlet) copyPermissions(pipe int) {
-	if o.is(unix.S_IFSOCK) { // nobody can open that
+	if o.is(unix.S_IFSOCK) { // a socket cannot be opened through /dev/stdout anyway
 		return
 	}
 
-	const owner = 0o600 // we may stay the owner
+	const owner = 0o600 // keep owner access, because lockrun's user remains the owner if Fchown fails
 	_ = unix.Fchmod(pipe, uint32(o.stat.Mode)&0o022|owner)
 	_ = unix.Fchown(pipe, int(o.stat.Uid), int(o.stat.Gid))
 }
 
-// await waits until a pipe can be read, or wake is closed. It returns false as soon as the outlet's reader has left. The pipe
-// has to be closed then, so that the next write to it gets SIGPIPE, and not the one after that. wake may be negative.
+// await blocks until the descriptor pipe is readable or the write end of wake is closed, and
+// returns true. A negative wake is ignored.
+//
+// It returns false as soon as the reader of o closes its end. The caller must then close pipe, so
+// that the job gets SIGPIPE on its very next write, as it would without lockrun.
 func (o outlet) await(pipe, wake int) (hasReader bool) {
 	fds := []unix.PollFd{o.hangupPoll(), {Fd: int32(pipe), Events: unix.POLLIN}, {Fd: int32(wake), Events: unix.POLLIN}}
 
@@ -66,14 +74,16 @@ func (o outlet) await(pipe, wake int) (hasReader bool) {
 	}
 }
 
-// write reports whether to go on. A reader that has left misses nothing, so that is no error. After any other failure the
-// writer must be able to go on too, as it could without the pipe.
+// write writes text to o. If the reader of o has closed its end, write returns false and no error.
+// For any other failure, such as a full disk, it returns true with the error, so that copying
+// continues and the job is not killed by SIGPIPE.
 func (o outlet) write(text []byte) (hasReader bool, _ error) {
 	if len(text) == 0 {
 		return true, nil
 	}
 
-	// One call takes it all as a rule, and needs no copy.
+	// Try a direct write first. It usually writes everything, which avoids copying text to a
+	// string.
 	n, _ := unix.Write(o.fd, text)
 	err := ui.WriteRaw(o.fd, string(text[max(n, 0):]))
 	if err != nil && o.isPipeOrSocket() {

@@ -1,10 +1,14 @@
-// Package output keeps the end of what the command prints, in a way that the command does not feel:
+// Package output captures the last part of a command's output, with as little effect on the command
+// as possible. The method depends on the destination of the output:
+//   - A regular file is passed to the command, and lockrun reads the output back from the file
+//     (file.go).
+//   - A destination that rejects writes is also passed to the command, so that the command sees the
+//     error. Nothing is captured (outlet.go).
+//   - Any other destination is replaced by a pipe, from which lockrun forwards the output
+//     (pipe.go).
 //
-//	a regular file          the command gets the file itself, and its end is read back       file.go
-//	what refuses writes     the command gets that too, meets the error, and nothing is kept   outlet.go
-//	anything else           the command gets a pipe, which lockrun copies                     pipe.go
-//
-// If the command leaves a process behind that has such a pipe, a process of its own goes on copying. See copier.go.
+// If a background process still has the pipe open after the command exits, a helper process
+// continues forwarding (copier.go).
 package output
 
 import (
@@ -19,39 +23,45 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// stallTime is how long the release of the lease waits for a disk or a terminal that hangs.
+// stallTime limits each wait for a hung disk or terminal, so that the lease is still released.
 const stallTime = 5 * time.Second
 
-// Tail is the output of a run. Until Capture is called it is empty, and its methods do nothing.
+// Tail captures the last part of a command's output. Until Capture is called, it is empty and its
+// other methods do nothing.
 type Tail struct {
-	// Follow makes everything that is appended to stdout or stderr count as output, if that stream is a log file.
+	// Follow applies when stdout or stderr is a file opened for appending. If Follow is true, all
+	// data appended to that file is captured, regardless of which descriptor wrote it.
 	Follow bool
 
-	// Log is the path of a log that the command opens itself, or "". If it is also lockrun's stdout or stderr, it is only
-	// captured with Follow, because the user did not direct the command's output through lockrun.
+	// Log is the path of a log file that the command opens itself, or "". If lockrun's own stdout
+	// or stderr is the same file, that stream is captured only when Follow is true, because the
+	// user did not direct the command's output through lockrun.
 	Log string
 
-	current atomic.Pointer[sources] // for SoFar
+	current atomic.Pointer[sources] // read by SoFar from other goroutines
 
-	// These belong to the last try.
+	// These fields describe the most recent execution of the command.
 	kept     *buffer
 	files    []*file
 	pipes    []*pipe
 	fullDisk bool
 
-	earlier []*pipe // a slow reader may still be busy with the pipe of an earlier try
+	earlier []*pipe // pipes from before a retry, which may still be draining to a slow reader
 }
 
-// sources are where the output of one try is. Once Collect has added the files to the buffer, there are no files.
+// sources holds the buffer and files that contain the output of one execution of the command. files
+// is empty after Collect has copied their contents into the buffer.
 type sources struct {
 	kept  *buffer
 	files []*file
 }
 
-// Capture returns stdout and stderr for the next try, and keeps the last size bytes that reach out and errs through them. If
-// out and errs are the same file they are captured as one, which preserves the order. A nil result means lockrun's own stream.
+// Capture prepares to record the last size bytes of the command's output, which is still delivered
+// to out and errs. It returns the files to use as the command's stdout and stderr; nil means
+// lockrun's own stream. If out and errs are the same file, they are captured as one stream, which
+// preserves the order of writes.
 //
-// Started and Collect must follow.
+// Call Started after starting the command, and Collect after the command exits.
 func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Printer) (stdout, stderr *os.File) {
 	if t.kept == nil && isatty.IsTerminal(uintptr(ui.FdOf(out))) {
 		u.Notice("the command does not see the terminal, because --keep-output copies what it prints")
@@ -102,7 +112,8 @@ func (t *Tail) isLog(f *os.File) bool {
 	return err == nil && os.SameFile(opened, named)
 }
 
-// capture returns what the command gets in place of these descriptors of one file.
+// capture starts capturing stream s, and returns the file that the command should write to. All
+// files in the last argument refer to the same destination.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
 	if place.rejectsWrites() {
@@ -131,14 +142,16 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	return p.w, nil
 }
 
-// Started closes our copies of the command's ends, so that the pipes end when it exits.
+// Started closes lockrun's copies of the pipes' write ends, so that reads return EOF when the
+// command exits.
 func (t *Tail) Started() {
 	for _, p := range t.pipes {
 		p.w.Close()
 	}
 }
 
-// Collect keeps the rest of what the try has printed. It waits for the writes that can fail, so that Err knows of them.
+// Collect captures the remaining output after the command has exited. It waits up to stallTime for
+// pending writes to each file or device, so that Err can report a failed write.
 func (t *Tail) Collect() {
 	for _, p := range t.pipes {
 		p.finish()
@@ -180,8 +193,9 @@ func (t *Tail) keepEndOf(f *file) {
 	t.kept.addFile(f.stream, end.text)
 }
 
-// SoFar returns the end of the current try's output. Unlike the other methods, it may be called from any goroutine. It blocks
-// while a disk hangs, and returns "" if the try ends during the call.
+// SoFar returns the last part of the output that the command has produced so far. Unlike the other
+// methods, it may be called from any goroutine. It blocks if the disk hangs, and may return "" if
+// the command finishes during the call.
 func (t *Tail) SoFar() string {
 	from := t.current.Load()
 	if from == nil {
@@ -199,8 +213,10 @@ func (t *Tail) SoFar() string {
 	return all.String()
 }
 
-// Flush waits until the command's output is passed on, as the command itself would have had to. A signal ends the wait. A command
-// that was stopped would not have waited, so then each stream gets a second.
+// Flush waits until all of the command's output has been forwarded, or until a termination signal
+// arrives. There is normally no timeout, because a slow reader would also have blocked the command
+// itself. If stopped is true, the command was terminated early, and Flush waits at most one second
+// per stream.
 func (t *Tail) Flush(signals *supervise.Signals, stopped bool) {
 	for _, p := range append(t.earlier, t.pipes...) {
 		var limit <-chan time.Time
@@ -214,7 +230,8 @@ func (t *Tail) Flush(signals *supervise.Signals, stopped bool) {
 	}
 }
 
-// Err returns why some output could not be written. The command has not noticed that.
+// Err returns the error, if any, from forwarding the command's output. The command did not see this
+// error, because it wrote to a pipe.
 func (t *Tail) Err() error {
 	if t.kept == nil {
 		return nil
@@ -222,10 +239,10 @@ func (t *Tail) Err() error {
 	return t.kept.failure()
 }
 
-// MetFullDisk reports whether output may be missing because its file had no room for it.
+// MetFullDisk reports whether output may be missing because the output file's disk was full.
 func (t *Tail) MetFullDisk() bool { return t.fullDisk }
 
-// String returns the end of the last try's output.
+// String returns the captured output of the most recent execution of the command.
 func (t *Tail) String() string {
 	if t.kept == nil {
 		return ""

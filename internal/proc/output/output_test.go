@@ -50,7 +50,8 @@ func TestWhatIsReadBackFromAFile(t *testing.T) {
 	needLinux(t)
 	const appends = os.O_WRONLY | os.O_APPEND
 
-	// In the steps, 1 and 2 write to the job's streams, + is another writer that appends, and > is one that truncates.
+	// The first character of each step selects an action: "1" and "2" write to the job's stdout and
+	// stderr, "+" appends as another program, and ">" truncates and writes as another program.
 	for name, c := range map[string]struct {
 		flags       int
 		steps, want string
@@ -92,7 +93,8 @@ func TestWhatIsReadBackFromAFile(t *testing.T) {
 	}
 }
 
-// relayed returns a relay into a pipe, the reader of that, and a process's copy of the relay's end.
+// relayed sets up a Relay whose destination is a pipe. Data written to writer, which stands in for
+// the command's stdout, can be read from reader.
 func relayed(t *testing.T) (reader, writer *os.File, finish func()) {
 	reader, to, _ := os.Pipe()
 	t.Cleanup(func() { reader.Close() })
@@ -109,7 +111,8 @@ func relayed(t *testing.T) (reader, writer *os.File, finish func()) {
 	}
 }
 
-// A job that prints rarely must get its SIGPIPE at the first write after the reader has left, not at the second.
+// A job must get SIGPIPE on its first write after the reader has closed the pipe. If the job prints
+// rarely, the second write could be much later.
 func TestAReaderThatLeavesIsNoticedWithoutAWrite(t *testing.T) {
 	needLinux(t)
 	reader, writer, finish := relayed(t)
@@ -141,7 +144,7 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	inherited := must(syscall.Open(dir, syscall.O_RDONLY, 0)) // like the caller's lock file
+	inherited := must(syscall.Open(dir, syscall.O_RDONLY, 0)) // simulates a lock file inherited from lockrun's caller
 	defer syscall.Close(inherited)
 
 	reader, writer, finish := relayed(t)

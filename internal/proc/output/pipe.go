@@ -15,27 +15,31 @@ const (
 	largestPipeSize = 1 << 20 // the command may enlarge its pipe
 )
 
-// pipe is one stream of one try. Each has its own goroutine, so that a slow reader of one does not hold up the other.
+// pipe captures and forwards either stdout or stderr for one execution of the command. Each pipe
+// has its own goroutine, so that a slow reader of one stream does not block the other stream.
 type pipe struct {
-	r, w   *os.File // r does not block
+	r, w   *os.File // read end (non-blocking) and write end
 	to     outlet
 	stream stream
 	keep   *buffer
 
-	asleep, wake *os.File      // closing wake interrupts the goroutine's wait
-	written      chan struct{} // closed when all that the command has printed is passed on
-	done         chan struct{} // closed when lockrun may exit
+	asleep, wake *os.File      // self-pipe: closing wake interrupts the goroutine's poll
+	written      chan struct{} // closed when all of the command's output has been forwarded
+	done         chan struct{} // closed when forwarding has finished or a helper process has taken over
 
-	reading  sync.Mutex // held from a read until its bytes are kept
+	reading  sync.Mutex // makes reading from r and appending to the buffer atomic
 	finished bool
-	rest     []byte // what finish has found
+	rest     []byte // bytes that finish drained from the pipe and copy must still forward
 }
 
 // warner prints a warning, and does not block.
 type warner func(format string, a ...any)
 
-// Relay returns a pipe to a file, for a command that must not have the file itself. Call finish after the command's exit: it
-// returns when its output is passed on. It does not wait for a process that was left behind, but that can go on printing.
+// Relay creates a pipe whose data is forwarded to the given file, and returns the write end. It is
+// for a command that must not inherit the file directly.
+//
+// Call finish after the command exits, to wait until its output has been forwarded. finish does not
+// wait for background processes, whose output continues to be forwarded.
 func Relay(to *os.File) (w *os.File, finish func(), _ error) {
 	p, err := startPipe(outletOf(ui.FdOf(to)), stdoutStream, new(buffer), func(string, ...any) {})
 	if err != nil {
@@ -66,7 +70,8 @@ func startPipe(to outlet, s stream, keep *buffer, warn warner) (_ *pipe, err err
 	return p, nil
 }
 
-// run copies the command's output, and leaves that of its leftover processes to a copier.
+// run forwards the command's output. If background processes still have the pipe open afterwards,
+// run starts a helper process to forward their output.
 func (p *pipe) run(warn warner) {
 	defer close(p.done)
 	defer p.asleep.Close()
@@ -84,7 +89,8 @@ func (p *pipe) run(warn warner) {
 	}
 }
 
-// copy returns when the pipe has ended, the command's part of it is passed on, or the outlet's reader has left.
+// copy forwards data from the pipe to p.to, until EOF or until the data drained by p.finish has
+// been written. It returns false if the reader of p.to has closed its end.
 func (p *pipe) copy() (hasReader bool) {
 	r, asleep := ui.FdOf(p.r), ui.FdOf(p.asleep)
 	buf := make([]byte, usualPipeSize)
@@ -104,7 +110,8 @@ func (p *pipe) copy() (hasReader bool) {
 	return false
 }
 
-// read keeps and returns the next bytes, which may be none.
+// read reads from the pipe without blocking, adds the data to p.keep, and returns the data, which
+// may be empty. more is false after the final read.
 func (p *pipe) read(r int, buf []byte) (text []byte, more bool) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
@@ -120,7 +127,8 @@ func (p *pipe) read(r int, buf []byte) (text []byte, more bool) {
 	return text, n > 0 || err == unix.EAGAIN
 }
 
-// finish keeps what is still in the pipe, and tells copy that this is the last. It does not wait for copy, which may be stuck in a write.
+// finish drains the pipe into p.keep, and makes p.copy stop after forwarding the drained data. It
+// does not wait for p.copy, which may be blocked in a write.
 func (p *pipe) finish() {
 	p.reading.Lock()
 	defer p.reading.Unlock()
@@ -139,7 +147,8 @@ func (p *pipe) finish() {
 	p.wake.Close()
 }
 
-// hasWriter reports whether more may come. Only a read shows that on all systems, so it passes on what that finds.
+// hasWriter reports whether a process may still write to the pipe. The only portable test is a
+// non-blocking read, so hasWriter also forwards any data that the read returns.
 func (p *pipe) hasWriter() bool {
 	buf := make([]byte, usualPipeSize)
 

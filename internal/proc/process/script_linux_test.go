@@ -66,7 +66,8 @@ func TestWorkOfAKilledScript(t *testing.T) {
 	}
 }
 
-// A script shares its group with its caller, whose next command may be waiting for the same lock.
+// A script shares its process group with its caller. The caller's next command must not count as
+// part of the script, because that command may be waiting for the script's lock.
 func TestCallersNextCommandIsNotWork(t *testing.T) {
 	first, next := exec.Command("sleep", "600"), exec.Command("sleep", "600")
 	if err := first.Start(); err != nil {

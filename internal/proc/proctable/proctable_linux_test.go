@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// oddName looks like the fields that follow it in /proc/PID/stat.
+// oddName is a process name that could be confused with the fields after the name in
+// /proc/PID/stat.
 const oddName = "a) Z 1 (b"
 
 // startChild returns a child that waits for input.
@@ -72,7 +73,8 @@ func TestChildrenWithAndWithoutTheKernelsList(t *testing.T) {
 	}
 }
 
-// gVisor lists each thread of a child. A file with our own threads stands in for its list.
+// On gVisor, /proc's list of children includes every thread of each child. The test simulates that
+// list with a file containing this process's thread IDs.
 func TestThreadsAreNoChildren(t *testing.T) {
 	threads := readDir("/proc/self/task")
 	list := filepath.Join(t.TempDir(), "children")

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// home makes a folder with programs the current one, and returns an environment whose PATH does not have them.
+// home changes to a temporary directory containing test programs, and returns an environment whose
+// PATH does not include that directory.
 func home(t *testing.T) []string {
 	dir := t.TempDir()
 	t.Chdir(dir)

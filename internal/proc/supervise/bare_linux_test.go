@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unshare returns the words that run a command in new namespaces, or skips the test.
+// unshare returns a command prefix that runs a command in new namespaces. It skips the test if the
+// namespaces cannot be created.
 func unshare(t *testing.T, args string) string {
 	t.Helper()
 	needsLinux(t)
@@ -35,7 +36,7 @@ func TestWithoutProc(t *testing.T) {
 
 func TestProcOfAnotherNamespace(t *testing.T) {
 	t.Parallel()
-	via := unshare(t, "--pid --fork --kill-child") + ` sh -c '"$@"; sleep 600' sh` // the end of PID 1 would kill the others
+	via := unshare(t, "--pid --fork --kill-child") + ` sh -c '"$@"; sleep 600' sh` // keep PID 1 alive, because its exit would kill every process in the namespace
 	t.Run("what was not seen dead is not gone", func(t *testing.T) {
 		rep := beginVia(t, via, plan{Script: "setsid sh -c 'echo >cue; sleep 600' & wait", Kill: soon}).report()
 		if rep.Cause != CauseDeadline || rep.Gone || rep.Left != 1 || !strings.Contains(fmt.Sprint(rep.Unprotected), "another PID namespace") {

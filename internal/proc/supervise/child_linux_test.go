@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// wantExit waits for a tree of this process, which has to end by itself.
+// wantExit waits for tree, and checks that the command exited on its own with the given code.
 func wantExit(t *testing.T, tree *Tree, code int) {
 	t.Helper()
 	defer tree.Close()
@@ -33,7 +33,7 @@ func TestExitCodesAndSignals(t *testing.T) {
 	for n := 1; n <= 64; n++ {
 		switch syscall.Signal(n) {
 		case unix.SIGCHLD, unix.SIGCONT, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG,
-			unix.SIGWINCH, 32, 33: // do not kill, or belong to the C library
+			unix.SIGWINCH, 32, 33: // these signals do not terminate a process, or are reserved by libc
 		default:
 			wantExit(t, must(Start(shell(fmt.Sprintf("kill -%d $$", n)), signals, nil)), 128+n)
 		}
@@ -56,7 +56,7 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 		"no stdin":  `exec <&-`,
 		"ignored":   `trap "" HUP INT TTIN TTOU TSTP`,
 	}
-	if recordsInherited { // without C, Go opens /dev/null in the place of what is closed, and keeps some signals for itself
+	if recordsInherited { // without cgo, lockrun cannot restore closed descriptors or most ignored signals
 		befores["no stdin out"] = `exec <&- 2>&-`
 		befores["all ignored"] = `trap "" HUP INT QUIT USR1 USR2 PIPE ALRM TERM CHLD CONT TTIN TTOU TSTP WINCH URG VTALRM PROF RTMIN RTMAX`
 	}
@@ -90,7 +90,8 @@ func TestChildGetsTheSignalMask(t *testing.T) {
 	}
 }
 
-// If CHLD stayed ignored, the kernel would reap the command and its exit code would be lost.
+// If lockrun left SIGCHLD ignored, the kernel would reap the command automatically, and the exit
+// code would be lost.
 func TestIgnoredCHLDLosesNoStatus(t *testing.T) {
 	t.Parallel()
 	for range 5 {
@@ -98,7 +99,8 @@ func TestIgnoredCHLDLosesNoStatus(t *testing.T) {
 	}
 }
 
-// Processes that os/exec starts beside the job, as for hooks, are neither reaped nor killed with it.
+// Supervising a job must not reap or kill other children, such as hooks, that lockrun starts with
+// os/exec.
 func TestStatusOfOthersIsNotStolen(t *testing.T) {
 	if delegated(t, "exec") {
 		return
@@ -124,7 +126,8 @@ func TestStatusOfOthersIsNotStolen(t *testing.T) {
 	}
 }
 
-// If unrelated processes counted as descendants, a stop would kill the whole host.
+// If unrelated processes counted as descendants, stopping a job would kill every process on the
+// host.
 func TestStrangersAreNotDescendants(t *testing.T) {
 	if delegated(t, "exec") {
 		return
@@ -137,7 +140,8 @@ func TestStrangersAreNotDescendants(t *testing.T) {
 	}
 }
 
-// The kernel kills the command when the thread that started it ends; so that thread must not end.
+// The kernel sends the command its parent-death signal when the OS thread that started the command
+// exits. That thread must survive while other threads are created and destroyed.
 func TestThreadsComeAndGo(t *testing.T) {
 	if delegated(t, "exec") {
 		return
@@ -145,14 +149,14 @@ func TestThreadsComeAndGo(t *testing.T) {
 	tree := must(Start(shell("until test -e done; do sleep 0.02; done; exit 3"), Listen(), nil))
 	for range 200 {
 		var thread sync.WaitGroup
-		thread.Go(runtime.LockOSThread) // a goroutine that ends on a locked thread takes it along
+		thread.Go(runtime.LockOSThread) // a goroutine that exits while locked terminates its OS thread
 		thread.Wait()
 	}
 	write(t, "done", "", 0o600)
 	wantExit(t, tree, 3)
 }
 
-// lockrun relaxes its own timers.
+// lockrun raises its own timer slack, but the command must inherit the original value.
 func TestCommandKeepsItsTimerSlack(t *testing.T) {
 	t.Parallel()
 	s := beginVia(t, "echo 70000 >/proc/self/timerslack_ns; exec", plan{Script: "cat /proc/self/timerslack_ns >slack"})

@@ -12,13 +12,16 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
 )
 
-// followCrashOrders is the guard's main function. It shows that it has lockrun's folder and environment.
+// followCrashOrders stands in for main in the guard process. It writes an environment variable to a
+// relative path, so that tests can check that the guard has lockrun's environment and working
+// directory.
 func followCrashOrders() {
 	os.WriteFile("followed", []byte(guard.Orders()+" "+os.Getenv("HEIR")+"\n"), 0o600)
 }
 
-// roleReaper adopts the orphans of a command, so that its guard does not take those of other tests for strays. If the file
-// "neighbour" appears, it runs that script as its own child, as a service manager would.
+// roleReaper runs a command under a dedicated subreaper, so that the command's guard does not
+// mistake other tests' orphans for processes of its job. If the file "neighbour" appears,
+// roleReaper runs that script as its own child, as a service manager would.
 func roleReaper(args []string) {
 	unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
@@ -40,7 +43,8 @@ func roleReaper(args []string) {
 
 const reaper = `exec "$EXE" reaper`
 
-// outcome kills lockrun, and returns what its guard has done.
+// outcome kills lockrun, waits for the guard to exit, and returns the text that followCrashOrders
+// wrote, if any.
 func (s *stage) outcome() string {
 	s.t.Helper()
 	s.findGuard("lockrun")
@@ -58,7 +62,7 @@ func TestCrashOrdersComeAfterTheWholeTree(t *testing.T) {
 	s.awaitSleep(members[1:]...)
 	s.killGuard()
 	s.findGuard("lockrun")
-	s.signal("lockrun", unix.SIGWINCH) // lockrun forwards it only after it has instructed the new guard
+	s.signal("lockrun", unix.SIGWINCH) // lockrun forwards this signal only after it has set up the new guard
 	s.awaitFile("forwarded", "\n")
 
 	s.signal("lockrun", unix.SIGKILL)
@@ -75,7 +79,8 @@ func TestCrashOrdersHoldBeforeAndAfterTheJob(t *testing.T) {
 	}
 }
 
-// roleDie is killed with crash orders, before or after a job.
+// roleDie simulates a lockrun that calls SetCrashOrders and is then killed, either before or after
+// running a job.
 func roleDie(args []string) {
 	var s Starter
 	s.Prepare()
@@ -113,7 +118,8 @@ func TestNoCrashOrdersIfProcessesMayBeOutOfSight(t *testing.T) {
 	}
 }
 
-// besideAnotherUser starts a job with a process "other" that lockrun and its guard may not kill.
+// besideAnotherUser starts a job containing a process, named "other", that lockrun and its guard
+// lack permission to kill.
 func besideAnotherUser(t *testing.T, p plan) *stage {
 	needsLinux(t)
 	needs(t, "setpriv")
@@ -140,7 +146,8 @@ func TestCrashOrdersWaitForAnotherUsersProcess(t *testing.T) {
 	s.awaitFile("followed", "orders me\n")
 }
 
-// lockrun has not crashed here. It has told the user that the lease stays until it runs out.
+// If lockrun exits because it cannot kill the job, the guard must not treat that exit as a crash
+// and release the lease. lockrun has already reported that the lease is held until it expires.
 func TestNoCrashOrdersAfterLockrunGaveUp(t *testing.T) {
 	s := besideAnotherUser(t, plan{Stop: true, Grace: time.Millisecond})
 	s.cue()

@@ -14,7 +14,7 @@ func TestCannotBeExecuted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	elf := must(os.ReadFile("/bin/true"))
-	elf[18] ^= 0x55 // e_machine
+	elf[18] ^= 0x55 // corrupt e_machine, so that the binary is for another CPU
 	fifo := filepath.Join(dir, "fifo")
 	if err := unix.Mkfifo(fifo, 0o777); err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestCannotBeExecuted(t *testing.T) {
 	for name, c := range map[string]struct {
 		path   string
 		code   int
-		early  bool // found before a lease is taken
+		early  bool // Find detects the error, before a lease is acquired
 		phrase string
 	}{
 		"missing":       {filepath.Join(dir, "no"), 127, true, "no such file or directory; correct its path"},
@@ -75,7 +75,7 @@ func TestImpossibleArguments(t *testing.T) {
 
 func TestFindSearchesAsExecvpDoes(t *testing.T) {
 	a, b, c := t.TempDir(), t.TempDir(), t.TempDir()
-	write(t, filepath.Join(a, "tool"), "#!/bin/sh\n", 0o644) // not executable: the search goes on
+	write(t, filepath.Join(a, "tool"), "#!/bin/sh\n", 0o644) // not executable, so the search continues
 	want := write(t, filepath.Join(b, "tool"), "#!/bin/sh\n", 0o755)
 	write(t, filepath.Join(c, "here"), "#!/bin/sh\n", 0o755)
 	t.Chdir(c)

@@ -15,13 +15,14 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// family starts descendants of every kind that this build can find, and members are their names.
+// family is a shell script that starts every kind of descendant that this build can find. members
+// lists the names of the descendants' PID files.
 var family, members = func() (string, []string) {
 	script := `sleep 600 & echo $! >group
 		env -i sh -c 'sleep 600 & echo $! >barechild; exec sleep 600' & echo $! >bare`
 	names := []string{"command", "group", "bare", "barechild"}
 
-	if !portable { // an inner guard is spared, but "named" only has its name
+	if !portable { // "named" imitates the guard's process name, and must still be killed
 		script += `
 			setsid sleep 600 & echo $! >session
 			setsid sh -c 'sleep 600 & echo $! >daemon'
@@ -31,7 +32,8 @@ var family, members = func() (string, []string) {
 	return script + "; until wait; do :; done", slices.Clip(names)
 }()
 
-// beginFamily runs the plan's script and then family, and waits for all members.
+// beginFamily starts a job that runs p.Script followed by the family script, and waits until all of
+// the descendants have started.
 func beginFamily(t *testing.T, p plan) *stage {
 	t.Helper()
 	p.Script += "\n" + family
@@ -40,7 +42,8 @@ func beginFamily(t *testing.T, p plan) *stage {
 	return s
 }
 
-// The tree is dead within a second of lockrun's death by SIGKILL. The lock that proves that the holder lives is free only then.
+// All of the job's processes must die within a second after lockrun is killed with SIGKILL. The
+// guard must hold the file lock from Job.Keep until they are dead.
 func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 	var took [5]time.Duration
 	for i := range took {
@@ -49,7 +52,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 		s.findGuard("lockrun")
 		s.signal("lockrun", unix.SIGKILL)
 		began := time.Now()
-		for !s.unlocked() && time.Since(began) < patience { // a pause would hide a lock that is free too early
+		for !s.unlocked() && time.Since(began) < patience { // spin, because sleeping could hide an early release of the lock
 		}
 		s.wantDead(members...)
 		took[i] = time.Since(began)
@@ -61,8 +64,8 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 	}
 }
 
-// `su - user -c job` starts a process in its own session with a clean environment. Once its parent is dead, the guard knows it
-// only from an earlier scan.
+// `su - user -c job` starts a process in a new session with a clean environment. Once that
+// process's parent is dead, the guard can identify the process only from an earlier scan.
 func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
@@ -74,21 +77,22 @@ func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
 	s.awaitDead("su", "job", "daemon")
 }
 
-// The job may be another lockrun. The outer guard must spare the inner guard, which alone can find new processes with the
-// inner owner's mark.
+// The job may be a nested lockrun. The outer guard must not kill the inner guard, because only the
+// inner guard can find new processes by the inner run's LOCKRUN_OWNER.
 func TestKilledLockrunWithALockrunInside(t *testing.T) {
 	t.Parallel()
 	s := newStage(t, "echo $$ >outer; exec "+lockrun, plan{Argv: []string{os.Getenv("EXE"), "run", "inner"}})
 	s.write("inner", plan{Script: "until test -e cue; do sleep 0.01; done; " + family}.json())
 	s.start().awaitScan("lockrun")
-	s.awaitScan("outer") // the outer guard knows the inner one then, and is in no hurry to look again
+	s.awaitScan("outer") // the outer guard has now seen the inner guard, and will not rescan immediately
 	s.cue()
 	s.awaitSleep(members[1:]...)
 	s.Process.Kill()
 	s.awaitDead(members...)
 }
 
-// lockrun alone is frozen. Its guard kills at the deadline, and does not spin afterwards. lockrun later says what happened.
+// While lockrun is frozen, the guard must kill the job at the deadline and then sleep instead of
+// spinning. When lockrun resumes, it must report CauseDeadline.
 func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	t.Parallel()
 	s := beginFamily(t, plan{Freeze: true, Kill: soon})
@@ -105,8 +109,8 @@ func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	s.want(137, CauseDeadline)
 }
 
-// lockrun is frozen after it has read the clock, and before it looks at the job. What the guard has killed meanwhile must not
-// pass for a job that has ended by itself.
+// lockrun is frozen between reading the clock and checking the job's status. If the guard kills the
+// job in that interval, lockrun must not report that the job exited on its own.
 func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
 	t.Parallel()
 
@@ -157,13 +161,14 @@ func TestReplacedGuardKnowsItsTask(t *testing.T) {
 	s := beginFamily(t, plan{Script: "trap 'echo >forwarded' WINCH"})
 	s.killGuard()
 	s.findGuard("lockrun")
-	s.signal("lockrun", unix.SIGWINCH) // lockrun forwards it only after it has instructed the new guard
+	s.signal("lockrun", unix.SIGWINCH) // lockrun forwards this signal only after it has set up the new guard
 	s.awaitFile("forwarded", "\n")
 	s.Process.Kill()
 	s.awaitDead(members...)
 }
 
-// The guard covers a command that kills or freezes lockrun at once, even if only its group marks its processes.
+// The guard must kill the job even if the command kills or freezes lockrun immediately after
+// starting, and even if the job can be identified only by its process group.
 func TestGuardIsThereBeforeCommand(t *testing.T) {
 	t.Parallel()
 	for range 5 {
@@ -180,7 +185,8 @@ func TestGuardIsThereBeforeCommand(t *testing.T) {
 	s.want(137, CauseDeadline)
 }
 
-// The guard got no processor until after the first deadline, which was moved meanwhile.
+// If the guard is not scheduled until after the original deadline, it must read pending deadline
+// extensions before deciding to kill the job.
 func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 	if delegated(t, "exec") {
 		return
@@ -195,7 +201,8 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 	wantExit(t, tree, 4)
 }
 
-// The guard lets go of inherited descriptors, ignores signals, and has a name that pkill lockrun misses.
+// The guard closes inherited descriptors, ignores signals, and has a name that `pkill lockrun` does
+// not match.
 func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	t.Parallel()
 	s := beginVia(t, "exec 7</dev/null 8</dev/null", plan{Script: "exec sleep 600", Keep: true})
@@ -227,11 +234,11 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 	s.wantDead("guard")
 }
 
-// Without a guard, the kernel still kills the command.
+// If lockrun and the guard are both killed, the parent-death signal still kills the command.
 func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
-	s := begin(t, plan{Script: "echo >cue; exec sleep 600", Freeze: true}) // frozen, it cannot start another
+	s := begin(t, plan{Script: "echo >cue; exec sleep 600", Freeze: true}) // a frozen lockrun cannot restart the guard
 	s.killGuard()
 	s.Process.Kill()
 	s.awaitDead("command")
@@ -241,7 +248,7 @@ func TestGuardCoversWhatIsWaitedFor(t *testing.T) {
 	t.Parallel()
 	s := begin(t, plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait})
 	s.awaitSleep("worker")
-	s.awaitState("command", "") // reaped
+	s.awaitState("command", "") // wait until the command has been reaped
 
 	s.Process.Kill()
 	s.awaitDead("worker")

@@ -13,12 +13,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
 )
 
-// kernel is a Linux that lacks something.
+// kernel describes a simulated Linux system on which some features are unavailable.
 type kernel struct {
 	refuses []seccomp.Refusal
 	hides   bool     // /proc has hidepid=2
 	lazy    bool     // there is no subreaper, and init reaps no orphans
-	gaps    []string // what doctor has to name
+	gaps    []string // phrases expected in the result of Unprotected
 }
 
 var kernels = map[string]kernel{
@@ -30,12 +30,14 @@ var kernels = map[string]kernel{
 	"hidepid":                 {hides: true, gaps: []string{"hidepid"}},
 }
 
-// hiding runs a command for which /proc hides what it may not debug. The group and the capabilities of root would see all.
+// hiding holds the unshare arguments that run a command with /proc mounted hidepid=2. It also drops
+// root's group and capabilities, which would bypass hidepid.
 const hiding = `-m sh -c 'mount -t proc -o hidepid=2 proc /proc &&
 	exec setpriv --regid 65534 --clear-groups --inh-caps -all --bounding-set -all "$@"' sh`
 
-// begin starts lockrun on this kernel. The job finds ./hidden-sleep and ./hidden-sh, which hidepid hides, because they
-// cannot be read.
+// begin starts lockrun with the restrictions in k. It provides the job with ./hidden-sleep and
+// ./hidden-sh. If k.hides is set, these binaries are unreadable, which makes hidepid hide their
+// processes.
 func (k kernel) begin(t *testing.T, p plan) *stage {
 	t.Helper()
 	needsLinux(t)
@@ -49,7 +51,9 @@ func (k kernel) begin(t *testing.T, p plan) *stage {
 		via = `exec "$EXE" lazy`
 	}
 
-	// Only root may read the environment of an unreadable program. For any other user that would be a second gap.
+	// Make the binaries unreadable only when testing hidepid. Only root can read the environment of
+	// a process whose binary is unreadable, which would add an unintended restriction to the other
+	// cases.
 	mode := "755"
 	if k.hides {
 		mode = "111"
@@ -74,7 +78,8 @@ func onEachKernel(t *testing.T, test func(*testing.T, kernel)) {
 	}
 }
 
-// survivors starts processes that ignore TERM: in the group and outside, with a parent and without.
+// survivors is a script that starts processes that ignore SIGTERM. It covers processes inside and
+// outside the job's process group, both with live parents and orphaned.
 const survivors = `(trap '' TERM
 	./hidden-sleep 600 & echo $! >group
 	setsid ./hidden-sleep 600 & echo $! >daemon)
@@ -118,7 +123,8 @@ func TestAnyKernelStopsWhatOutlivesASignal(t *testing.T) {
 	})
 }
 
-// The grace is an hour, so only TERM can end these processes.
+// The grace period before SIGKILL is an hour, so the test passes only if these processes receive
+// SIGTERM.
 func TestAnyKernelSendsTermFirst(t *testing.T) {
 	onEachKernel(t, func(t *testing.T, k kernel) {
 		const script = `./hidden-sh -c './hidden-sleep 600 & echo $! >group; wait' &
@@ -169,7 +175,8 @@ func TestCommandStartsWithoutPrctlAndWithoutAGuard(t *testing.T) {
 	}
 }
 
-// roleLazy stands for an init that reaps only its own child. That child is refused a subreaper.
+// roleLazy simulates an init process that reaps its direct child but no orphans. A seccomp filter
+// prevents the child from becoming a subreaper.
 func roleLazy(args []string) {
 	unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
@@ -178,7 +185,7 @@ func roleLazy(args []string) {
 		panic(err)
 	}
 
-	if child.Wait() != nil { // the guard has to cope with the zombies too
+	if child.Wait() != nil { // lockrun was killed; stay alive so that its guard also encounters unreaped zombies
 		time.Sleep(2 * patience)
 	}
 }

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		_ = p.Value.Set("8") // they wait most of the time
+		_ = p.Value.Set("8") // run more tests in parallel, because they mostly wait
 	}
 	os.Setenv("EXE", must(os.Executable()))
 	os.Setenv("GORACE", "atexit_sleep_ms=0") // the race detector would otherwise sleep for a second at each exit
@@ -42,8 +42,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// reapOrphans does the work of init, which a container may lack. Until then a zombie counts as a member of its group.
-// The processes that the tests wait for themselves lead a group, or are in ours.
+// reapOrphans reaps orphaned zombies, which would otherwise keep their process groups alive in a
+// container without an init process. It skips group leaders and members of this process's group,
+// because the tests wait for those processes themselves.
 func reapOrphans() {
 	for range time.Tick(20 * time.Millisecond) {
 		for _, pid := range proctable.Children(os.Getpid()) {
@@ -54,19 +55,23 @@ func reapOrphans() {
 	}
 }
 
-// patience is long for a busy machine, and short against the "sleep 600" of a process that has to be stopped.
+// patience is the timeout for waits in these tests. It is long enough for a busy machine, but much
+// shorter than the "sleep 600" run by processes that should be killed.
 const patience = time.Minute
 
-// lockrun is the shell command that carries out the plan of a stage.
+// lockrun is a shell command that runs this test binary as a minimal lockrun, configured by the
+// file "plan".
 const lockrun = `"$EXE" run plan`
 
-// stage is a folder and a process that runs in it. The test and the job talk through files there.
+// stage is a test fixture consisting of a temporary directory and a process that runs there. The
+// test and the job communicate through files in that directory.
 type stage struct {
 	*exec.Cmd
 	t *testing.T
 }
 
-// newStage prepares a shell command. All processes in the folder are killed when the test ends.
+// newStage prepares the shell command line to run in a temporary directory. When the test ends, all
+// processes with that working directory are killed.
 func newStage(t *testing.T, line string, p plan) *stage {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	s := &stage{exec.CommandContext(ctx, "sh", "-c", line), t}
@@ -92,12 +97,13 @@ func (s *stage) start() *stage {
 // begin starts lockrun.
 func begin(t *testing.T, p plan) *stage { return beginVia(t, "exec", p) }
 
-// beginVia starts lockrun from a shell, with these words before it.
+// beginVia starts lockrun from a shell, with words as a prefix to the command line.
 func beginVia(t *testing.T, words string, p plan) *stage {
 	return newStage(t, words+" "+lockrun, p).start()
 }
 
-// delegated runs the test again in a process of its own, where it returns false. Listen and Start change the whole process.
+// delegated reruns the current test in a subprocess, because Listen and Start change process-wide
+// state. It returns true in the parent, which should then return, and false in the subprocess.
 func delegated(t *testing.T, via string) bool {
 	t.Helper()
 	if flag.Arg(0) == "delegated" {
@@ -118,7 +124,7 @@ func (s *stage) report() (rep report) {
 	return rep
 }
 
-// want checks how the job ended, and that nothing of it is left.
+// want checks the job's exit code and stop cause, and that none of its processes remain.
 func (s *stage) want(code int, cause Cause) report {
 	s.t.Helper()
 	rep := s.report()
@@ -157,13 +163,14 @@ func (s *stage) unlocked() bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil
 }
 
-// contents is a file's text; "" while it is not there.
+// contents returns the text of a file, or "" if the file cannot be read.
 func contents(path string) string {
 	text, _ := os.ReadFile(path)
 	return string(text)
 }
 
-// write holds off forks, because a file cannot be executed while some child still has it open for writing.
+// write creates a file while holding ForkLock. Otherwise a concurrently forked child could inherit
+// the open descriptor, and executing the file would fail with ETXTBSY.
 func write(t *testing.T, path, text string, mode os.FileMode) string {
 	t.Helper()
 	syscall.ForkLock.RLock()
@@ -181,7 +188,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// lacking is testserver.Missing. That package stays out of this program, which the tests also start as lockrun and its guard.
+// lacking skips the test because a prerequisite is missing, or fails the test in CI. It duplicates
+// testserver.Missing to avoid linking that package into this binary, which the tests also run as
+// lockrun and as the guard.
 func lacking(t *testing.T, what string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
@@ -204,7 +213,8 @@ func needsRoot(t *testing.T) {
 	}
 }
 
-// needsLinux skips a test of what macOS and FreeBSD cannot do, if their code is being tested.
+// needsLinux skips a test of Linux-only features when the portable (macOS and FreeBSD)
+// implementation is being tested.
 func needsLinux(t *testing.T) {
 	t.Helper()
 	if portable {

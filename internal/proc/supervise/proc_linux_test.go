@@ -20,7 +20,7 @@ func alive(pid int) bool {
 	return ok && !p.Dead
 }
 
-// killAllIn kills the processes that work in dir, and counts them.
+// killAllIn kills the processes whose working directory is dir, and returns their number.
 func killAllIn(dir string) (n int) {
 	for _, p := range proctable.Living() {
 		if cwd, _ := os.Readlink(procFile(p.PID, "cwd")); cwd == dir {
@@ -46,7 +46,8 @@ func statusOf(pid int, name string) (word string) {
 
 func stateOf(pid int) string { return statusOf(pid, "State") }
 
-// pid waits for a file to hold a pid. The methods below know a process by the name of that file.
+// pid waits until the named file contains a PID, and returns the PID. The methods below identify
+// each process by the name of its PID file.
 func (s *stage) pid(name string) int {
 	s.t.Helper()
 	s.awaitFile(name, "\n")
@@ -87,7 +88,8 @@ func (s *stage) wantDead(names ...string) {
 	}
 }
 
-// findGuard waits for the guard of a lockrun, and names it "guard".
+// findGuard waits until the given lockrun process has a guard, writes the guard's PID to the file
+// "guard", and returns the PID.
 func (s *stage) findGuard(of string) int {
 	s.t.Helper()
 	parent := s.pid(of)
@@ -109,7 +111,8 @@ func (s *stage) killGuard() {
 	s.awaitDead("guard")
 }
 
-// awaitScan waits until the guard of a lockrun has woken up, looked at the tree, and gone to sleep again.
+// awaitScan waits until the given lockrun's guard has woken up, scanned the job's processes, and
+// gone back to sleep.
 func (s *stage) awaitScan(of string) {
 	s.t.Helper()
 	pid := s.findGuard(of)
@@ -124,7 +127,8 @@ func (s *stage) awaitScan(of string) {
 	s.eventually("the guard listens again", listens)
 }
 
-// awaitRounds waits until the guard has been seen to read so many times, as it does while it looks for a killed job.
+// awaitRounds waits until the guard's I/O counters have changed n times, which shows that the guard
+// is still scanning /proc for the killed job's processes.
 func (s *stage) awaitRounds(n int) {
 	s.t.Helper()
 	reads := func() string { return contents(procFile(s.pid("guard"), "io")) }

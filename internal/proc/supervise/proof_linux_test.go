@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beginUnseen starts lockrun, and freezes its guard. Only then does the job run the script, so the guard cannot meet its processes.
+// beginUnseen starts lockrun and freezes the guard before the job runs p.Script, so that the
+// guard's periodic scans never see the script's processes.
 func beginUnseen(t *testing.T, via string, p plan) *stage {
 	needsLinux(t)
 	t.Parallel()
@@ -34,7 +35,8 @@ func (s *stage) crash() {
 
 const stray = `setsid sh -c 'echo $$ >stray; exec sleep 600'`
 
-// wantLeaseKeptFor checks that the guard leaves the lease alone, and does not kill on a guess either.
+// wantLeaseKeptFor kills lockrun while the named process, which the guard cannot attribute to the
+// job, is running. It checks that the guard neither releases the lease nor kills that process.
 func (s *stage) wantLeaseKeptFor(name string) {
 	s.t.Helper()
 	s.awaitSleep(name)
@@ -64,7 +66,8 @@ func TestNoCrashOrdersBesideAStray(t *testing.T) {
 	}
 }
 
-// Under systemd, su - moves its command into the cgroup of a login session.
+// A process in another cgroup can still belong to the job: under systemd, `su -` moves its command
+// into the cgroup of a login session.
 func TestNoCrashOrdersBesideAStrayInAnotherCgroup(t *testing.T) {
 	cgroup, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
 	if err != nil {
@@ -94,7 +97,8 @@ func TestNoCrashOrdersBesideAChainOfWorkers(t *testing.T) {
 	awaitWorker()
 }
 
-// On SQLite, the lease lasts for as long as the guard keeps its file.
+// A SQLite lease stays held while the guard keeps the lock file open, so the guard must not close
+// the file while a process that might belong to the job is alive.
 func TestFilesAreKeptUntilAStrayIsGone(t *testing.T) {
 	s := beginUnseen(t, reaper, plan{Script: "env -i " + stray, Keep: true})
 	s.awaitSleep("stray")
@@ -110,7 +114,9 @@ func TestFilesAreKeptUntilAStrayIsGone(t *testing.T) {
 	s.eventually("the guard lets go of the file", s.unlocked)
 }
 
-// These processes are as new as a stray, and have the same parent. But they can be shown to be somebody else's.
+// The guard must release the lease despite these unrelated processes. Their start time and parent
+// match those of an escaped job process, but other evidence shows that they did not come from the
+// job.
 func TestCrashOrdersBesideNeighbours(t *testing.T) {
 	t.Parallel()
 
@@ -133,7 +139,8 @@ func TestCrashOrdersBesideNeighbours(t *testing.T) {
 	}
 }
 
-// Nothing but its age tells this daemon from a stray.
+// This unrelated daemon can be distinguished from an escaped job process only because it started
+// before the guard's last scan.
 func TestCrashOrdersBesideADaemonOlderThanTheLastScan(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()

@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// The tests watch real processes: this test binary, executed again as "$EXE ROLE".
+// roles lists the helper programs that the tests start as real processes, by re-executing this test
+// binary as "$EXE ROLE".
 var roles = map[string]func(args []string){
 	"run":      roleRun,
 	"signals":  roleSignals,
@@ -28,23 +29,24 @@ var roles = map[string]func(args []string){
 	"die":      roleDie,
 }
 
-// plan is what the role run, a lockrun without leases, is asked to do.
+// plan configures roleRun, a minimal lockrun that supervises a job without a lease.
 type plan struct {
-	Script      string   // for a shell, which first writes its pid to the file "command" and its parent's to "lockrun"
-	Argv        []string // instead of a script
+	Script      string   // shell script; its PID is first written to the file "command", and its parent's PID to "lockrun"
+	Argv        []string // command to run instead of Script
 	Descendants Policy
 	Grace       time.Duration // an hour by default
-	Deadline    time.Duration // from the start; an hour by default
+	Deadline    time.Duration // relative to the start; an hour by default
 	Keep        bool          // lock the file "lock", and hand it to the guard
-	CrashOrders string        // orders for the guard
+	CrashOrders string        // passed to SetCrashOrders
 
-	// The rest waits for a line in the file "cue", so that no timer races the start of the job.
+	// The remaining fields take effect only once the file "cue" contains a line, so that no timer
+	// races with the start of the job.
 	Timeout    time.Duration
 	Stop       bool          // call Stop
-	Cause      Cause         // of that Stop; CauseLost by default
-	Term, Kill time.Duration // the new deadline, from the cue
-	Freeze     bool          // get SIGSTOP, so that only the guard can act on that deadline
-	Stall      bool          // like Freeze, but just after Wait has read the clock, and until there is a line in the file "thaw"
+	Cause      Cause         // argument to Stop; CauseLost by default
+	Term, Kill time.Duration // new SIGTERM and SIGKILL deadlines, relative to when "cue" is written
+	Freeze     bool          // stop lockrun with SIGSTOP, so that only the guard can enforce the deadline
+	Stall      bool          // block Wait just after it reads the clock, until the file "thaw" contains a line
 }
 
 func (p plan) json() string { return string(must(json.Marshal(p))) }
@@ -52,7 +54,7 @@ func (p plan) json() string { return string(must(json.Marshal(p))) }
 type report struct {
 	Result
 	Warnings, Notices []string
-	Error             string // of the start
+	Error             string // error returned by Start
 	Unprotected       []Gap
 }
 
@@ -103,7 +105,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	defer t.Close()
 	switch {
-	case p.Freeze || p.Stall || p.Timeout > 0: // Wait must not act before the cue
+	case p.Freeze || p.Stall || p.Timeout > 0: // these settings must be applied before Wait starts
 		p.onCue(t)
 	case p.Stop || p.Kill > 0:
 		go p.onCue(t)
@@ -120,10 +122,10 @@ func (p plan) onCue(t *Tree) {
 		t.deadline.Set(now+p.Term, now+p.Kill)
 	}
 	if p.Freeze {
-		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // after kill(2), this thread could run on for a moment
+		unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGSTOP) // unlike kill(2), tgkill stops this thread immediately
 	}
 	if p.Stall {
-		t.deadline.mu.Lock() // Wait reads the deadline right after the clock
+		t.deadline.mu.Lock() // blocks Wait, which takes this mutex just after reading the clock
 		go func() {
 			awaitLine("thaw")
 			t.deadline.mu.Unlock()
@@ -137,26 +139,28 @@ func awaitLine(file string) {
 	}
 }
 
-// rolePrepare starts a guard and a gate, and exits without a word to them.
+// rolePrepare starts the guard and gate processes, and exits without sending them any message.
 func rolePrepare([]string) {
 	h := prepared(new(Starter))
 	os.WriteFile("guard", fmt.Appendln(nil, h.guard.pid), 0o600)
 	os.WriteFile("gate", fmt.Appendln(nil, h.gate.pid), 0o600)
 }
 
-// roleSignals prints each signal it gets, one a line.
+// roleSignals prints the name of each signal that it receives, one per line.
 func roleSignals([]string) {
 	c := make(chan os.Signal, 100)
 	signal.Notify(c)
 	fmt.Println("ready")
 	for sig := range c {
-		if sig != unix.SIGURG { // the Go runtime's own
+		if sig != unix.SIGURG { // the Go runtime uses SIGURG for preemption
 			fmt.Println(unix.SignalName(sig.(syscall.Signal)))
 		}
 	}
 }
 
-// blockedMask has USR1 in it, and PROF, which Go keeps unblocked for itself, where the build can pass that on.
+// blockedMask returns the signal mask that the command is expected to inherit. It always contains
+// SIGUSR1. In builds that record the original mask, it also contains SIGPROF, which the Go runtime
+// unblocks.
 func blockedMask() uint64 {
 	if recordsInherited {
 		return 1<<(unix.SIGUSR1-1) | 1<<(unix.SIGPROF-1)
@@ -164,7 +168,7 @@ func blockedMask() uint64 {
 	return 1 << (unix.SIGUSR1 - 1)
 }
 
-// roleBlock executes the rest of its arguments with blockedMask.
+// roleBlock blocks the signals in blockedMask and then execs args.
 func roleBlock(args []string) {
 	runtime.LockOSThread()
 	var set unix.Sigset_t
@@ -175,10 +179,13 @@ func roleBlock(args []string) {
 	panic(syscall.Exec(args[0], args, os.Environ()))
 }
 
-// main keeps the main thread: roleHeadless ends it, and TestThreadsComeAndGo needs a thread that Go may end.
+// Pin the main goroutine to the main thread. roleHeadless must run on that thread to terminate it,
+// and the goroutines in TestThreadsComeAndGo must run on other threads, because Go never terminates
+// the main thread.
 func init() { runtime.LockOSThread() }
 
-// roleHeadless ends its main thread and lives on in others. It prints its pid and ignores TERM.
+// roleHeadless terminates its main thread while its other threads keep running. It prints its PID
+// and ignores SIGTERM.
 func roleHeadless([]string) {
 	signal.Ignore(unix.SIGTERM)
 	go func() {
@@ -189,5 +196,5 @@ func roleHeadless([]string) {
 		time.Sleep(10 * time.Minute)
 		os.Exit(0)
 	}()
-	syscall.Syscall(unix.SYS_EXIT, 0, 0, 0) // this thread; exit_group(2) would be the process
+	syscall.Syscall(unix.SYS_EXIT, 0, 0, 0) // exits only this thread, unlike exit_group(2)
 }

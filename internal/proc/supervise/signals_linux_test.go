@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each signal reaches the command exactly once, in a session of lockrun's own as in the caller's.
+// Each signal reaches the command exactly once, whether lockrun has its own session or shares its
+// caller's session.
 func TestForwardsEachSignalOnce(t *testing.T) {
 	t.Parallel()
 	for name, attr := range map[string]*syscall.SysProcAttr{
@@ -22,14 +23,14 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 			s := newStage(t, "exec "+lockrun, plan{Script: `exec "$EXE" signals >log`})
 			s.SysProcAttr = attr
 			target, want := s.start().pid("lockrun"), "ready\n"
-			if name == "own group" { // as a terminal sends them
+			if name == "own group" { // signal the whole process group, as a terminal does
 				target = -target
 			}
 			s.awaitFile("log", want)
 			for _, sig := range append(slices.Clone(forwarded), unix.SIGINT, unix.SIGINT) {
 				syscall.Kill(target, sig)
 				want += unix.SignalName(sig) + "\n"
-				s.awaitFile("log", want) // the next signal might otherwise overtake
+				s.awaitFile("log", want) // wait, or the next signal could be delivered first
 			}
 			s.signal("command", unix.SIGKILL)
 			s.want(137, CauseSignal)
@@ -40,7 +41,8 @@ func TestForwardsEachSignalOnce(t *testing.T) {
 	}
 }
 
-// A signal that is still queued at the start goes to the command. Those before and after go to the channel.
+// A signal that is still queued when the job starts is forwarded to the command. While no job is
+// running, signals are delivered to Signals.C.
 func TestSignalBeforeTheStart(t *testing.T) {
 	if delegated(t, "exec") {
 		return
@@ -59,7 +61,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 	}
 }
 
-// nohup(1): the terminal is hung up, the job runs on to its end.
+// If SIGHUP is ignored, as under nohup(1), the job keeps running after a hangup.
 func TestNohup(t *testing.T) {
 	t.Parallel()
 	s := beginVia(t, `trap "" HUP; exec`, plan{Script: `trap "exit 4" WINCH; echo >ready` + idle})
@@ -69,7 +71,8 @@ func TestNohup(t *testing.T) {
 	s.want(4, CauseNone)
 }
 
-// After TERM or HUP, processes that outlive the command are stopped, whatever the policy says.
+// After SIGTERM or SIGHUP, processes that outlive the command are terminated, regardless of the
+// Descendants policy.
 func TestAfterTermNothingIsLeft(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
@@ -83,13 +86,13 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 	}
 }
 
-// A command that keeps running after a forwarded TERM is not killed.
+// A command that keeps running after a forwarded SIGTERM is not killed.
 func TestTermLeavesTheRestToCommand(t *testing.T) {
 	t.Parallel()
 	begin(t, plan{Grace: time.Millisecond, Script: `trap "sleep 0.5; exit 3" TERM; kill $PPID` + idle}).want(3, CauseSignal)
 }
 
-// A job that was stopped by SIGSTOP could not obey.
+// A job stopped by SIGSTOP cannot handle SIGTERM, so lockrun must also send SIGCONT.
 func TestTermContinuesAStoppedTree(t *testing.T) {
 	t.Parallel()
 	p := plan{Script: `trap "exit 7" TERM; kill -STOP $$` + idle, Stop: true}

@@ -38,7 +38,7 @@ func TestPreparedGateBecomesTheCommand(t *testing.T) {
 
 	gate := prepared(&s).gate.pid
 	tree := must(s.Start(shell("exit $(($$ % 100))"), Listen(), nil))
-	s.Prepare() // too late
+	s.Prepare() // has no effect while a job is running
 	wantExit(t, tree, gate%100)
 	wantNoChildren(t)
 }
@@ -72,7 +72,7 @@ func TestCommandWaitsForASlowGuard(t *testing.T) {
 		return
 	}
 
-	// The test takes the place of the guard's end of the socket.
+	// Replace the guard's socket, so that the test can act as the guard.
 	var s Starter
 	h := prepared(&s)
 	pair := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
@@ -85,7 +85,8 @@ func TestCommandWaitsForASlowGuard(t *testing.T) {
 	wantExit(t, must(s.Start(shell("test -e ready"), Listen(), nil)), 0)
 }
 
-// lockrun may be frozen between its last look at the clock and opening the gate.
+// The gate process must check the deadline itself, because lockrun may be frozen between checking
+// the deadline and sending the command.
 func TestGateStaysShutAfterTheDeadline(t *testing.T) {
 	if delegated(t, "exec") {
 		return

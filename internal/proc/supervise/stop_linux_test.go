@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	soon = 200 * time.Millisecond           // nothing has to happen within this time
-	idle = "; while :; do sleep 0.02; done" // ends a script that waits for its trap
+	soon = 200 * time.Millisecond           // a short delay; no test requires anything to finish within it
+	idle = "; while :; do sleep 0.02; done" // script suffix that loops until a trap exits the shell
 )
 
 func TestStop(t *testing.T) {
@@ -48,7 +48,8 @@ func TestStop(t *testing.T) {
 	}
 }
 
-// If the command exits in time, a deadline that passes while lockrun is frozen is not the cause.
+// If the command exits before the deadline, the result must not be CauseDeadline, even if lockrun
+// was frozen until after the deadline.
 func TestExitBeforeTheDeadlineOfAFrozenLockrun(t *testing.T) {
 	t.Parallel()
 	s := begin(t, plan{Script: "exit 4", Freeze: true, Kill: time.Nanosecond})
@@ -59,7 +60,8 @@ func TestExitBeforeTheDeadlineOfAFrozenLockrun(t *testing.T) {
 	s.want(4, CauseNone)
 }
 
-// A renewal that comes when the deadline has passed does not undo it: the guard may have killed the command.
+// A late lease renewal must not extend a deadline that has already passed, because the guard may
+// have killed the command.
 func TestDeadlineThatHasPassedStays(t *testing.T) {
 	d, now := new(Deadline), boottime.Now()
 	d.Set(now-time.Second, now-time.Millisecond)
@@ -86,7 +88,8 @@ func TestLeftProcessesAreCounted(t *testing.T) {
 	}
 }
 
-// While descendants are waited for, signals, timeout, Stop and deadline act on them.
+// While lockrun waits for descendants under the Wait policy, a signal, a timeout, Stop or the
+// deadline still terminates them.
 func TestWaitedForCanBeStopped(t *testing.T) {
 	t.Parallel()
 	for cause, p := range map[Cause]plan{
@@ -107,7 +110,8 @@ func TestWaitedForCanBeStopped(t *testing.T) {
 	}
 }
 
-// What hangs in the kernel does not hang lockrun. A frozen cgroup (v1) keeps even SIGKILL from taking effect.
+// lockrun must not hang on a process that cannot be killed. The test uses the cgroup v1 freezer,
+// which prevents even SIGKILL from taking effect.
 func TestUnkillable(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
@@ -140,8 +144,9 @@ func TestUnkillable(t *testing.T) {
 	s.eventually("the guard lets go", s.unlocked)
 }
 
-// A scan of /proc can miss a chain of processes that each fork and exit. The chain must not count as gone while it lives, which
-// its lock shows.
+// A scan of /proc can miss a chain of processes that each fork and exit. lockrun must not report
+// the job as gone while the chain is running. The chain holds a file lock, by which the test
+// detects that it is still alive.
 func TestChainIsNotTakenForGone(t *testing.T) {
 	t.Parallel()
 	needs(t, "perl")
@@ -156,7 +161,8 @@ func TestChainIsNotTakenForGone(t *testing.T) {
 	}
 }
 
-// A process whose main thread has ended is shown as a zombie, and is not dead. lockrun kills it, and so does the guard.
+// A process whose main thread has exited appears as a zombie although its other threads still run.
+// Both lockrun and the guard must kill such a process.
 func TestZombieWithLivingThreads(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
@@ -170,12 +176,13 @@ func TestZombieWithLivingThreads(t *testing.T) {
 
 	s = begin(t, plan{Script: script + "wait"})
 	s.pid("zombie")
-	s.awaitScan("lockrun") // /proc does not show the environment of a zombie, so the guard cannot find it by the owner's mark
+	s.awaitScan("lockrun") // a zombie's environment is unreadable, so the guard cannot find it later by LOCKRUN_OWNER
 	s.Process.Kill()
 	s.eventually("no thread lives", func() bool { return threads(s) <= 1 }) // its new parent may not have reaped it yet
 }
 
-// Lockrun may have been frozen just before it starts the command, and by now another host has the lease.
+// The command must not start after the deadline. If lockrun was frozen just before starting it,
+// another host may now hold the lease.
 func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	if rep := begin(t, plan{Deadline: -time.Millisecond}).report(); !strings.Contains(rep.Error, "no process could be started") || rep.Ended {
@@ -188,7 +195,7 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	for _, p := range []plan{
 		{Descendants: Leave},
 		{Descendants: Wait},
-		{Descendants: Leave, Script: "trap 'exit 143' TERM"}, // like a shell around the killed script
+		{Descendants: Leave, Script: "trap 'exit 143' TERM"}, // simulates a wrapper shell reporting that its child was killed
 	} {
 		s := beginFamily(t, p)
 		s.signal("command", unix.SIGTERM)
@@ -198,7 +205,8 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	}
 }
 
-// The job ends within the grace. It has run on only if lockrun has reached no part of it, and nobody else has killed it.
+// In each case, the job exits during the grace period. Result.RanOn must be true only if lockrun
+// could not signal any of the job's processes and nothing else killed the job.
 func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
 	t.Parallel()
 	needsLinux(t)

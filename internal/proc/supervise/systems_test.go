@@ -20,20 +20,20 @@ func TestWaitStatusOfEachSystem(t *testing.T) {
 		signal syscall.Signal
 	}{
 		{"linux", 0xffff, childContinued, 0},
-		{"linux", 0x137f, childStopped, 19}, // STOP
-		{"linux", 0x147f, childStopped, 20}, // TSTP
+		{"linux", 0x137f, childStopped, 19}, // SIGSTOP
+		{"linux", 0x147f, childStopped, 20}, // SIGTSTP
 		{"linux", 0x0009, childEnded, 0},
 		{"linux", 0xff00, childEnded, 0},
 
 		{"darwin", 0x137f, childContinued, 0},
-		{"darwin", 0x117f, childStopped, 17}, // STOP
-		{"darwin", 0x127f, childStopped, 18}, // TSTP
-		{"darwin", 0x0083, childEnded, 0},    // QUIT, with a core dump
+		{"darwin", 0x117f, childStopped, 17}, // SIGSTOP
+		{"darwin", 0x127f, childStopped, 18}, // SIGTSTP
+		{"darwin", 0x0083, childEnded, 0},    // SIGQUIT, with a core dump
 		{"darwin", 0x1300, childEnded, 0},
 
 		{"freebsd", 0x0013, childContinued, 0},
-		{"freebsd", 0x117f, childStopped, 17}, // STOP
-		{"freebsd", 0x157f, childStopped, 21}, // TTIN
+		{"freebsd", 0x117f, childStopped, 17}, // SIGSTOP
+		{"freebsd", 0x157f, childStopped, 21}, // SIGTTIN
 		{"freebsd", 0x000f, childEnded, 0},
 		{"freebsd", 0x7f00, childEnded, 0},
 		{"freebsd", 0, childEnded, 0},
@@ -46,7 +46,8 @@ func TestWaitStatusOfEachSystem(t *testing.T) {
 	}
 }
 
-// Go's runtime keeps ignored signals in a table, and checks no bound.
+// signalsFor must not pass out-of-range signal numbers, because signal.Ignored uses the number as
+// an index into a fixed-size table without validating it.
 func TestSignalsStayInsideGosTable(t *testing.T) {
 	words := 3
 	if portable {

@@ -13,18 +13,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// session is a stage on its own terminal. The file "screen" has all that the terminal has shown.
+// session is a test process that runs on its own pseudo-terminal. All terminal output is recorded
+// in the file "screen".
 type session struct {
 	*stage
 	tty  *os.File
-	seen int // how much of the screen was waited for
+	seen int // number of bytes of terminal output that await has consumed
 }
 
 const (
 	ctrlC, ctrlZ = "\x03", "\x1a"
 
-	// prompt reads a line from the terminal. It does not fork: a shell that is stopped in the middle of vfork does not count as
-	// stopped.
+	// prompt is a shell snippet that reads a line from the terminal. It uses only builtins, because
+	// a shell that receives a stop signal during vfork is not reported as stopped.
 	prompt = `read x </dev/tty; echo "got <$x>"; `
 )
 
@@ -59,7 +60,7 @@ func typed(t *testing.T, line string, p plan) *session {
 
 func (s *session) send(keys string) { s.tty.WriteString(keys) }
 
-// await waits for a text after the last one that was waited for.
+// await waits until text appears in the terminal output after the previous match.
 func (s *session) await(text string) {
 	s.t.Helper()
 	s.eventually("the terminal shows "+text, func() bool {
@@ -71,14 +72,15 @@ func (s *session) await(text string) {
 	})
 }
 
-// answer checks that a prompt can read from the terminal.
+// answer types a line, and checks that the running script reads it from the terminal.
 func (s *session) answer() {
 	s.t.Helper()
 	s.send("hello\n")
 	s.await("got <hello>")
 }
 
-// owned checks that the shell has its terminal back: otherwise it could not read, and would be stopped.
+// owned checks that the interactive shell is back in the foreground, by making the shell read and
+// run a command.
 func (s *session) owned() {
 	s.t.Helper()
 	s.send("echo ali've'\n")
@@ -94,7 +96,7 @@ func (s *session) awaitForeground(name string) {
 	})
 }
 
-// suspend presses Ctrl-Z, which has to stop the command and the shell's job.
+// suspend presses Ctrl-Z, and checks that the command stops and the shell reports a stopped job.
 func (s *session) suspend() {
 	s.t.Helper()
 	s.awaitForeground("command")
@@ -103,7 +105,8 @@ func (s *session) suspend() {
 	s.awaitState("command", "T")
 }
 
-// One Ctrl-C is one INT, whether the terminal's driver sends it to the command or to lockrun.
+// Each Ctrl-C delivers exactly one SIGINT to the command, whether the terminal signals the command
+// directly or lockrun forwards the signal.
 func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{lockrun, lockrun + " | cat"} {
@@ -113,7 +116,7 @@ func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 			s.send(ctrlC)
 			s.awaitFile("log", strings.Repeat("INT\n", i+1))
 		}
-		s.signal("lockrun", unix.SIGTERM) // it arrives after any INT that lockrun forwards
+		s.signal("lockrun", unix.SIGTERM) // SIGTERM arrives after any SIGINT that lockrun forwards
 		s.owned()
 		if got := s.read("log"); got != "INT\nINT\nINT\n" {
 			t.Errorf("%s: the command got %q", line, got)
@@ -121,7 +124,8 @@ func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 	}
 }
 
-// Ctrl-Z stops one job of the shell, fg continues it with the terminal, and the terminal comes back at the end.
+// Ctrl-Z suspends lockrun and the command as one shell job, and fg resumes the command in the
+// foreground. The shell regains the terminal when the command exits.
 func TestCtrlZAndForeground(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{lockrun, lockrun + " | cat"} {
@@ -137,7 +141,8 @@ func TestCtrlZAndForeground(t *testing.T) {
 	}
 }
 
-// The terminal sends Ctrl-Z to lockrun's group if the command has never used the terminal.
+// If a command in a pipeline has never used the terminal, Ctrl-Z goes to lockrun's process group,
+// so lockrun must forward it.
 func TestCtrlZInAPipelineReachesTheCommand(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun+" | cat", plan{Script: "exec sleep 600"})
@@ -153,7 +158,8 @@ func TestCtrlZInAPipelineReachesTheCommand(t *testing.T) {
 	}
 }
 
-// In the background the command may not read; the shell sees one job that wants the terminal.
+// A background command that reads from the terminal is stopped, and the shell must report the whole
+// job as stopped.
 func TestBackgroundJobWantsTheTerminal(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun+" &", plan{Script: prompt})
@@ -175,7 +181,8 @@ func TestCtrlZAndBackground(t *testing.T) {
 	s.owned()
 }
 
-// Others in lockrun's group keep the terminal as long as the command does not ask for it.
+// Other commands in lockrun's pipeline can use the terminal as long as the supervised command does
+// not access it.
 func TestPipelineKeepsTheTerminal(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun+" | (read x; "+prompt+")", plan{Script: "exec yes"})
@@ -183,7 +190,8 @@ func TestPipelineKeepsTheTerminal(t *testing.T) {
 	s.owned()
 }
 
-// A script is not a shell with job control; the command gets the terminal when it reads, and the script gets it back.
+// When lockrun is called from a script, which has no job control, the command gets the terminal on
+// its first read, and the script regains the terminal afterwards.
 func TestScriptGetsTheTerminalBack(t *testing.T) {
 	t.Parallel()
 	s := typed(t, "sh -c '"+lockrun+"; "+prompt+"'", plan{Script: prompt})
@@ -192,11 +200,13 @@ func TestScriptGetsTheTerminalBack(t *testing.T) {
 	s.owned()
 }
 
-// Each way out gives the terminal back, also lockrun's own death.
+// The caller regains the terminal however the job ends, even if lockrun itself is killed.
 func TestTerminalComesBack(t *testing.T) {
 	t.Parallel()
 	const reader = "echo $$ >reader; " + prompt + prompt
-	// In a script, only lockrun or its guard repairs the terminal. This one waits for that, because reading earlier would stop it.
+	// A script has no job control, so it relies on lockrun or the guard to restore the foreground
+	// process group. This script polls until it is in the foreground, because reading earlier would
+	// stop it with SIGTTIN.
 	const script = `sh -c '` + lockrun + `; until set -- $(cat /proc/$$/stat); [ $5 = $8 ]; do sleep 0.02; done; ` + prompt + `'`
 	for name, c := range map[string]struct {
 		job, victim string
@@ -225,7 +235,8 @@ func TestTerminalComesBack(t *testing.T) {
 	}
 }
 
-// The deadline also applies to a suspended job. It is far enough for Ctrl-Z to come first on a busy machine.
+// The deadline also applies to a suspended job. The test's deadline is long enough for Ctrl-Z to
+// arrive first on a busy machine.
 func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun, plan{Script: "exec sleep 600", Deadline: 7 * time.Second})
@@ -235,8 +246,8 @@ func TestStoppedJobMeetsItsDeadline(t *testing.T) {
 	s.want(137, CauseDeadline)
 }
 
-// lockrun as the leader of the session, as in a container with a terminal: nobody could continue a stopped lockrun, so
-// Ctrl-Z stops the command only for a moment.
+// If lockrun is the session leader, as in a container with a terminal, there is no shell to resume
+// it. After Ctrl-Z, lockrun must therefore resume the command automatically.
 func TestSessionLeaderIsNotStopped(t *testing.T) {
 	t.Parallel()
 	s := onTerminal(t, "exec "+lockrun, plan{Script: prompt + "exit 3"})
@@ -247,7 +258,8 @@ func TestSessionLeaderIsNotStopped(t *testing.T) {
 	s.want(3, CauseNone)
 }
 
-// Ctrl-C reaches the command without passing through lockrun, but it still stops the whole tree.
+// Ctrl-C goes directly to the foreground command, but lockrun must still terminate the command's
+// background processes.
 func TestCtrlCStopsTheTree(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun, plan{Script: "sleep 600 & echo $! >background; exec sleep 600"})
@@ -262,7 +274,7 @@ func TestCtrlCEndsTheWaitForADaemon(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 	s := typed(t, lockrun, plan{Script: "setsid sh -c 'sleep 600 & echo $! >daemon'", Descendants: Wait})
-	s.awaitState("command", "") // reaped
+	s.awaitState("command", "") // wait until the command has been reaped
 	s.awaitForeground("lockrun")
 	s.send(ctrlC)
 	s.awaitDead("daemon")

@@ -33,7 +33,7 @@ func TestANestedRunDoesNotWaitForItself(t *testing.T) {
 		}, c.outer...)
 		cancel()
 
-		explained := errors.Is(err, lock.ErrHeld) && strings.Contains(err.Error(), "the run that this one is part of")
+		explained := errors.Is(err, lock.ErrHeld) && strings.Contains(err.Error(), "an enclosing call of Run")
 		if (c.refused && !explained) || (!c.refused && err != nil) {
 			t.Errorf("%s: got %v", name, err)
 		}
@@ -118,8 +118,8 @@ func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
 		"the run's own key": lock.With("k"),
 		"named twice":       lock.With("db", "db"),
 		"in 0 slots":        lock.WithSlot("db", 0),
-		"add a schedule":    lock.Attempts(1),
-		"or a run id":       lock.Standby(time.Hour),
+		"Schedule or RunID": lock.Attempts(1),
+		"Standby options":   lock.Standby(time.Hour),
 	} {
 		err := client.Run(t.Context(), "k", nothing, option)
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, lock.ErrUnavailable) {

@@ -155,7 +155,7 @@ func (c *Client) Run(ctx context.Context, key string, fn func(context.Context) e
 // refusalOf returns the error of a run that did not get its lease.
 func refusalOf(e run.Ending) error {
 	if nested, ok := errors.AsType[*run.NestedError](e.Refusal); ok {
-		return fmt.Errorf("%w: %q is held by the run that this one is part of; give the inner one another key", ErrHeld, nested.Key)
+		return fmt.Errorf("%w: %q is held by an enclosing call of Run; use a different key for the nested call", ErrHeld, nested.Key)
 	}
 
 	switch e.Exit {

@@ -214,7 +214,7 @@ func TestWrongOptionsTakeNoLease(t *testing.T) {
 
 	for says, options := range map[string][]lock.Option{
 		"too short":             {lock.TTL(0)},
-		"does not fit":          {lock.Grace(40 * time.Second)},
+		"invalid for a TTL":     {lock.Grace(40 * time.Second)},
 		"0 slots":               {lock.Slots(0)},
 		"cannot be combined":    {lock.Schedule("@daily"), lock.RunID("id")},
 		"not a cron expression": {lock.Schedule("1 2 3")},

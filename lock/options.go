@@ -105,17 +105,17 @@ func (s *settings) check() error {
 	case s.TTL < holder.MinTTL:
 		return fmt.Errorf("a TTL of %s is too short; use at least %s", s.TTL, holder.MinTTL)
 	case timing.Grace < 0 || timing.Grace >= s.TTL-timing.Heartbeat:
-		return fmt.Errorf("a grace of %s does not fit a TTL of %s; use a positive one under two thirds of it", timing.Grace, s.TTL)
+		return fmt.Errorf("a grace period of %s is invalid for a TTL of %s; use a positive duration shorter than two thirds of the TTL", timing.Grace, s.TTL)
 	case s.LockDelay < 0:
 		return fmt.Errorf("a lock delay of %s is negative; use 0 for none", s.LockDelay)
 	case s.Slots < 1:
-		return fmt.Errorf("nothing can run in %d slots; use at least 1", s.Slots)
+		return fmt.Errorf("a limit of %d slots is invalid; use at least 1", s.Slots)
 	case s.Schedule != "" && s.RunID != "":
-		return errors.New("a schedule and a run id cannot be combined; leave one of them out")
+		return errors.New("the Schedule and RunID options cannot be combined; remove one of them")
 	case s.Attempts < 0:
-		return fmt.Errorf("nothing can run in %d attempts; use at least 1, or 0 for no limit", s.Attempts)
+		return fmt.Errorf("a limit of %d attempts is invalid; use at least 1, or 0 for no limit", s.Attempts)
 	case !named && (s.Attempts > 0 || s.Standby > 0):
-		return errors.New("attempts and a standby need to know which run is meant; add a schedule or a run id")
+		return errors.New("the Attempts and Standby options require Schedule or RunID")
 	}
 
 	return cmp.Or(backends.CheckKey(s.Key), backends.CheckRunID(s.RunID), backends.CheckHolder(s.Holder),

@@ -42,12 +42,12 @@ func TestDoctorNamesAGuardThatCannotStart(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
 
-	if said := h.lockrun(0, "doctor").stdout(); strings.Contains(said, "no guard") {
+	if said := h.lockrun(0, "doctor").stdout(); strings.Contains(said, "cannot start the guard") {
 		t.Errorf("with a guard, doctor said: %s", said)
 	}
 
 	said := onKernel(h, seccomp.Refusal{Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}, "doctor")
-	if !strings.Contains(said, "no guard") || !strings.Contains(said, "allow socketpair(2)") {
+	if !strings.Contains(said, "cannot start the guard") || !strings.Contains(said, "allow socketpair(2)") {
 		t.Errorf("without a guard, doctor said: %s", said)
 	}
 }

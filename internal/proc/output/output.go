@@ -64,7 +64,7 @@ type sources struct {
 // Call Started after starting the command, and Collect after the command exits.
 func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Printer) (stdout, stderr *os.File) {
 	if t.kept == nil && isatty.IsTerminal(uintptr(ui.FdOf(out))) {
-		u.Notice("the command does not see the terminal, because --keep-output copies what it prints")
+		u.Notice("the command's stdout is a pipe instead of the terminal, because --keep-output captures the output")
 	}
 	t.earlier = append(t.earlier, t.pipes...)
 	t.kept, t.files, t.pipes, t.fullDisk = &buffer{size: size}, nil, nil, false
@@ -88,7 +88,7 @@ func (t *Tail) Capture(size int, out, errs *os.File, u *ui.Printer) (stdout, std
 	}
 
 	if err := cmp.Or(outErr, errsErr); err != nil {
-		u.Warn("cannot keep what the command prints: %v", err)
+		u.Warn("cannot capture the output of the command: %v", err)
 	}
 
 	t.current.Store(&sources{kept: t.kept, files: t.files})

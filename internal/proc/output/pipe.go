@@ -85,7 +85,7 @@ func (p *pipe) run(warn warner) {
 		return
 	}
 	if err := startCopier(ui.FdOf(p.r), p.to.fd); err != nil {
-		warn("what the command has left running can no longer print: %v", err)
+		warn("cannot forward the output of the command's background processes, so their writes will fail: %v", err)
 	}
 }
 

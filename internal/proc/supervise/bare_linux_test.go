@@ -25,7 +25,7 @@ func TestWithoutProc(t *testing.T) {
 	t.Parallel()
 	via := unshare(t, `-m sh -c 'mount -t tmpfs none /proc && exec "$@"' sh`)
 	rep := beginVia(t, via, plan{Script: "sleep 0.1; exit 5"}).want(5, CauseNone)
-	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "mount a /proc") {
+	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "mount /proc") {
 		t.Errorf("%+v", rep)
 	}
 

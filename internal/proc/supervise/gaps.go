@@ -38,7 +38,7 @@ func Unprotected() []Gap {
 func (a abilities) gaps() (gaps []Gap) {
 	const (
 		blind     = "lockrun cannot find processes that leave the command's process group"
-		useLinux  = "run the job on Linux if that matters"
+		useLinux  = "run the job on Linux if you need this protection"
 		allowCall = "allow prctl(2) in the sandbox, or upgrade the emulator"
 	)
 	add := func(missing bool, what, remedy string) {
@@ -49,17 +49,17 @@ func (a abilities) gaps() (gaps []Gap) {
 
 	if !a.linux {
 		add(true, "on this system "+blind, useLinux)
-		add(!a.deathSignal, "on this system the command survives if lockrun and its guard are both killed", useLinux)
+		add(!a.deathSignal, "on this system the command survives if lockrun and its guard process are both killed", useLinux)
 		return gaps
 	}
 
 	add(!a.proc, "/proc is not mounted, or belongs to another PID namespace, so "+blind,
-		"mount a /proc (unshare --mount-proc)")
-	add(a.proc && a.hides, "/proc is mounted with hidepid, so the guard may miss hidden processes outside the command's process group",
-		"add this user to the group that the mount's gid= names")
-	add(!a.subreaper, "the kernel refuses a subreaper, so lockrun may miss orphans that leave the command's process group",
+		"mount /proc in this PID namespace (for example, with unshare --mount-proc)")
+	add(a.proc && a.hides, "/proc is mounted with hidepid, so lockrun's guard process may miss hidden processes outside the command's process group",
+		"add this user to the group set by the gid= mount option of /proc")
+	add(!a.subreaper, "the kernel does not let lockrun become a subreaper, so lockrun may miss orphaned processes that leave the command's process group",
 		allowCall)
-	add(!a.deathSignal, "the kernel refuses a death signal, so the command survives if lockrun and its guard are both killed",
+	add(!a.deathSignal, "the kernel does not allow a parent-death signal, so the command survives if lockrun and its guard process are both killed",
 		allowCall)
 	return gaps
 }

@@ -36,7 +36,7 @@ func (t *Tree) assign(g helper) {
 	t.deadline.attach(g)
 }
 
-const unguarded = "no guard could be started (%v): if lockrun is killed or frozen, the job may outlive its lease"
+const unguarded = "cannot start the guard (watchdog) process: %v; if lockrun is killed or frozen, the job may outlive its lease"
 
 func (t *Tree) warnUnguarded(cause error) { t.warnf(unguarded, cause) }
 
@@ -68,11 +68,11 @@ func (t *Tree) replaceGuard(status syscall.WaitStatus) {
 
 	t.guardDeaths++
 	if t.guardDeaths >= maxGuardDeaths {
-		t.warnf("the guard keeps dying: if lockrun is killed too, the command's children may keep running")
+		t.warnf("the guard (watchdog) process keeps dying and will not be restarted; if lockrun is killed too, the command's children may keep running")
 		return
 	}
 	if status.Signaled() {
-		t.warnf("the guard was killed; starting another")
+		t.warnf("the guard (watchdog) process was killed; restarting it")
 	}
 
 	g, err := startGuard(t.starter.currentCrashOrders())

@@ -150,7 +150,7 @@ func TestKilledGuardIsReplaced(t *testing.T) {
 	}
 	s.signal("lockrun", unix.SIGTERM)
 	said := fmt.Sprint(s.want(143, CauseSignal).Warnings)
-	if strings.Count(said, "the guard was killed") != maxGuardDeaths-1 || !strings.Contains(said, "keeps dying") {
+	if strings.Count(said, "was killed; restarting it") != maxGuardDeaths-1 || !strings.Contains(said, "keeps dying") {
 		t.Errorf("it said %s", said)
 	}
 	s.wantDead(members...)

@@ -170,7 +170,7 @@ func TestCommandStartsWithoutPrctlAndWithoutAGuard(t *testing.T) {
 	k := kernel{refuses: []seccomp.Refusal{seccomp.Prctl, {Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}}}
 
 	rep := k.begin(t, plan{Script: "exit 5"}).want(5, CauseNone)
-	if !strings.Contains(fmt.Sprint(rep.Warnings), "no guard") {
+	if !strings.Contains(fmt.Sprint(rep.Warnings), "cannot start the guard") {
 		t.Errorf("it warned: %q", rep.Warnings)
 	}
 }

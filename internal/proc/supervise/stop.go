@@ -175,7 +175,7 @@ func (t *Tree) leaveDescendants() {
 		say = t.job.Warn
 	}
 	if say != nil {
-		say(fmt.Sprintf("%s that the command started %s (to stop it, use --descendants kill)", plural(t.left), t.remainingStatus()))
+		say(fmt.Sprintf("%s that the command started %s (use --descendants kill to terminate background processes)", plural(t.left), t.remainingStatus()))
 	}
 }
 
@@ -206,11 +206,11 @@ func (t *Tree) checkPermission() {
 
 	t.forbidden = true
 
-	effect := "the lock is kept until it exits"
+	effect := "the lock is held until the job exits"
 	if t.cause == CauseLost || t.cause == CauseDeadline {
-		effect = "it goes on without its lock"
+		effect = "the job keeps running without the lock"
 	}
-	t.warnf("not allowed to kill the job, so %s; run lockrun as the job's user", effect)
+	t.warnf("no permission to kill the job, so %s; run lockrun as the job's user", effect)
 }
 
 // runsOn reports whether the job kept running unaffected by an attempt to stop it, because lockrun

@@ -226,7 +226,7 @@ func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
 		s := beginVia(t, "exec setpriv --bounding-set -kill", plan{Script: c.script, Stop: true, Cause: CauseStopped})
 		s.awaitFile("worker", "\n")
 		s.cue()
-		s.awaitFile("warning", "not allowed to kill the job")
+		s.awaitFile("warning", "no permission to kill the job")
 
 		s.signal("worker", c.end)
 		if rep := s.report(); rep.RanOn != c.ranOn || !rep.Gone || rep.Cause != CauseStopped {

@@ -67,3 +67,19 @@ func TestCaptureOfALog(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyTheJobsOwnLogIsFollowed(t *testing.T) {
+	needLinux(t)
+	const appends = os.O_WRONLY | os.O_APPEND | os.O_CREATE
+	own, shared := filepath.Join(t.TempDir(), "job.log"), filepath.Join(t.TempDir(), "errors.log")
+
+	tail := Tail{Follow: true, Log: own}
+	tail.Capture(100, open(t, own, appends), open(t, shared, appends), ui.New(nil, ui.Options{}))
+	must(open(t, own, appends).WriteString("ours"))
+	must(open(t, shared, appends).WriteString("theirs"))
+
+	tail.Collect()
+	if got := tail.String(); got != "ours" {
+		t.Errorf("kept %q", got)
+	}
+}

@@ -126,7 +126,8 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	}
 
 	if f := openForReadBack(place, s, to); f != nil {
-		if t.Follow && f.appends {
+		// If the command's log is known, what is appended to any other file comes from other programs.
+		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower, f.reopened = newFollower(f.reader, f.size), reopened
 		}
 		t.files = append(t.files, f)

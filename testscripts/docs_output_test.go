@@ -1,6 +1,6 @@
 package testscripts
 
-// output installs the page's crontab, and runs its line once as cron would.
+// output installs the page's crontab, and runs its line once with lockrun retry.
 func (d *document) output() {
 	d.withProd()
 	write(d.t, d.home("report"), []byte("#!/bin/sh\necho sent 214 reports\n"), 0o755)

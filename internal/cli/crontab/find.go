@@ -96,8 +96,8 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	at, found := f.endOfOptions(command, j.vars)
 	before, behind := command[:at], command[at:]
 
-	if inner, _ := f.unwrap(j); inner != nil { // whoever asks wants to see lockrun's answer
-		behind = logSuffix().ReplaceAllString(behind, "")
+	if inner, _ := f.unwrap(j); inner != nil {
+		behind = withoutErrorLog(behind, readScript(inner.forShell(f.Host.Cron), nil))
 	}
 	changed := before + " " + strings.Join(options, " ") + behind
 
@@ -108,7 +108,16 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	return changed, input, nil
 }
 
-var logSuffix = pattern(`^ 2?>>\S+`)
+var errorLogSuffix = pattern(`^ 2(>>\S+)`)
+
+// withoutErrorLog removes the redirection of stderr from the end of a converted line, so that the operator sees lockrun's
+// messages. If the job appends all its output to that log, the log becomes lockrun's stdout, where --live-output can read it.
+func withoutErrorLog(suffix string, job script) string {
+	if job.appendsBoth {
+		return errorLogSuffix().ReplaceAllString(suffix, " $1")
+	}
+	return errorLogSuffix().ReplaceAllString(suffix, "")
+}
 
 // gainsOptions reports whether a changed line gives these options to lockrun, and none of them to the job.
 func gainsOptions(was, is shellLine, options []string) bool {

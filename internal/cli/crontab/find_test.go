@@ -14,6 +14,8 @@ func TestALineWithMoreOptions(t *testing.T) {
 		{text: "@daily nice lockrun -k k a é | b >>log 2>&1", want: "nice lockrun -k k --rerun a é | b >>log 2>&1"},
 		{text: "@daily lockrun -c 'é' -k k >log", want: "lockrun -c 'é' -k k --rerun >log"},
 		{text: "@daily lockrun -k k -c 'a 2>>e.log' 2>>e.log # why", want: "lockrun -k k -c 'a 2>>e.log' --rerun # why"},
+		{text: "@daily lockrun -k k -c 'a >>a.log 2>&1' 2>>a.log", want: "lockrun -k k -c 'a >>a.log 2>&1' --rerun >>a.log"},
+		{text: "@daily lockrun -k k -c 'a >>a.log 2>&1' >>a.log", want: "lockrun -k k -c 'a >>a.log 2>&1' --rerun >>a.log"},
 		{text: "@daily bash -lc 'cd /srv && lockrun -k k -- a'", want: "bash -lc 'cd /srv && lockrun -k k --rerun -- a'"},
 		{text: "LOCKRUN_KEY=k\n@daily lockrun -- a # lockrun: skip", want: "lockrun --rerun -- a # lockrun: skip"},
 		{text: "L=lockrun -k k\n@daily $L a", want: "$L --rerun a"},

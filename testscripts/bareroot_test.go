@@ -30,7 +30,7 @@ var bareSteps = []struct {
 	{"", "history --json z", 0, `"run_id":"\d+-12-31T23:00:00Z"`}, // it must not pass for UTC
 	{"LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 1 * * *", "--key b JOB", 0, jobRan},
 	{"TZ=UTC", "--key u --schedule @yearly JOB", 0, jobRan},
-	{"", "--key k -b redis://somewhere.invalid --backend-timeout 1s JOB", 69, "look up"},
+	{"", "--key k -b redis://somewhere.invalid --backend-timeout 1s JOB", 69, "DNS lookup"},
 	{"", "--key k -b REDIS JOB", 0, jobRan},
 	{"", "--key k -b REDIS -- /lockrun --key k -b REDIS JOB", 75, nested},
 }

@@ -5,14 +5,15 @@
 # and scrape "lockrun serve", which covers every host that shares the store (see docs/monitoring.md). Runs that could not reach
 # any store are not counted; LockrunUnhealthy catches those.
 #
-# Two things must raise no alert. A missed scrape ends a series at once, so the rules look back for its last sample. And a
-# count that comes from the history falls when old runs leave it, which increase() would take for a restart.
+# The rules avoid two kinds of false alert. A failed scrape immediately marks a series as stale, so the rules look back for
+# its last sample. A count derived from the history decreases when old runs expire, which increase() would treat as a counter
+# reset.
 groups:
-  # Optional limits for single jobs. LockrunUnhealthy needs none.
+  # Optional per-job thresholds. LockrunUnhealthy works without them.
   - name: lockrun-expectations
     rules:
       # Maximum time between successes, allowing for one failed run.
-      # For a job of your own, leave out "and ...": then you also hear if it never runs.
+      # For your own jobs, omit the "and ..." clause, so that an alert also fires if the job never runs.
       - record: lockrun:expected_interval_seconds
         expr: vector(7200) and on () last_over_time({__name__=~"lockrun_.+", key="order-reconcile"}[5m])
         labels: {key: order-reconcile}
@@ -23,10 +24,10 @@ groups:
 
   - name: lockrun
     rules:
-      # A key has a series here for ten minutes after Prometheus has learnt of a run with a bad outcome.
+      # This series exists for ten minutes after Prometheus first sees an unsuccessful run of the key.
       #
-      # serve and metrics say when the last such run ended. It is new unless some instance had said so before, or it is over a
-      # day old. So the first scrape of a store tells of its last day, once.
+      # "lockrun serve" and "lockrun metrics" export the end time of the latest such run. The run counts as new unless an
+      # instance has already reported it or it is over a day old, so the first scrape of a store alerts once for the past day.
       - record: lockrun:recent_trouble
         expr: |
           max by (key, outcome) (max_over_time(lockrun_last_run_timestamp_seconds{outcome!~"succeeded|skipped|done"}[10m])) > time() - 86400
@@ -34,7 +35,8 @@ groups:
               <= max by (key, outcome) (max_over_time(lockrun_last_run_timestamp_seconds{outcome!~"succeeded|skipped|done"}[1d] offset 10m))
         labels: {known_by: time}
 
-      # Metrics files and earlier releases only count. A run is new if the count has risen, or has begun above 0.
+      # Metrics files and earlier releases export only counters. A run is new if its counter has increased or first appears
+      # above 0.
       - record: lockrun:recent_trouble
         expr: |
           max by (key, outcome) (
@@ -57,7 +59,7 @@ groups:
           description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
 
       - alert: LockrunPaused
-        # A paused job counts as healthy, so nothing else tells of a pause that was forgotten.
+        # A paused job counts as healthy, so no other alert detects a forgotten pause.
         expr: max by (key) (last_over_time(lockrun_paused[5m])) == 1
         for: 6h
         labels: {severity: warning}
@@ -66,7 +68,7 @@ groups:
           description: 'lockrun status {{ $labels.key }} tells by whom and why. lockrun resume ends the pause.'
 
       - alert: LockrunFewerHosts
-        # It ends after a day, so that a fleet may shrink. A short drain raises no alert.
+        # The alert resolves after a day, so that hosts can be retired. A short drain does not trigger it.
         expr: max by (key) (last_over_time(lockrun_job_hosts[5m])) < max by (key) (max_over_time(lockrun_job_hosts[1d]))
         for: 30m
         labels: {severity: warning}
@@ -75,7 +77,7 @@ groups:
           description: 'lockrun hosts tells which are silent or drained. Retire one with lockrun forget --host NAME.'
 
       - alert: LockrunMissedTicks
-        # The count falls when --catch-up makes up for a tick, and when old gaps leave the history.
+        # The count decreases when --catch-up runs a missed tick, and when old gaps expire from the history.
         expr: max by (key) (last_over_time(lockrun_missed_ticks[5m]) - min_over_time(lockrun_missed_ticks[1h])) > 0
         for: 5m
         labels: {severity: warning}
@@ -93,7 +95,8 @@ groups:
           description: 'lockrun check lists each unresolved run, with the commands to retry it or mark it as done.'
 
       - alert: LockrunContention
-        # Hosts that start the same run at the same time do not count. --metrics-file cannot tell, so there all skips do.
+        # Skips are not counted when hosts start the same run concurrently. --metrics-file cannot distinguish those skips, so
+        # it counts all of them.
         expr: |
           (
             sum by (key) (increase(lockrun_blocked_total[5m]))
@@ -145,7 +148,8 @@ groups:
           description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed {{ $labels.key }} tells where.'
 
       - alert: LockrunTakeover
-        # In a metrics file, a count that begins above 0 is news. Beside lockrun_held it is the history, which serve has just read.
+        # In a metrics file, a counter that first appears above 0 indicates a new event. If lockrun_held is also present, the
+        # initial value comes from the history that "lockrun serve" has just loaded.
         expr: |
           sum by (key) (
             lockrun_takeovers_total > min_over_time(lockrun_takeovers_total[10m])
@@ -158,7 +162,7 @@ groups:
           description: 'It may meet what the crashed run left half done: its LOCKRUN_ATTEMPT is above 1.'
 
       - alert: LockrunFailed
-        # A service that was handed over does not count: it is healthy and runs, although its last exit code is not 0.
+        # Exclude a service that another host has taken over: it is healthy and running, although its last exit code is not 0.
         expr: |
           count by (key) (lockrun:recent_trouble{outcome=~"failed|timeout|not-started"})
             unless on (key) (
@@ -210,7 +214,7 @@ groups:
           summary: 'no metrics of lockrun reach Prometheus'
           description: 'While that is so, no other alert of lockrun can come.'
 
-      # Only a run itself knows about these, so they need --metrics-file or --pushgateway.
+      # These events are not recorded in the store, so the alerts require --metrics-file or --pushgateway.
       - alert: LockrunReleaseFailed
         expr: |
           sum by (key) (increase(lockrun_release_failures_total[10m])) > 0

@@ -5,12 +5,14 @@
 #     nagios.sh
 #     nagios.sh order-reconcile --succeeded-within 26h
 #
+# WARNING means that an interrupted run has no attempts left and needs "lockrun retry" or "lockrun done".
 # UNKNOWN means that the store is unreachable or contains no jobs, or that an option is invalid.
 said=$(lockrun check "$@" 2>&1)
 case $? in
 0)
 	case $said in
 	*"nothing was checked"*) echo "UNKNOWN: $said"; exit 3 ;;
+	*"has an unresolved run"*) printf 'WARNING: %s\n' "$said" | tr '|' '/'; exit 1 ;;
 	esac
 	case ${1-} in
 	"" | -*) echo "OK: all jobs are fine" ;;

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -195,4 +196,28 @@ func TestRecipeRecentProblems(t *testing.T) {
 	if rows := h.bash(query).wants(0).stdout(); !strings.Contains(rows, " skipped ") || !strings.Contains(rows, " stopped ") {
 		t.Errorf("%s lists:\n%s", query, rows)
 	}
+}
+
+// A later success must not hide an interrupted payment from someone who relies on an example hook or the Nagios plugin.
+func TestExamplesReportInterruptedPayment(t *testing.T) {
+	t.Parallel()
+	h := recipeHost(t).with("SENDMAIL=alert")
+	h.program("alert", "cat >>log")
+
+	payment := &holding{key: "pay", run: h.startWith(startAdopted, "--key", "pay", "--run-id", "monday", "--attempts", "1",
+		"--", "sh", "-c", job, "job", "pay", "0")}
+	payment.awaitJob()
+	check(t, syscall.Kill(int(h.status("pay")["pid"].(float64)), syscall.SIGKILL))
+	h.lockrun(0, "--key", "pay", "--run-id", "tuesday", "--attempts", "1", "--wait", "50s",
+		"--hook", "problem="+repo+"/examples/hooks/mail.sh ops@example.com", "--", "true")
+
+	if mail := h.read(h.file("log")); !regexp.MustCompile(`pay crashed on web-1, run monday.*may be incomplete`).MatchString(mail) {
+		t.Errorf("the mail is:\n%s", mail)
+	}
+	nagios := repo + "/examples/nagios.sh"
+	if out := h.bash(nagios).wants(1).stdout(); !strings.HasPrefix(out, "WARNING: pay ") {
+		t.Errorf("the plugin printed %q", out)
+	}
+	h.lockrun(0, "done", "pay", "--run-id", "monday")
+	h.bash(nagios).wants(0)
 }

@@ -23,6 +23,10 @@ sentence() {
 	[ -z "$run_id" ] || printf ', run %s' "$run_id"
 	[ -z "$code" ] || printf ', exit code %s' "$code"
 	[ -z "$reason" ] || printf ' (%s)' "$reason"
+	# The next tick's success fires "recovered" even if no host has completed the interrupted run.
+	case ${run_id:+$event} in
+	crashed | lost) printf '; its work may be incomplete even if a later run recovers, so see lockrun check or the web page' ;;
+	esac
 	printf '\n'
 }
 

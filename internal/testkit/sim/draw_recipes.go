@@ -75,10 +75,12 @@ func (d *drawing) recipe() {
 
 	second := c.first + 2*c.every
 	outage := d.outageAround(second+line.Job, down)
-	switch d.IntN(4) {
-	case 0:
+	switch kind := d.IntN(4); {
+	case down == 300*time.Second && line.Standby >= time.Hour && d.either(): // standbys must give up on a lasting error
+		d.add(Outage{At: outage.At, For: down, Says: Certificate})
+	case kind == 0:
 		d.restart(outage)
-	case 1:
+	case kind == 1:
 		down = min(down, 5*time.Minute) // such a store is asked each second, which is slow to simulate
 		outage.For = down
 		d.add(d.complaining(outage))

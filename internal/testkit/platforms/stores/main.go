@@ -46,8 +46,9 @@ type store struct {
 	// pair starts a primary and a replica. If it is nil, the store has no switchover case.
 	pair func(testserver.TB) testserver.Pair
 
-	mocked bool            // the events come from a mock in front of an emulator
-	lacks  map[kind]string // why an event cannot happen
+	shuffles bool            // the client tries a host's addresses in random order
+	mocked   bool            // the events come from a mock in front of an emulator
+	lacks    map[kind]string // why an event cannot happen
 }
 
 var stores = []store{
@@ -56,7 +57,7 @@ var stores = []store{
 	{name: "Redis", stage: stageRedis, pair: testserver.StartRedisPair},
 	{name: "etcd", stage: stageEtcd},
 	{name: "Kubernetes", stage: stageKubernetes},
-	{name: "NATS", stage: stageNATS},
+	{name: "NATS", stage: stageNATS, shuffles: true},
 	{name: "ZooKeeper", stage: stageZooKeeper},
 	{name: "Kafka", stage: stageKafka},
 	{name: "S3", stage: stageS3, mocked: true},

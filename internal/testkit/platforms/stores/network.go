@@ -29,7 +29,13 @@ var networkFaults = []fault{
 	}, withRecipe(plainStart, plainEnd)},
 
 	{"unreachable first address", func(s *scenario) event {
-		return event{begin: func() { s.faulty.dropAddress(1) }}
+		// Connections that precede the fault must use address 1, even if the client shuffles addresses.
+		s.faulty.resolveTo(1)
+		return event{begin: func() {
+			s.dependsOnAddressOrder = s.faulty.nameServers == 0 // no process has connected yet
+			s.faulty.resolveTo(1, 2, 3)
+			s.faulty.dropAddress(1)
+		}}
 	}, withRecipe(plainStart, plainEnd)},
 
 	{"name moves to another address", func(s *scenario) event {
@@ -52,7 +58,8 @@ func playNetworkFaults(h *host, st store) {
 	initThrough(newRoute(h))
 
 	playScenarios(h, networkFaults, func(s *scenario) {
-		if !s.faulty.hasDropped() {
+		mayAvoidFault := st.shuffles && s.dependsOnAddressOrder
+		if !mayAvoidFault && !s.faulty.hasDropped() {
 			s.Fatalf("the fault affected no packet")
 		}
 	})

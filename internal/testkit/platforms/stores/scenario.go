@@ -18,6 +18,8 @@ type scenario struct {
 	faulty, healthy *route
 	fault           event // its end may be nil
 	key             string
+
+	dependsOnAddressOrder bool // the fault only affects a run that tries the first address first
 }
 
 // moment is the point in a run's life at which the fault occurs.

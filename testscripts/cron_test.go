@@ -65,9 +65,10 @@ func TestUnderCron(t *testing.T) {
 	line := strings.Replace(manual.block("crontab"), "./job", "/usr/local/bin/nightly", 1)
 	command := strings.SplitN(line, " ", 6)[5]
 
-	// The recipe may list what it does, but must not warn.
+	// The recipe may list what it does, and --adopt advises on numbered keys and on a job's own log. Any other warning is an error.
+	const expected = "-e '^lockrun: installed' -e 'only a number distinguishes the key' -e 'redirects to its own log'"
 	recipe := regexp.MustCompile(`(?m)^crontab -l .*\n.*`).FindString(readRepo(t, "README.md"))
-	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v '^lockrun: installed' || true"
+	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v " + expected + " || true"
 
 	var hosts []*cronHost
 	add := func(size int, settings string) fleet {

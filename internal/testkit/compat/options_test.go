@@ -51,7 +51,7 @@ var required = map[string][]string{
 	"run": {"--key k", "-- true"}, "acquire": {"--key loose", "--ttl 1s"}, "renew": {"--key k", "--token 1"},
 	"release": {"--key k", "--token 1"}, "unlock": {"k"}, "pause": {"paused"}, "resume": {"paused"}, "logs": {"k"},
 	"check": {"--succeeded-within 1h", "k"}, "completion": {"bash"}, "serve": {"--listen TAKEN"},
-	"stop": {"k"}, "forget": {"unknown"}, "install": {"bin"},
+	"stop": {"k"}, "forget": {"unknown"}, "install": {"bin"}, "done": {"k", "--run-id one"},
 	"retry": {"in-no-crontab"}, // or it could run a line of this host's /etc/cron.d
 }
 

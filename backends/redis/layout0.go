@@ -41,12 +41,13 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	return &oldKeys{store: s, timeout: timeout}
 }
 
-// blameOldRights makes a version error of a refused GET if there is old data. The old release's users lack that right,
-// and its jobs may be running.
+// blameOldRights turns a denied PERSIST or GET into a version error if there is layout 0 data. The ACL of that release lacks
+// both commands, and its jobs may still be running, so the denial must not count as an outage.
 func (s *Store) blameOldRights(ctx context.Context, err error) error {
 	refusal, explained := errors.AsType[*backends.Error](err)
 	old := s.Layout0(time.Minute) // ctx has the deadline
-	if !explained || old == nil || !refused(err, "the 'get' command") {
+	denied := refused(err, "the 'persist' command") || refused(err, "the 'get' command")
+	if !explained || old == nil || !denied {
 		return err
 	}
 	if found, _ := old.Found(ctx); !found {

@@ -125,8 +125,8 @@ func (a *adoption) sharedKeys(plans []*plan) []Finding {
 		return nil
 	}
 
-	text := fmt.Sprintf("keys like %q are shared with everything else in the store, and of two jobs with one key only one runs; "+
-		"name the application with --prefix NAME/", plans[i].key())
+	text := fmt.Sprintf("keys like %q may collide with another application's keys in the store, and only one of the colliding jobs would run; "+
+		"give this application its own namespace with --prefix NAME/", plans[i].key())
 	return []Finding{{Line: plans[i].line, Text: text, Doubt: true}}
 }
 

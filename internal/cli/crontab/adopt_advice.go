@@ -14,7 +14,7 @@ func (a *adoption) numberedKeys(plans []*plan) []Finding {
 		return nil
 	}
 
-	return adviseOnce(numbered, fmt.Sprintf("only a number distinguishes the key %q from another job's; "+
+	return adviseOnce(numbered, fmt.Sprintf("the generated key %q differs from another job's key only by a number; "+
 		"choose descriptive keys before --apply, because changing a key later needs --force", numbered[0].key()))
 }
 

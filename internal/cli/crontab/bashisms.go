@@ -91,10 +91,10 @@ func otherDialect(p *plan, _ *others) string {
 
 		switch {
 		case shell == "dash" && b.text == allOutput:
-			return "dash reads &> as &, so the job goes into the background, and the lock is free and the tick done while it runs; " +
+			return "dash reads &> as &, so the job runs in the background, and lockrun would release the lock and record a success too early; " +
 				"write >FILE 2>&1, or " + remedy
 		case shell == "dash", among("busybox ash", shell) && among("<<< |& (( {a,b}", b.text):
-			return fmt.Sprintf("this host runs the line with %s, which does not read %s as bash does; %s", shell, b.text, remedy)
+			return fmt.Sprintf("this host runs the line with %s, which does not interpret %s as bash does; %s", shell, b.text, remedy)
 		}
 	}
 	return ""

@@ -70,7 +70,7 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 		case was == nil || was.text != e.text:
 			changes = append(changes, e.replacing(was))
 		case variables == nil && was.variables != e.variables:
-			changes = append(changes, e.change(Changes, "the variables above it"))
+			changes = append(changes, e.change(Changes, "environment variables"))
 		}
 		r.check(e)
 	}
@@ -224,7 +224,7 @@ func differences(was, e *entry) string {
 		parts = append(parts, "schedule, now "+e.plan.flags.Last("schedule"))
 	}
 
-	return cmp.Or(strings.Join(parts, ", "), "how it is written")
+	return cmp.Or(strings.Join(parts, ", "), "text of the line")
 }
 
 func changedOptions(was, now config.Flags) (names []string) {
@@ -238,7 +238,7 @@ func changedOptions(was, now config.Flags) (names []string) {
 
 func changedVariables(was, now map[string][]string) (changes []Change) {
 	for _, name := range differingNames(was, now) {
-		c := Change{Verb: Changes, Name: name, Detail: "a variable"}
+		c := Change{Verb: Changes, Name: name, Detail: "environment variable"}
 		if was[name] == nil {
 			c.Verb = Comes
 		} else if now[name] == nil {

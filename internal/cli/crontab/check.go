@@ -59,7 +59,7 @@ var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
 
 // checkWrapped checks a line that calls lockrun already.
 func (f *filter) checkWrapped(j *job) {
-	const remedy = "put the whole line into lockrun's -c '...'"
+	const remedy = "pass the whole command line to lockrun with -c '...'"
 
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !f.Host.Cron.literal():
@@ -70,12 +70,12 @@ func (f *filter) checkWrapped(j *job) {
 	case len(sh.outside) > 0:
 		f.note(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
 	case sh.truncates != "":
-		f.note(j.line, "a host that skips the job still empties %s; %s", ui.Quoted(sh.truncates), remedy)
+		f.note(j.line, "a host that skips the job still truncates %s; %s", ui.Quoted(sh.truncates), remedy)
 	}
 
 	for _, call := range j.shell.calls {
 		if len(call.Command) > 0 && needsShell(call.Command[0]) {
-			f.note(j.line, "the command starts with a word that only a shell understands; %s", remedy)
+			f.note(j.line, "the command starts with a shell builtin or a variable assignment; %s", remedy)
 		}
 
 		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))
@@ -103,11 +103,11 @@ func (f *filter) checkSchedule(j *job, expr string, catchesUp bool) {
 	switch {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		f.note(j.line, "--schedule %s differs from the line's times, so runs may be dropped; write --schedule '%s'",
+		f.note(j.line, "--schedule %s differs from the line's time fields, so runs may be dropped; write --schedule '%s'",
 			ui.Quoted(expr), right)
 	case !f.Host.Cron.obeysZone() && schedule.HasZone(expr) && schedule.SameZone(s.Zone(), f.Zone):
 	case !schedule.SameZone(s.Zone(), zone):
-		f.note(j.line, "--schedule is read in %s, but cron starts the line in %s; write --schedule '%s'",
+		f.note(j.line, "--schedule uses the time zone %s, but cron uses %s; write --schedule '%s'",
 			s.Zone(), zone, right)
 	}
 }

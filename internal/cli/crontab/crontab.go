@@ -106,9 +106,9 @@ func (f *filter) wrap(p *plan) string {
 		f.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script",
 			len(command), maxCommand)
 	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(f.Host.Cron), `\`):
-		f.fail(p.line, "fish would change the backslashes in this command; move it into a script")
+		f.fail(p.line, "the fish shell would change the backslashes in this command; move it into a script")
 	case p.flags["backend"] == nil && p.vars.get("LOCKRUN_BACKEND") == "":
-		f.doubtOnce(p.line, "the jobs name no store, so a host without a config file would run them too; add -b NAME")
+		f.doubtOnce(p.line, "the jobs specify no store, so a host without a config file would lock locally and run them a second time; add -b NAME")
 	}
 	return p.head + command
 }

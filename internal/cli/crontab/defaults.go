@@ -29,12 +29,12 @@ func defaultsIn(comment string) (config.Flags, error) {
 	case err != nil:
 		return nil, err
 	case len(flags) == 0:
-		return nil, errors.New(`the defaults are empty; write options like "# lockrun: defaults -b prod --timeout 1h"`)
+		return nil, errors.New(`the defaults comment has no options; add some, as in "# lockrun: defaults -b prod --timeout 1h"`)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		if config.IsPerJob(name) {
-			return nil, fmt.Errorf(`jobs cannot share --%s; write "# lockrun: --%[1]s ..." above each job`, name)
+			return nil, fmt.Errorf(`jobs cannot share --%s, so it is not allowed in the defaults; write "# lockrun: --%[1]s ..." above each job`, name)
 		}
 	}
 	return flags, nil

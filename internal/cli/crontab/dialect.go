@@ -19,12 +19,12 @@ func (h Host) isDebian() bool { return h.Cron == Vixie && runtime.GOOS == "linux
 
 // refuse reports what the host's cron does not take in a line, with the remedy.
 func (f *filter) refuse(line int, format string, a ...any) {
-	f.risk(line, "%s does not take %s", f.Host.Cron, fmt.Sprintf(format, a...))
+	f.risk(line, "%s does not accept %s", f.Host.Cron, fmt.Sprintf(format, a...))
 }
 
 // checkVariableLine reports what the host's cron does not take in the line of a variable.
 func (f *filter) checkVariableLine(line int, text string) {
-	const empty = `a variable without a value; write two quotes, like MAILTO=""`
+	const empty = `an environment variable without a value; write an empty string, as in MAILTO=""`
 
 	if f.lenient || !f.Host.isDebian() && f.Host.Cron != Cronie {
 		return
@@ -35,12 +35,12 @@ func (f *filter) checkVariableLine(line int, text string) {
 
 	switch {
 	case isQuoted && (len(value) < 2 || strings.IndexByte(value[1:], value[0]) != len(value)-2):
-		f.refuse(line, "a value that starts with a quote and does not end with the next; put all of it in one pair of quotes")
+		f.refuse(line, "a value with an unclosed quote or with text after the closing quote; enclose the whole value in one pair of quotes")
 	case value != "", f.Host.Cron == Cronie:
 	case f.System:
 		f.refuse(line, empty)
 	default: // a later release may take it, and the crontab program knows
-		f.doubt(line, "the cron of Debian 12 does not take "+empty)
+		f.doubt(line, "Debian 12's cron does not accept "+empty)
 	}
 }
 
@@ -72,13 +72,13 @@ func (f *filter) checkJobLine(line int, text string) {
 	case wrong != "" && times[0] == '@':
 		f.refuse(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
 	case wrong != "" && h.Cron == BusyBox && busyBoxStarts().MatchString(times):
-		f.doubt(line, fmt.Sprintf("%s misreads %s among the times; %s, and 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
+		f.doubt(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
 	case wrong != "":
-		f.refuse(line, "%s among the times; %s", ui.Quoted(wrong), remedy)
+		f.refuse(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:
 		f.risk(line, "%s never starts a job on the days %s, since that range runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
 	case days != "" && h.Cron == Cronie:
-		f.doubt(line, fmt.Sprintf("not every release of cronie takes the days %s; write %s", ui.Quoted(days), forwards))
+		f.doubt(line, fmt.Sprintf("some versions of cronie do not accept the weekday range %s; write %s", ui.Quoted(days), forwards))
 	case h.Cron != Vixie:
 	case len(command) > maxCommand:
 		f.refuse(line, "a command of more than %d bytes; move it into a script", maxCommand)

@@ -157,7 +157,7 @@ func lineNumbers(lines []int) string {
 
 // Remedies that several doubts have.
 const (
-	skipOrOK  = `mark it "# lockrun: skip", or "# lockrun: ok" if one host is enough`
-	nameKey   = `name it with "# lockrun: --key NAME"`
+	skipOrOK  = `add "# lockrun: skip" to run the job on every host, or "# lockrun: ok" if one host is enough`
+	nameKey   = `set a fixed key with "# lockrun: --key NAME"`
 	useScript = "move the command into a script"
 )

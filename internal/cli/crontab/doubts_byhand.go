@@ -51,14 +51,14 @@ func noSharedStore(p *plan, _ *others) string {
 	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil { // keepsOptions speaks of the last
 		return ""
 	}
-	return "the line names no store, and no config file here chooses one, so every host would run the job; add -b NAME"
+	return "neither the line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
 }
 
 func lateHost(p *plan, _ *others) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("a host that starts after the job has ended would run it again; add --schedule '%s'", p.ownSchedule())
+	return fmt.Sprintf("a host whose cron fires after the job has finished elsewhere would run it again; add --schedule '%s'", p.ownSchedule())
 }
 
 func (p *plan) ownSchedule() string {
@@ -74,7 +74,7 @@ func beyondDefaults(p *plan, _ *others) string {
 	}
 
 	var lacks, options []string
-	harm := "a late host would run the job again"
+	harm := "a host whose cron fires late would run the job again"
 	if p.gaps.store {
 		lacks, harm = append(lacks, "store"), "every host would run the job"
 		options = append(options, "-b "+ui.ShellWord(withoutURL(cmp.Or(p.common.Last("backend"), "NAME"))))
@@ -86,9 +86,9 @@ func beyondDefaults(p *plan, _ *others) string {
 
 	remedy := "add " + strings.Join(options, " ")
 	if mark := p.markInPlaceOfCall(); mark != "" {
-		remedy = fmt.Sprintf(`take lockrun and its options out of the line, and write "%s" above it`, mark)
+		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, mark)
 	}
-	return fmt.Sprintf("the defaults do not reach a line that calls lockrun itself, and it has no %s, so %s; %s",
+	return fmt.Sprintf("the defaults do not apply to a line that already calls lockrun, and this line has no %s, so %s; %s",
 		strings.Join(lacks, " and no "), harm, remedy)
 }
 

@@ -31,20 +31,20 @@ func tendsHost(p *plan, _ *others) string {
 	if slices.ContainsFunc(p.script.writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
 	}) {
-		return "the job sets up this host's kernel, but only one host would run it; " + skipOrOK
+		return "the job changes local kernel settings, but with a lock only one host would run it; " + skipOrOK
 	}
 
 	for _, c := range p.script.commands {
 		if c = inContainer(c); !c.substituted && (isChore(c) || tidies(c, p.script)) {
-			return fmt.Sprintf("%s looks after this host, but only one host would run it; %s", c.name(), skipOrOK)
+			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.name(), skipOrOK)
 		}
 	}
 
 	if tendsLog(p.script) {
-		return "the job tidies a log of this host, but only one host would run it; " + skipOrOK
+		return "the job cleans up a local log, but with a lock only one host would run it; " + skipOrOK
 	}
 	if leavesSign(p.script) {
-		return "the job updates a file that each host has for itself, but only one host would run it; " + skipOrOK
+		return "the job updates a per-host file, but with a lock only one host would run it; " + skipOrOK
 	}
 	return ""
 }
@@ -139,17 +139,17 @@ func tendsLog(s script) bool {
 
 // picksHost finds a job that asks where it runs. Any host may get the tick, and the others then leave it alone.
 func picksHost(p *plan, _ *others) string {
-	const effect = "but any one host would take the tick for all; "
+	const effect = "but with a lock it would run on only one, arbitrary host; "
 	s := p.script
 
 	switch {
 	case s.runs("pgrep pidof ps"):
-		return "the job looks at this host's processes, where it may also find lockrun with the whole command, " +
-			"and only one host would run it; " + skipOrOK
+		return "the job searches the local process list, where it may also match lockrun's own command line, " +
+			"and with a lock only one host would run it; " + skipOrOK
 	case s.namesHost:
-		return "the job uses this host's name, " + effect + skipOrOK
+		return "the job uses the local host name, " + effect + skipOrOK
 	case slices.ContainsFunc(s.commands, func(c command) bool { return testsFlagFile(c, s) }):
-		return "the job depends on a file of this host, " + effect + `remove the test, or mark it "# lockrun: skip"`
+		return "the job tests for a local file, " + effect + `remove the test, or add "# lockrun: skip" to run the job on every host`
 	}
 	return ""
 }
@@ -176,7 +176,7 @@ var settingsFile = pattern(`(^|/)\.env[^/]*$|\.env$|profile$|(^|/)\.\w+rc$|^/etc
 // discardedErrors finds a call of lockrun whose own errors are thrown away.
 func discardedErrors(p *plan, _ *others) string {
 	if p.script.mute && !p.observed() {
-		return "lockrun's errors go to /dev/null, so nobody hears if the store is down; move the redirection into -c '...'"
+		return "lockrun's errors go to /dev/null, so a store outage would go unnoticed; move the redirection into -c '...'"
 	}
 	return ""
 }

@@ -26,7 +26,7 @@ func userColumn(p *plan, _ *others) string {
 	if p.System {
 		isProgram := h.hasProgram(p.user) || slices.Contains(launchers, p.user) || slices.Contains(shells, p.user)
 		if isProgram && !h.hasAccount(p.user) && !among(serviceAccounts, p.user) {
-			return fmt.Sprintf("%s is a program and not a user here; add the user, or leave out --system", p.user)
+			return fmt.Sprintf("%s is a program, not a user on this host; add a user name before the command, or omit --system", p.user)
 		}
 		return ""
 	}
@@ -45,7 +45,7 @@ func userColumn(p *plan, _ *others) string {
 
 	isUser := startsCommand && (among(serviceAccounts, first) || h.hasAccount(first))
 	if (isUser || strings.HasPrefix(rest, "cd ")) && !h.hasProgram(first) {
-		return fmt.Sprintf("%s looks like a user, and cron ignores a system crontab with a line that lacks one; add --system", first)
+		return fmt.Sprintf("%s looks like a user name; if this is a system crontab, add --system, or cron will ignore the converted file", first)
 	}
 	return ""
 }
@@ -68,9 +68,10 @@ func percentSign(p *plan, _ *others) string {
 
 	switch literal := p.Host.Cron.literal(); {
 	case literal && !isText && readsInput:
-		return fmt.Sprintf("%s takes the %% for text, and other crons for the start of the input; %s", p.Host.Cron, useScript)
+		return fmt.Sprintf("%s treats %% as literal text, "+
+			"but other cron implementations treat it as the start of standard input; %s", p.Host.Cron, useScript)
 	case !literal && isText:
-		return `most crons end the command at the %, and under BusyBox or supercronic the rest would run outside the lock; ` +
+		return `most cron implementations end the command at the %, and under BusyBox or supercronic the rest would run outside the lock; ` +
 			`write \% outside of quotes, or ` + useScript
 	}
 	return ""
@@ -100,7 +101,7 @@ func dayFields(p *plan, _ *others) string {
 	both := ofMonth != "*" && ofWeek != "*" && (stepped(ofMonth) || stepped(ofWeek))
 
 	if both || p.Host.Cron == BusyBox && stepped(ofMonth) { // it counts from day 0
-		return fmt.Sprintf("%s starts the job on other days than lockrun expects; list the days instead of */N", p.Host.Cron)
+		return fmt.Sprintf("%s starts the job on different days than lockrun expects; list the days instead of */N", p.Host.Cron)
 	}
 	return ""
 }
@@ -112,13 +113,13 @@ func ignoredZone(p *plan, _ *others) string {
 		return ""
 	}
 
-	return fmt.Sprintf("the schedule follows CRON_TZ=%s, but the crons of Debian, Ubuntu and BusyBox ignore that "+
-		"variable and use %s; for them, remove the variable and convert again", zone, p.Zone)
+	return fmt.Sprintf("the schedule follows CRON_TZ=%s, but cron on Debian, Ubuntu and BusyBox ignores that "+
+		"variable and uses %s; on those systems, remove CRON_TZ and convert the crontab again", zone, p.Zone)
 }
 
 func ignoredVariables(p *plan, _ *others) string {
 	if p.Host.Cron == BusyBox && p.vars.forLockrun() != nil {
-		return "BusyBox's cron does not pass on the crontab's LOCKRUN_ variables; use options or the config file"
+		return "BusyBox's cron does not pass the crontab's LOCKRUN_ environment variables to jobs; use options or the config file"
 	}
 	return ""
 }
@@ -141,7 +142,7 @@ func randomDelay(p *plan, _ *others) string {
 	if time.Duration(minutes)*time.Minute <= limit {
 		return ""
 	}
-	return "RANDOM_DELAY starts the job too far from its tick; remove the variable, and use --splay"
+	return "RANDOM_DELAY can start the job too long after its scheduled time; remove it and use --splay instead"
 }
 
 // foreignShell finds a SHELL that would get the call of lockrun, and may not understand its quotes.
@@ -150,5 +151,6 @@ func foreignShell(p *plan, _ *others) string {
 	if slices.Contains(shells, name) || among("ash mksh fish csh tcsh", name) {
 		return ""
 	}
-	return fmt.Sprintf("SHELL is %s, which would also have to start lockrun; use /bin/sh, and call it in the command", ui.Quoted(name))
+	return fmt.Sprintf("SHELL is %s, which may not understand the generated line's quoting; "+
+		"set SHELL=/bin/sh and call your interpreter in the command", ui.Quoted(name))
 }

@@ -14,9 +14,9 @@ func answersByExitCode(p *plan, _ *others) string {
 	for _, c := range p.script.deciders {
 		switch {
 		case among(filters, c.name()):
-			return fmt.Sprintf(`%s can exit 1 when all is well, which counts as a failed run; end the command with "|| test $? = 1"`, c.name())
+			return fmt.Sprintf(`%s can exit 1 in normal operation, which counts as a failed run; end the command with "|| test $? = 1"`, c.name())
 		case isTest(c) && !checksInstallation(c) && !strings.Contains(p.command, "$?"):
-			return `a run counts as failed if the test is false; write "if TEST; then COMMAND; fi"`
+			return `a run counts as failed if the command's shell test is false; write "if TEST; then COMMAND; fi"`
 		}
 	}
 	return ""
@@ -44,10 +44,10 @@ func hidingPipe(p *plan, _ *others) string {
 		return ""
 	}
 
-	text := `a pipe has the exit code of its last command, so a failure before that counts as a success; ` +
+	text := `a pipeline returns the exit code of its last command, so the failure of an earlier command counts as a success; ` +
 		`set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
 	if i := slices.IndexFunc(pipes, func(joint pipe) bool { return among(filters, joint.from.name()) }); i >= 0 {
-		text += fmt.Sprintf(`; because %[1]s can exit 1 when all is well, also write it as "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
+		text += fmt.Sprintf(`; because %[1]s can exit 1 in normal operation, also write it as "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
 	}
 	return text
 }
@@ -57,7 +57,7 @@ func optionalProgram(p *plan, _ *others) string {
 	if !slices.ContainsFunc(p.script.guards, asksForProgram) {
 		return ""
 	}
-	return "a host that lacks the program would mark the tick done, and then no host runs it; remove the test"
+	return "a host that lacks the program would record a success, so no other host would run the job; remove the test for the program"
 }
 
 func asksForProgram(c command) bool {
@@ -74,16 +74,16 @@ func asksForProgram(c command) bool {
 
 // outlivesLine finds a line that ends before its work does.
 func outlivesLine(p *plan, _ *others) string {
-	const effect = "so the lock is free and the tick done while it runs; "
+	const effect = "so lockrun would release the lock and record a success before the work has finished; "
 
 	for _, c := range p.script.commands {
 		if detaches(c) {
-			return fmt.Sprintf("%s leaves the work to another process, %srun it in the foreground", c.name(), effect)
+			return fmt.Sprintf("%s hands the work to a background process, %srun it in the foreground", c.name(), effect)
 		}
 	}
 
 	if p.script.background && p.settings.Descendants != "wait" {
-		return "the job goes into the background, " + effect + `remove the &, or write "# lockrun: --descendants wait"`
+		return "the job runs in the background, " + effect + `remove the &, or write "# lockrun: --descendants wait"`
 	}
 	return ""
 }

@@ -25,9 +25,11 @@ func unstableCommand(p *plan, _ *others) string {
 	switch {
 	case p.named():
 	case releaseFolder().MatchString(text):
-		return "the command names a release's folder, so a host with another release would get another key; " + nameKey
+		return "the key is derived from the command, which contains a release directory, " +
+			"so hosts on different releases would use different keys; " + nameKey
 	case strings.ContainsAny(host, "0123456789") && hasWord(text, host): // a name like "backup" may well be a coincidence
-		return "the command has this host's name, so each host would get a key of its own; " + nameKey + `, or write "# lockrun: skip"`
+		return "the key is derived from the command, which contains this host's name, " +
+			"so each host would use a different key; " + nameKey + `, or write "# lockrun: skip"`
 	}
 	return ""
 }
@@ -55,7 +57,8 @@ func hiddenEnvironment(p *plan, _ *others) string {
 			continue
 		}
 		if notProduction().MatchString(value) || !p.System && inAccount().MatchString(p.command) {
-			return fmt.Sprintf("the key does not depend on %s, so a crontab with another value would share the job; add --prefix NAME/", name)
+			return fmt.Sprintf("the key does not depend on %s, so a crontab with a different value of that variable would share this job's lock; "+
+				"add --prefix NAME/", name)
 		}
 	}
 	return ""
@@ -66,25 +69,25 @@ func rewritten(p *plan, _ *others) string {
 	if p.manager.name == "" || p.locked != nil && p.named() {
 		return ""
 	}
-	return fmt.Sprintf("%s writes this line, and would remove the lock again; add the lock in its source instead", p.manager.name)
+	return fmt.Sprintf("%s manages this line and would overwrite the lockrun call; add lockrun in that tool's configuration instead", p.manager.name)
 }
 
 func markHidesJob(p *plan, _ *others) string {
 	if !p.manager.split {
 		return ""
 	}
-	return `Ansible takes the line below "#Ansible:" for the job, and would write the job twice; put the mark at the end of its job: value`
+	return `Ansible expects the job directly below "#Ansible:" and would duplicate it; move the "# lockrun:" comment to the end of the task's "job:" value`
 }
 
 // disagreeingMarks finds a mark that has lost its job, and so has passed to the next one.
 func disagreeingMarks(p *plan, _ *others) string {
-	const remedy = "; one may be left from a job that is gone, so remove it"
+	const remedy = `; if a "# lockrun:" comment is left over from a deleted job, remove it`
 
 	switch {
 	case p.mark.skipsAndLocks():
-		return "the job is marked skip, so every host would run it, but it has options for a lock too" + remedy
+		return `the job has lock options but is also marked "# lockrun: skip", so every host would run it` + remedy
 	case p.mark.twoKeys:
-		return fmt.Sprintf("the job has two keys, and only %q counts", p.mark.flags.Last("key")) + remedy
+		return fmt.Sprintf("the job has two keys, and only %q is used", p.mark.flags.Last("key")) + remedy
 	}
 	return ""
 }
@@ -94,14 +97,14 @@ func quotedMark(p *plan, _ *others) string {
 	if _, tail := cutMark(p.command); p.locked == nil || tail == "" {
 		return ""
 	}
-	return "the mark is inside the quotes, where it has no effect; use --undo, and convert again"
+	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; use --undo, then convert the crontab again`
 }
 
 func stillLocked(p *plan, _ *others) string {
 	if p.locked == nil {
 		return ""
 	}
-	return "the job is marked skip, but has a lock already; remove it with lockrun crontab --undo, and convert again"
+	return `the job is marked "# lockrun: skip" but already calls lockrun; run lockrun crontab --undo, then convert the crontab again`
 }
 
 // keepsOptions finds a line with a lock whose options are not those that are asked for now.
@@ -110,7 +113,7 @@ func keepsOptions(p *plan, _ *others) string {
 		return ""
 	}
 
-	asked, remedy := p.asked, "edit the line, or use --undo and convert again"
+	asked, remedy := p.asked, "edit the line, or use --undo and convert the crontab again"
 	if p.byHand {
 		asked, remedy = p.mark.flags, "edit the line"
 	}
@@ -137,7 +140,7 @@ func keepsOptions(p *plan, _ *others) string {
 		return ""
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("the job has a lock already, and keeps its old options (%s); %s", strings.Join(names, ", "), remedy)
+	return fmt.Sprintf("the job already calls lockrun, so it keeps its old options (%s); %s", strings.Join(names, ", "), remedy)
 }
 
 // refusedSettings finds a mistake in the crontab's variables, or in a line that was edited. Check reports a bad schedule.
@@ -152,7 +155,7 @@ func refusedSettings(p *plan, _ *others) string {
 func undefinedStore(p *plan, _ *others) string {
 	for _, st := range p.settings.Backends {
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) { // the command line has its own warning
-			return fmt.Sprintf("no config file here defines [backends.%s], so the job would not start; define it", st.URL)
+			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", st.URL)
 		}
 	}
 	return ""
@@ -170,7 +173,8 @@ func shortStandby(p *plan, _ *others) string {
 		return ""
 	}
 
-	return fmt.Sprintf("--standby %s does not outlast --timeout %s and the lease of a dead host, so nobody takes over if the host dies late in a run; "+
+	return fmt.Sprintf("--standby %s does not exceed --timeout %s plus the time for a lease to expire, "+
+		"so no host would take over after a crash late in a run; "+
 		"use --standby %s", ui.Duration(s.Standby), ui.Duration(s.Timeout), ui.Duration(standbyFor(s.Timeout, blocked)))
 }
 
@@ -185,20 +189,20 @@ func standbyAtShutdown(p *plan, _ *others) string {
 	if p.Host.Cron != Supercronic || !p.hasStandby() {
 		return ""
 	}
-	return "when supercronic shuts down, it waits for a standby, which may then still start the job; " +
-		"run lockrun pause --host NAME before you stop it"
+	return "when supercronic shuts down, it waits for any lockrun process on standby, which may still start the job; " +
+		"run lockrun pause --host NAME before you stop supercronic"
 }
 
 func passwordInLine(p *plan, _ *others) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
 		remedy := "move the URL to the config file"
 		if among("backend record fallback", name) { // a run reads that file again when the password changes
-			remedy = "name the store in the config file, with a password_file"
+			remedy = "define the store in the config file and set its password_file"
 		}
 
 		for _, url := range p.flags[name] {
 			if hasPassword(url) {
-				return fmt.Sprintf("--%s has a password, and cron puts the line into its log and its mails; %s", name, remedy)
+				return fmt.Sprintf("--%s contains a password, which cron would expose in its log and in email; %s", name, remedy)
 			}
 		}
 	}
@@ -228,5 +232,5 @@ func noMail(p *plan, _ *others) string {
 	if !p.mailIsOff() || p.observed() {
 		return ""
 	}
-	return "MAILTO is empty, so nobody hears if the store is down and nothing runs; set it, or add --hook unavailable=COMMAND"
+	return "MAILTO is empty, so nobody is notified when a store outage prevents jobs from running; set MAILTO, or add --hook unavailable=COMMAND"
 }

@@ -112,7 +112,8 @@ func sharedLockFile(p *plan, o *others) string {
 		return ""
 	}
 
-	return fmt.Sprintf(`its lock file keeps out line %d only on the same host; give both jobs "# lockrun: --with NAME --wait 1h"`, other.line)
+	return fmt.Sprintf(`the job shares a lock file with line %d, which prevents overlap only on the same host; `+
+		`add "# lockrun: --with NAME --wait 1h" to both jobs`, other.line)
 }
 
 // heldKeys returns the keys that the job has for itself while it runs.
@@ -139,7 +140,7 @@ func contendedKey(p *plan, o *others) string {
 		}
 
 		if o.byHeldKey.beside(key.Name, p, takesLast) != nil {
-			return fmt.Sprintf("other jobs that start in the same minute also need %s, so this one may be skipped each time; add --wait 1h",
+			return fmt.Sprintf("other jobs that start in the same minute also need the key %s, so this job may be skipped each time; add --wait 1h",
 				ui.Quoted(key.Name))
 		}
 	}
@@ -160,7 +161,7 @@ func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurther
 func unprefixedKey(p *plan, o *others) string {
 	for _, further := range p.settings.With {
 		if other := o.byKey.beside(p.prefix+further.Name, p, nil); other != nil && p.prefix != "" {
-			return fmt.Sprintf("%s gets no prefix, so it is not the key of line %d; write %s",
+			return fmt.Sprintf("--prefix does not apply to the additional key %s, so it does not match the key of line %d; write %s",
 				ui.Quoted(further.Name), other.line, ui.Quoted(other.key()))
 		}
 	}
@@ -193,7 +194,8 @@ func sharedData(p *plan, o *others) string {
 
 		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == folder })
 		if writer != nil && !makesIt && file != unknown {
-			return fmt.Sprintf(`line %d writes %s, perhaps on another host; join the two jobs, or write "# lockrun: ok" if all hosts see it`,
+			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
+				`combine them, or add "# lockrun: ok" if the file is on shared storage`,
 				writer.line, ui.Quoted(file))
 		}
 	}
@@ -206,7 +208,8 @@ func sharedTick(p *plan, o *others) string {
 	if other == nil {
 		return ""
 	}
-	return fmt.Sprintf("line %d has the same key and may start in the same minute, so only one would run; change the key or the times", other.line)
+	return fmt.Sprintf("line %d has the same key and may start in the same minute, so only one of the two jobs would run; "+
+		"change the key or the schedule", other.line)
 }
 
 func twinCommand(p *plan, o *others) string {
@@ -214,7 +217,8 @@ func twinCommand(p *plan, o *others) string {
 	if other == nil || p.named() {
 		return ""
 	}
-	return fmt.Sprintf("line %d has the same command, so a host with only one of the two would get another key; %s", other.line, nameKey)
+	return fmt.Sprintf("line %d has the same command, "+
+		"so the generated key would differ on a host that has only one of the two lines; %s", other.line, nameKey)
 }
 
 func sharedReport(p *plan, o *others) string {
@@ -222,9 +226,9 @@ func sharedReport(p *plan, o *others) string {
 
 	switch {
 	case o.byReport.beside(p.settings.Ping, p, otherJob) != nil:
-		return `several jobs have one --ping, so one's success hides another's silence; give each "# lockrun: --ping URL"`
+		return `several jobs share a --ping URL, so one job's success would hide another job's missed run; give each job its own "# lockrun: --ping URL"`
 	case o.byReport.beside(p.settings.ResultFile, p, otherJob) != nil:
-		return `several jobs overwrite one --result-file; give each "# lockrun: --result-file FILE"`
+		return `several jobs overwrite the same --result-file; give each job its own "# lockrun: --result-file FILE"`
 	}
 	return ""
 }

@@ -21,7 +21,8 @@ func frameworkScheduler(p *plan, _ *others) string {
 	if p.byHand {
 		remedy = "--slots 60"
 	}
-	return "this scheduler starts different tasks each minute, so they are lost if a long task makes lockrun skip a tick; " +
+	return "this scheduler starts different tasks each minute, " +
+		"so tasks are lost whenever lockrun skips a run because the previous run is still in progress; " +
 		"let runs overlap with " + remedy
 }
 

@@ -89,7 +89,7 @@ func (l Line) Schedule() string {
 func (l Line) With(options []string) (command, input string, _ error) {
 	j, f := l.job, l.filter
 	if len(j.shell.calls) > 1 {
-		return "", "", errors.New("it calls lockrun more than once, so other jobs would run too")
+		return "", "", errors.New("the line calls lockrun more than once, so other jobs would run too")
 	}
 
 	command, input = f.Host.Cron.split(j.command + j.input + j.tail)
@@ -103,7 +103,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 
 	was, is := readShell(command, j.vars, f.Program, f.Verbs), readShell(changed, j.vars, f.Program, f.Verbs)
 	if !found || !gainsOptions(was, is, options) {
-		return "", "", errors.New("it is not a plain call of lockrun")
+		return "", "", errors.New("the line is not a simple lockrun invocation")
 	}
 	return changed, input, nil
 }

@@ -33,7 +33,7 @@ var (
 const markForms = `write "# lockrun: skip", "# lockrun: ok", options like "# lockrun: --key NAME", ` +
 	`or "# lockrun: defaults OPTIONS" on a line of its own`
 
-var errTooLong = errors.New("the mark is too long for a line of cron; move its options to the config file")
+var errTooLong = errors.New(`the "# lockrun:" comment is too long for a crontab line; move its options to the config file`)
 
 // isMark reports whether a comment is a mark, or was meant as one. Prose and a call of lockrun are neither.
 func isMark(comment string) bool {
@@ -64,7 +64,7 @@ func (m *mark) read(line int, comment string) error {
 func (m *mark) readOne(comment string) error {
 	form := markForm().FindStringSubmatch(comment)
 	if form == nil {
-		return errors.New("the comment only looks like a mark; " + markForms)
+		return errors.New(`malformed "# lockrun:" comment; ` + markForms)
 	}
 	word, rest := strings.ToLower(form[1]), form[2]
 
@@ -76,7 +76,7 @@ func (m *mark) readOne(comment string) error {
 		m.optionsAfterSkip = m.optionsAfterSkip || hasFlags
 		return nil
 	case !hasFlags:
-		return errors.New("the mark is unknown; " + markForms)
+		return errors.New(`unrecognised "# lockrun:" comment; ` + markForms)
 	}
 
 	flags, err := optionsIn(rest)
@@ -95,7 +95,8 @@ func (m *mark) readOne(comment string) error {
 func addUp(flags, earlier config.Flags) (config.Flags, error) {
 	all := flags.Over(earlier)
 	if len(all["with"])+len(all["with-slot"]) > holder.MostKeys {
-		return flags, fmt.Errorf("the comments add up to more than %d further keys; let one key stand for several resources", holder.MostKeys)
+		return flags, fmt.Errorf(`the "# lockrun:" comments specify more than %d additional keys in total; `+
+			`use one key for several resources`, holder.MostKeys)
 	}
 	return all, nil
 }
@@ -104,16 +105,17 @@ func addUp(flags, earlier config.Flags) (config.Flags, error) {
 func optionsIn(text string) (config.Flags, error) {
 	flags, err := flagsIn(text)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the mark: %w", err)
+		return nil, fmt.Errorf(`cannot parse the "# lockrun:" comment: %w`, err)
 	}
 
 	for _, name := range []string{"command", "schedule", "run-id", "rerun", "help"} {
 		if flags[name] != nil {
-			return nil, fmt.Errorf("a mark cannot have --%s, since the line says what runs and when; remove it", name)
+			return nil, fmt.Errorf(`a "# lockrun:" comment cannot contain --%s, `+
+				`because the crontab line defines the command and schedule; remove the option`, name)
 		}
 	}
 	if len(flags.Last("prefix")) > MaxPrefix {
-		return nil, fmt.Errorf("--prefix leaves no room for the keys; use at most %d bytes", MaxPrefix)
+		return nil, fmt.Errorf("--prefix is too long; use at most %d bytes", MaxPrefix)
 	}
 	return flags, nil
 }
@@ -121,7 +123,7 @@ func optionsIn(text string) (config.Flags, error) {
 func flagsIn(text string) (config.Flags, error) {
 	words, ok := literalWords(text)
 	if !ok {
-		return nil, errors.New("it has an open quote, a variable or other shell syntax; put such values in single quotes")
+		return nil, errors.New("the options contain an unclosed quote, a variable or other shell syntax; put such values in single quotes")
 	}
 	return config.ParseFlags(words)
 }

@@ -79,7 +79,7 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 	}
 
 	if above.mark.line > 0 {
-		f.doubt(above.mark.line, "no job follows this mark; move it above its job")
+		f.doubt(above.mark.line, `no job follows this "# lockrun:" comment; move it above its job`)
 	}
 	return lines, jobs
 }
@@ -171,12 +171,12 @@ func (f *filter) parseJob(number int, line string, above context) *job {
 	j.ticks, err = schedule.ParseIn(j.times, "UTC")
 	switch {
 	case j.times == "@reboot" && j.mark.flags != nil:
-		f.doubt(number, "@reboot gets no lock, so its options have no effect; call lockrun in the line itself")
+		f.doubt(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; call lockrun in the line itself`)
 		return nil
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil
 	case strings.Contains(j.times, "~") && err != nil:
-		err = errors.New(`with ~ each host picks a time of its own; write a fixed time with --splay, or "# lockrun: skip"`)
+		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or add "# lockrun: skip"`)
 	case err != nil:
 		err = fmt.Errorf("%s %w", ui.Quoted(j.times), err)
 	default:
@@ -201,7 +201,7 @@ func (f *filter) readTail(j *job) {
 
 	f.readMark(&j.mark, j.line, unescape(comment))
 	if input != "" && !j.mark.skip && !f.lenient {
-		f.fail(j.line, "cron would end the mark at its %%; move the mark above the job")
+		f.fail(j.line, `cron would truncate the "# lockrun:" comment at the %% sign; move the comment above the job`)
 	}
 }
 
@@ -234,7 +234,7 @@ func (j *job) checkLength() error {
 		size += max(len(j.vars.get(use[1])), len(j.above.get(use[1])))
 	}
 	if size > maxExpanded {
-		return fmt.Errorf("the command is too long with its variables (%d bytes, at most %d); move them into a script", size, maxExpanded)
+		return fmt.Errorf("the command is too long after variable expansion (%d bytes, at most %d); move the variables into a script", size, maxExpanded)
 	}
 	return nil
 }
@@ -257,15 +257,15 @@ func (f *filter) checkColumns(j *job) error {
 
 	switch {
 	case strings.ContainsAny(j.user, "*?=(){[;&|<>'\"`") || isCommand:
-		return fmt.Errorf("%s is not a user; add the user, or leave out --system", ui.Quoted(j.user))
+		return fmt.Errorf("%s is not a user name; add a user name before the command, or omit --system", ui.Quoted(j.user))
 	case first == "":
-		return errors.New("the line has no command; write one after the times")
+		return errors.New("the line has no command; add one after the time fields")
 	case j.user == "" && surelyUser:
 		return fmt.Errorf("%s looks like a user; add --system for a crontab with a user column", first)
 	case strings.Trim(first, "*?0123456789,-/") == "":
 		return errors.New("the line has more than five time fields; remove the seconds or the year")
 	case first[0] == '-':
-		return errors.New("the command starts with an option that only some crons know; remove it")
+		return errors.New("the command starts with an option that only some cron implementations support; remove it")
 	case strings.Contains(j.times, "#") && f.Host.Cron != Supercronic:
 		return errors.New("cron ignores the # in the day of the week, and starts the job each week; remove it")
 	}

@@ -71,7 +71,7 @@ func pastedIn(text string) string {
 		case -1:
 			return fmt.Sprintf("the invisible character %U", r)
 		case ' ':
-			return fmt.Sprintf("the special space %U", r)
+			return fmt.Sprintf("the non-ASCII space %U", r)
 		default:
 			return fmt.Sprintf("the character %c (%[1]U)", r)
 		}
@@ -82,7 +82,7 @@ func pastedIn(text string) string {
 // blamePasted adds to the error about a mark its likely cause, which one cannot see in an editor.
 func blamePasted(comment string, err error) error {
 	if pasted := pastedIn(comment); pasted != "" {
-		return fmt.Errorf("the mark has %s, so type it again; %w", pasted, err)
+		return fmt.Errorf(`the "# lockrun:" comment contains %s, so retype the comment; %w`, pasted, err)
 	}
 	return err
 }
@@ -92,12 +92,12 @@ var specialSpaceBeforeMark = pattern(`(?i)[^\x00-\x7f]#\s*lockrun:`)
 // pastedIntoMark finds such a character where it is no error: in a name, or in front of a mark at the end of a job.
 func pastedIntoMark(p *plan, _ *others) string {
 	if pasted := pastedIn(specialSpaceBeforeMark().FindString(p.command)); pasted != "" {
-		return fmt.Sprintf("the mark follows %s, so it is a part of the command; type a plain space", pasted)
+		return fmt.Sprintf(`the "# lockrun:" comment follows %s, so it is treated as part of the command; use a plain space`, pasted)
 	}
 
 	for _, key := range slices.Concat([]string{p.key()}, p.flags["with"], p.flags["with-slot"]) {
 		if pasted := pastedIn(key); pasted != "" {
-			return fmt.Sprintf("the key %+q has %s, so it is not the one that it seems to be; type it again", key, pasted)
+			return fmt.Sprintf("the key %+q contains %s, so it differs from the ASCII key that it resembles; retype the key", key, pasted)
 		}
 	}
 	return ""

@@ -96,7 +96,7 @@ func (r *rollout) checkLock(e *entry) {
 	}
 
 	if was := slices.Concat(r.goneByKey[e.plan.prefix+mark.flags.Last("key")], r.byCommand[e.command]); len(was) > 0 {
-		r.risk(e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left from a job that is gone`, was[0].key)
+		r.risk(e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left over from a deleted job`, was[0].key)
 	}
 }
 
@@ -145,14 +145,14 @@ func shareMostWords(a, b string) bool {
 
 func howToKeep(key string, p *plan) string {
 	if p.byHand {
-		return "keep its --key"
+		return "keep the job's previous --key"
 	}
 
 	mark := config.Flags{"key": {key}, "prefix": {""}}
 	if rest, hasPrefix := strings.CutPrefix(key, p.prefix); hasPrefix && rest != "" {
 		mark = config.Flags{"key": {rest}}
 	}
-	return fmt.Sprintf(`to keep the key, write "%s" above it`, comment("", mark))
+	return fmt.Sprintf(`to keep the old key, write "%s" above the job`, comment("", mark))
 }
 
 // checkStore finds a job that leaves all its stores at once.
@@ -164,6 +164,6 @@ func (r *rollout) checkStore(was, e *entry) {
 	stays := func(st config.Store) bool { return slices.ContainsFunc(e.plan.settings.Backends, st.Same) }
 	if !slices.ContainsFunc(was.plan.settings.Backends, stays) {
 		r.doubtOnce(e.line, "the job moves to another store, so hosts would run it twice during the rollout; "+
-			"first give all hosts both stores, like -b OLD -b NEW")
+			"first configure both stores on all hosts, as in -b OLD -b NEW")
 	}
 }

@@ -60,7 +60,7 @@ func readShell(line string, vars *variables, lockrun string, verbs config.Verbs)
 func (r *shellReader) read(line string) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
 	if err != nil { // it may be right for another shell
-		r.err = fmt.Errorf("cannot read the command as a shell line: %w", err)
+		r.err = fmt.Errorf("cannot parse the shell command: %w", err)
 		r.command(strings.Fields(line))
 		for i := range r.calls {
 			r.calls[i] = config.Call{} // their words were not split as the shell would

@@ -47,7 +47,7 @@ var (
 	missedTicks = &Family{Name: "lockrun_missed_ticks", kind: "gauge",
 		help: "Ticks in the job's history that no host has started."}
 	unresolvedRuns = &Family{Name: "lockrun_unresolved_runs", kind: "gauge",
-		help: "Ticks and run ids whose last permitted attempt was interrupted, and that are not done."}
+		help: "Number of runs that were interrupted on their last permitted attempt and have not since succeeded or been marked as done."}
 	lastSuccess = &Family{Name: "lockrun_last_success_timestamp_seconds", kind: "gauge",
 		help: "When the last successful run ended, by the clock of the backend."}
 	lastRun = &Family{Name: "lockrun_last_run_timestamp_seconds", kind: "gauge",

@@ -126,7 +126,7 @@ func ParseTotals(text string) (*Totals, error) {
 
 		value, err := strconv.ParseFloat(rest[end+len(`"} `):], 64)
 		if err != nil || value < 0 || math.IsNaN(value) || math.IsInf(value, 0) {
-			return nil, fmt.Errorf("line %d has no valid number", i+1)
+			return nil, fmt.Errorf("line %d has an invalid metric value", i+1)
 		}
 		t.set(sampleID{name: name, labels: rest[:end+1]}, value)
 	}

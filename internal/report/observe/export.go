@@ -128,28 +128,28 @@ func (c collector) judge(answer *http.Response) error {
 		return c.failure(answer, decodeStatus(body))
 	}
 	if strings.HasPrefix(kind, "text/html") {
-		return fmt.Errorf("%s answered with a web page; give the URL of an OTLP/HTTP receiver, usually on port 4318", c)
+		return fmt.Errorf("%s responded with a web page; use the URL of an OTLP/HTTP receiver, usually on port 4318", c)
 	}
 	if rejected, why := decodePartialSuccess(body); rejected {
-		return fmt.Errorf("%s has rejected it%s", c, c.quote(why))
+		return fmt.Errorf("%s rejected the span%s", c, c.quote(why))
 	}
 	return nil
 }
 
 func (c collector) failure(answer *http.Response, why string) error {
-	err := fmt.Errorf("%s answered %s%s", c, answer.Status, c.quote(why))
+	err := fmt.Errorf("%s responded with %s%s", c, answer.Status, c.quote(why))
 
 	switch status := answer.StatusCode; {
 	case slices.Contains(retryable, status):
 		return temporaryError{error: err, retryAfter: retryAfter(answer.Header)}
 	case status/100 == 3:
-		return fmt.Errorf("%w; give --trace the URL that it redirects to", err)
+		return fmt.Errorf("%w; set --trace to the target of the redirect", err)
 	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed:
 		return err
 	case strings.HasSuffix(c.url.Path, tracesPath):
-		return fmt.Errorf("%w for %s; give the URL of an OTLP/HTTP receiver, usually on port 4318", err, tracesPath)
+		return fmt.Errorf("%w for %s; use the URL of an OTLP/HTTP receiver, usually on port 4318", err, tracesPath)
 	}
-	return fmt.Errorf("%w; a URL with a path is used as it is, so add %s to it", err, tracesPath)
+	return fmt.Errorf("%w; lockrun does not modify a URL that already has a path, so append %s yourself", err, tracesPath)
 }
 
 // quote returns the collector's explanation for the end of an error, without a login that it may repeat.

@@ -36,7 +36,7 @@ const (
 )
 
 // errSignalled is the cause of a context that a signal ended.
-var errSignalled = errors.New("it was stopped, because lockrun was told to exit")
+var errSignalled = errors.New("stopped because lockrun received a signal to exit")
 
 type hookOrders struct {
 	Command, Stdin []byte        // JSON would change a string that is not UTF-8
@@ -46,11 +46,11 @@ type hookOrders struct {
 // runHook runs command with sh -c. It returns when all its processes are gone, or shortly after the deadline of ctx. The error
 // leaves out the command, which may contain a password.
 func runHook(ctx context.Context, command string, env []string, stdin []byte, stderr *os.File) error {
-	problems := []string{"its parent process was killed"} // unless the helper answers
+	problems := []string{"the hook's parent process was killed"} // unless the helper answers
 	orders := hookOrders{Command: []byte(command), Stdin: stdin, Slack: supervise.InheritedSlack()}
 	h, err := process.Start(&exec.Cmd{Args: []string{HookHelper}, Env: env, Stderr: stderr}, orders, &problems)
 	if err != nil {
-		return fmt.Errorf("it cannot be started: %w", err)
+		return fmt.Errorf("cannot start the hook: %w", err)
 	}
 	deadline, _ := ctx.Deadline()
 	left := time.Until(deadline)
@@ -66,12 +66,12 @@ func runHook(ctx context.Context, command string, env []string, stdin []byte, st
 	h.HangUp()
 	if !closedWithin(h.Answered, killTime) {
 		h.Kill()
-		return errors.New("it did not end in time, and some of its processes may be left")
+		return errors.New("did not exit in time; some of the hook's processes may still be running")
 	}
 	if context.Cause(ctx) == errSignalled {
 		return errSignalled
 	}
-	return errors.New("it took too long (--hook-timeout) and was stopped")
+	return errors.New("exceeded --hook-timeout and was stopped")
 }
 
 // HookMain is the main function of the process called HookHelper.
@@ -111,7 +111,7 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 	select {
 	case <-gone:
 		if code != 0 {
-			problems = []string{fmt.Sprintf("it ended with code %d", code)}
+			problems = []string{fmt.Sprintf("exited with code %d", code)}
 		}
 	case <-hungUp:
 		for range 100 { // after that, a process is stuck in the kernel
@@ -125,7 +125,7 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 		closedWithin(copied, killTime/2)
 	}
 	if dropped.Load() {
-		problems = append(problems, fmt.Sprintf("what it printed after %d KB was dropped", maxOutput>>10))
+		problems = append(problems, fmt.Sprintf("output beyond the first %d KB was discarded", maxOutput>>10))
 	}
 	return problems
 }

@@ -23,7 +23,7 @@ func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultSto
 		return
 	}
 
-	o.measured = o.start(o.ctx, "the metrics", func(ctx context.Context) error {
+	o.measured = o.start(o.ctx, "metrics", func(ctx context.Context) error {
 		var file totalsFile
 		err := bounded(ctx, func() (err error) {
 			file, err = o.totalsFile(defaultStore)
@@ -33,7 +33,7 @@ func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultSto
 			return file.update(ctx, func(t *metrics.Totals) { t.Count(rec, m) })
 		})
 		if err != nil {
-			return fmt.Errorf("cannot count this run: %w", err)
+			return fmt.Errorf("cannot record this run: %w", err)
 		}
 		if o.cfg.Pushgateway == "" {
 			return nil
@@ -41,7 +41,7 @@ func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultSto
 
 		err = bounded(ctx, func() error { return push(ctx, o.cfg.Pushgateway, file, rec) })
 		if err != nil {
-			return fmt.Errorf("cannot push them, so the next push will include this run: %w", err)
+			return fmt.Errorf("cannot push to the Pushgateway, so the next push will include this run: %w", err)
 		}
 		return nil
 	})
@@ -53,7 +53,7 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 		return findTotals(o.cfg.MetricsFile)
 	}
 	if defaultStore == "" {
-		return totalsFile{}, errors.New("there is no folder for the totals; set HOME, or add --metrics-file")
+		return totalsFile{}, errors.New("there is no directory in which to store the counters; set HOME, or add --metrics-file")
 	}
 
 	dir, mode := filepath.Dir(defaultStore), os.FileMode(0o700)
@@ -61,7 +61,7 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 		mode = 0o755 // other users may read root's store
 	}
 	if err := os.MkdirAll(dir, mode); err != nil {
-		return totalsFile{}, fmt.Errorf("there is no folder for the totals: %w; add --metrics-file", err)
+		return totalsFile{}, fmt.Errorf("cannot create a directory for the counters: %w; add --metrics-file", err)
 	}
 	return findTotals(filepath.Join(dir, "pushed.prom"))
 }
@@ -99,7 +99,7 @@ func groupLabel(name, value string) string {
 	return "/" + name + "@base64/" + base64.RawURLEncoding.EncodeToString([]byte(value))
 }
 
-var errTooSlow = errors.New("it took too long (--hook-timeout); another run has the file locked, or its disk hangs")
+var errTooSlow = errors.New("exceeded --hook-timeout; another run has locked the metrics file, or the disk is not responding")
 
 // bounded gives up on do shortly after ctx ends, because a lock or a file system can block for ever.
 func bounded(ctx context.Context, do func() error) error {

@@ -142,7 +142,7 @@ func (o *Observers) pingStart(rec backends.Record) {
 	}
 	ctx, cancel := context.WithCancel(o.ctx)
 	o.stopStartPing = cancel
-	o.startPing = o.start(ctx, "the ping of the start", func(ctx context.Context) error {
+	o.startPing = o.start(ctx, "start ping", func(ctx context.Context) error {
 		return ping(ctx, pingURL(o.cfg, rec), "/start", recordJSON(rec))
 	})
 }
@@ -153,7 +153,7 @@ func (o *Observers) pingEnd(rec backends.Record, path string) {
 		return
 	}
 
-	o.endPing = o.start(o.ctx, "the ping of the end", func(ctx context.Context) error {
+	o.endPing = o.start(o.ctx, "completion ping", func(ctx context.Context) error {
 		// If the start arrived last, the job would seem to be still running.
 		if o.startPing != nil && !closedWithin(o.startPing, o.cfg.HookTimeout/2) {
 			o.stopStartPing()

@@ -21,7 +21,7 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 		return err
 	}
 	if kind := ownFile(path); kind != "" {
-		return fmt.Errorf("%s is %s; name another file", path, kind)
+		return fmt.Errorf("%s is %s; choose a different file", path, kind)
 	}
 
 	record, err := ui.JSON(rec)
@@ -63,9 +63,9 @@ func explain(path string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("%s: its folder does not exist; create it, or correct the path", path)
+		return fmt.Errorf("%s: the parent directory does not exist; create it, or correct the path", path)
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("%s: %w; let this user write to its folder, or name another file", path, cause)
+		return fmt.Errorf("%s: %w; give this user write permission on the directory, or choose a different file", path, cause)
 	}
 	return fmt.Errorf("%s: %w", path, cause)
 }
@@ -78,9 +78,9 @@ func checkTarget(path string) error {
 	case err != nil || fi.Mode().IsRegular():
 		return nil
 	case strings.HasPrefix(whole, "/dev/"), strings.HasPrefix(whole, "/proc/"):
-		return fmt.Errorf("%s is a device or an open descriptor, not a file; name a file", path)
+		return fmt.Errorf("%s is a device or a file descriptor; specify a regular file", path)
 	case fi.Mode()&os.ModeSymlink == 0:
-		return fmt.Errorf("%s is not a plain file; name one", path)
+		return fmt.Errorf("%s is not a regular file; choose a different path", path)
 	}
 	return nil
 }

@@ -108,10 +108,10 @@ func (o *Observers) Traced(s *Span, rec backends.Record) {
 
 	var err error
 	if span.resource, err = resourceOf(s.env, rec.Host); err != nil {
-		o.ui.Warn("the span of --trace: %v", err)
+		o.ui.Warn("--trace export: %v", err)
 	}
 
-	o.traced = o.start(o.ctx, "the span of --trace", func(ctx context.Context) error {
+	o.traced = o.start(o.ctx, "--trace export", func(ctx context.Context) error {
 		header, err := exporterHeader(s.env)
 		if err != nil {
 			return err
@@ -199,7 +199,7 @@ func exporterHeader(env []string) (http.Header, error) {
 	}
 
 	if !valid {
-		return nil, errors.New("OTEL_EXPORTER_OTLP_HEADERS, or the same for traces, is not a list like name=value,name=value")
+		return nil, errors.New("OTEL_EXPORTER_OTLP_HEADERS or OTEL_EXPORTER_OTLP_TRACES_HEADERS is not a list like name=value,name=value")
 	}
 	return header, nil
 }

@@ -35,7 +35,7 @@ func findTotals(path string) (totalsFile, error) {
 			return totalsFile{path: path}, nil
 		}
 		if isPlanted(path) {
-			return totalsFile{}, fmt.Errorf("%s is another user's link in a shared folder; use another folder", path)
+			return totalsFile{}, fmt.Errorf("%s is another user's symbolic link in a shared directory; use a different directory", path)
 		}
 
 		if !filepath.IsAbs(target) {
@@ -139,7 +139,7 @@ func (f totalsFile) read() (*metrics.Totals, error) {
 
 	t, err := metrics.ParseTotals(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged, or not lockrun's: %w; move it away, or name another file", f.path, err)
+		return nil, fmt.Errorf("%s is corrupt or is not a lockrun metrics file: %w; move it away, or choose a different file", f.path, err)
 	}
 	return t, nil
 }

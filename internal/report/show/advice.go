@@ -88,7 +88,7 @@ func (a Adviser) Stop(key string, token int64) string {
 }
 
 // StopRisk is the possible consequence of running the line of [Adviser.Stop].
-const StopRisk = "its work may then be half done"
+const StopRisk = "this may leave its work incomplete"
 
 // Forget returns the line that removes a retired job.
 func (a Adviser) Forget(key string) string { return a.line("forget", key) }
@@ -142,11 +142,11 @@ func WhereOutputIs(r *backends.Record) string {
 
 	switch {
 	case file != "":
-		return fmt.Sprintf("its output went to %s, so look on %s", file, r.Holder)
+		return fmt.Sprintf("the job's output was redirected to %s on %s", file, r.Holder)
 	case silent:
-		return "it printed nothing; if it writes a log, look on " + r.Holder
+		return "the job printed nothing; check for a log file on " + r.Holder
 	case r.Outcome.Kind() != backends.KindFailure:
-		return "if it writes a log, look on " + r.Holder
+		return "check for a log file on " + r.Holder
 	}
-	return fmt.Sprintf("if it writes a log, look on %s; otherwise use --keep-output 16KB", r.Holder)
+	return fmt.Sprintf("check for a log file on %s, or capture future output with --keep-output 16KB", r.Holder)
 }

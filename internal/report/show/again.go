@@ -54,9 +54,9 @@ func (r *Repeat) Attempts() int {
 func (r *Repeat) Caution() string {
 	switch {
 	case r.NoAttemptLeft:
-		return "it has no attempt left, and its work may be half done; look before you allow another attempt"
+		return "the run has no attempt left and may be incomplete; check its work before allowing another"
 	case health.Interrupted(r.Run):
-		return "it was interrupted, and its work may be half done; look before you run it again"
+		return "the run was interrupted and may be incomplete; check its work before running it again"
 	}
 	return ""
 }

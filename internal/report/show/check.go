@@ -130,15 +130,15 @@ func unhealthy(e *backends.Entry, v health.Verdict) string {
 	case v.Health == health.Failed:
 		return "has failed: " + howAndWhere(v.Last) + ", " + ago(v.Last.EndedAt, e.At)
 	case v.Health == health.Late && v.NeverFinishes():
-		return fmt.Sprintf("is late: the next tick has replaced each of its last %d runs, the first %s", v.Replaced, ago(v.Since, e.At))
+		return fmt.Sprintf("is late: each of its last %d runs was replaced before it finished, starting %s", v.Replaced, ago(v.Since, e.At))
 	case v.Health == health.Late:
 		return "is late: it should have started " + ago(v.Since, e.At)
 	case v.Health == health.Slow && v.Overdue != nil:
-		return fmt.Sprintf("may be dead: %s has missed a heartbeat, and started %s", v.Overdue.Holder, ago(*v.Overdue.AcquiredAt, e.At))
+		return fmt.Sprintf("may be dead: %s has missed a heartbeat; the run started %s", v.Overdue.Holder, ago(*v.Overdue.AcquiredAt, e.At))
 	case v.Health == health.Slow && v.Usual == 0:
-		return "is slow: it has run past two more ticks, and started " + ago(v.Since, e.At)
+		return "is slow: it has overrun two scheduled starts; the run started " + ago(v.Since, e.At)
 	case v.Health == health.Slow:
-		return fmt.Sprintf("is slow: it usually takes %s, and started %s", ui.Duration(v.Usual), ago(v.Since, e.At))
+		return fmt.Sprintf("is slow: it usually takes %s, but this run started %s", ui.Duration(v.Usual), ago(v.Since, e.At))
 	}
 
 	return ""
@@ -183,7 +183,7 @@ func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 		return ""
 	}
 
-	parts := []string{"no success is known"}
+	parts := []string{"no success is recorded"}
 	if good := e.LastSuccess(); good != nil {
 		parts[0] = "last success " + ago(good.EndedAt, e.At)
 	}
@@ -192,9 +192,9 @@ func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 	for _, s := range e.States {
 		switch {
 		case s.Overdue:
-			parts = append(parts, fmt.Sprintf("held by %s now, which has missed a heartbeat and may be dead", s.Holder))
+			parts = append(parts, fmt.Sprintf("currently held by %s, which has missed a heartbeat and may be dead", s.Holder))
 		case s.State != backends.Free:
-			parts = append(parts, fmt.Sprintf("%s by %s now", s.State, s.Holder))
+			parts = append(parts, fmt.Sprintf("currently %s by %s", s.State, s.Holder))
 		}
 	}
 

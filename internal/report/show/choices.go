@@ -24,12 +24,12 @@ type Choice struct {
 }
 
 // noSafeLine stands in for the line of a [Choice] that cannot be printed.
-const noSafeLine = "no line to paste: the key or run id has a character that cannot be printed"
+const noSafeLine = "the command cannot be shown because the key or run id contains an unprintable character"
 
 // The titles of the two choices after an interruption.
 const (
-	ifSafeToRepeat = "if it is safe to start it from the beginning"
-	ifWorkIsDone   = "if all its work is done, mark it as succeeded"
+	ifSafeToRepeat = "if it is safe to rerun the job from the beginning"
+	ifWorkIsDone   = "if the run completed its work, mark it as succeeded"
 )
 
 // choose returns a choice that is done with a line.
@@ -60,7 +60,7 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 
 	case j.Health == health.Failed:
 		if j.PausedItself {
-			all = append(all, choose("--pause-after has paused it; to let it run again", "", a.Resume(j.Key)))
+			all = append(all, choose("--pause-after has paused the job; to resume it", "", a.Resume(j.Key)))
 		}
 		return append(all, a.ChoicesAfter(j, j.Last)...)
 
@@ -69,13 +69,13 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 		return []Choice{a.forSlowHolder(l)}
 
 	case j.Health == health.Late && j.NeverFinishes():
-		return []Choice{{Title: "give it a longer interval, or leave out --replace"}}
+		return []Choice{{Title: "schedule the job less often, or remove --replace"}}
 
 	case j.Health == health.Late:
 		all = append(all, a.toRun("to run it now", j, j.Schedule, "", 0))
 		mayBeRetired := BusySkip(j) == nil
 		if mayBeRetired && len(j.Unresolved) == 0 { // forget would erase the unresolved runs and their attempts
-			all = append(all, choose("if the job is retired, or has another key now", "", a.Forget(j.Key)))
+			all = append(all, choose("if the job is retired or its key has changed", "", a.Forget(j.Key)))
 		}
 	}
 
@@ -85,7 +85,7 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 // ChoicesAfter returns what can be done about a run that went wrong, or a tick that was missed.
 func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 	if run.Outcome == backends.Missed {
-		return []Choice{a.toRun("to make up for "+run.RunID, j, run.Schedule, run.RunID, 0)}
+		return []Choice{a.toRun("to run the missed tick "+run.RunID, j, run.Schedule, run.RunID, 0)}
 	}
 
 	repeat := RepeatOf(j, run)
@@ -110,11 +110,11 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 func (a Adviser) toRun(title string, j Job, schedule, runID string, attempts int) Choice {
 	switch {
 	case isFunction(j) && runID != "":
-		return Choice{Title: title + ", let its Go program run it with the run id " + shownKey(runID)}
+		return Choice{Title: title + ", start the job from its Go program with the run id " + shownKey(runID)}
 	case isFunction(j):
-		return Choice{Title: title + ", let its Go program run it"}
+		return Choice{Title: title + ", start the job from its Go program"}
 	case schedule == "":
-		return choose(title, "with its command and its other options", a.Run(j.Key, runID, attempts))
+		return choose(title, "with the job's command and options", a.Run(j.Key, runID, attempts))
 	}
 
 	retry := choose(title, "on a host that has its crontab", a.Retry(j.Key, runID, attempts))

@@ -57,7 +57,7 @@ func quoted(output, intro, command string, room bool) []string {
 		return []string{intro + ": " + shortened(Summary(output))}
 	}
 
-	all := []string{fmt.Sprintf("%s, as %s shows in full:", intro, command)}
+	all := []string{fmt.Sprintf("%s (for more, run %s):", intro, command)}
 	for _, line := range lines {
 		all = append(all, indent+shortened(strings.TrimSpace(line)))
 	}

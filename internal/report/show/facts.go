@@ -30,7 +30,7 @@ func facts(e *backends.Entry, v health.Verdict, snapshot []string, advise Advise
 		all = append(all, snapshot...)
 	case v.Health == health.Slow:
 		l := health.Oldest(health.OwnRuns(e))
-		all = []string{fmt.Sprintf("it runs on %s as process %d", l.Holder, l.PID)}
+		all = []string{fmt.Sprintf("the job is running on %s as process %d", l.Holder, l.PID)}
 		all = append(all, snapshot...)
 	case v.Health == health.Late && !v.NeverFinishes():
 		all = lateFacts(j)
@@ -58,21 +58,21 @@ func (c Choice) lines() []string {
 }
 
 func leaseEnd(l backends.State) string {
-	return fmt.Sprintf("its lease ends at %s, in %s", utc(*l.ExpiresAt), ui.Duration(max(*l.ExpiresIn, 0)))
+	return fmt.Sprintf("its lease expires at %s, in %s", utc(*l.ExpiresAt), ui.Duration(max(*l.ExpiresIn, 0)))
 }
 
 // leaseFacts says who has the key of a job that has failed, if that changes what can be done.
 func leaseFacts(j Job, now time.Time) []string {
 	if j.Overdue != nil {
-		return wrapped("it was started again, but " + mayBeDead(*j.Overdue, now))
+		return wrapped("the job was started again, but " + mayBeDead(*j.Overdue, now))
 	}
 	if holder := RepeatOf(j, j.Last).RunningOn; holder != "" {
-		return []string{"it is running again on " + holder}
+		return []string{"the job is running again on " + holder}
 	}
 
 	for _, s := range j.States {
 		if s.Ended && s.Token == j.Last.Token {
-			return wrapped(fmt.Sprintf("it keeps the lock until %s (%s), so wait until then", utc(*s.ExpiresAt), s.Reason))
+			return wrapped(fmt.Sprintf("the failed run keeps the lock until %s (%s), so wait until then", utc(*s.ExpiresAt), s.Reason))
 		}
 	}
 	return nil
@@ -80,14 +80,14 @@ func leaseFacts(j Job, now time.Time) []string {
 
 // lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
 func lateFacts(j Job) []string {
-	all := []string{"it has never run"}
+	all := []string{"the job has never run"}
 	if i := slices.IndexFunc(j.Records, func(r *backends.Record) bool { return r.Outcome.Started() && !health.IsMark(r) }); i >= 0 {
-		all[0] = "it last ran on " + j.Records[i].Holder
+		all[0] = "the job last ran on " + j.Records[i].Holder
 	}
 
 	if skip := BusySkip(j); skip != nil {
-		all = append(all, wrapped(fmt.Sprintf("%s has skipped its latest tick: %s", skip.Holder, skip.Reason))...)
-		all = append(all, "give it a longer --wait, or other times")
+		all = append(all, wrapped(fmt.Sprintf("%s skipped the latest scheduled run: %s", skip.Holder, skip.Reason))...)
+		all = append(all, "increase the job's --wait, or change its schedule")
 	}
 	return all
 }
@@ -112,7 +112,7 @@ func failureFacts(r *backends.Record, snapshot []string, room bool) (all []strin
 		all = append(all, wrapped("reason: "+why)...)
 	}
 
-	quote := append(quoted(r.Output, "it printed", "lockrun logs", room), snapshot...)
+	quote := append(quoted(r.Output, "last output", "lockrun logs", room), snapshot...)
 	if quote == nil && r.Outcome.Started() {
 		quote = wrapped("no output was kept: " + WhereOutputIs(r))
 	}

@@ -62,7 +62,7 @@ func (o *outage) note(err error) {
 	case err != nil && !o.going:
 		o.printer.Warn("trying again: %v", err)
 	case err == nil && o.going:
-		o.printer.Notice("the store answers again")
+		o.printer.Notice("the store is available again")
 	}
 
 	o.going = err != nil

@@ -35,7 +35,7 @@ func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Pag
 	if len(t.rows) > 0 {
 		t.print(p)
 	} else if !p.asJSON { // name the store, since it may be the wrong one
-		fmt.Fprintln(p, "no such runs in", from.Name())
+		fmt.Fprintln(p, "no matching runs in", from.Name())
 	}
 
 	return true, nil

@@ -12,7 +12,7 @@ import (
 // The store hears of a job only through its lease. This file says no more than that about a run that has gone silent.
 
 // WhyCrashed names both causes of a crash. The store knows only that nobody has reported the end of the run.
-const WhyCrashed = "its host or lockrun died, or could not reach the store"
+const WhyCrashed = "the host or the lockrun process died, or could not reach the store"
 
 // Reason returns the reason of a record. For a crash without one, it returns [WhyCrashed].
 func Reason(r *backends.Record) string {
@@ -51,11 +51,11 @@ func lastSign(r *backends.Record) string {
 
 // MayBeDead describes a holder that has missed a heartbeat.
 func MayBeDead(holder string, silence time.Duration, until time.Time) string {
-	return fmt.Sprintf("%s may be dead: its last heartbeat was %s ago, and its lease ends at %s", holder, ui.Duration(silence), utc(until))
+	return fmt.Sprintf("%s may be dead: its last heartbeat was %s ago, and its lease expires at %s", holder, ui.Duration(silence), utc(until))
 }
 
 // IfDead introduces the advice to unlock such a holder.
-const IfDead = "if you are sure that it is dead, free the lock now"
+const IfDead = "if you are sure that the holder is dead, release the lock now"
 
 // Overdue says of a lease whose holder has missed a heartbeat that it may be dead, and what to do then.
 func (a Adviser) Overdue(l backends.State, now time.Time) string {

@@ -23,7 +23,7 @@ func (l *Log) Caption() (text string, essential bool) {
 	}
 
 	if failure := l.first(isFailure); !l.query.namesRun() && failure != nil && failure.Output == "" && byStart(*failure, *l.run) > 0 {
-		text += "; a newer failure kept no output (" + WhereOutputIs(failure) + ")"
+		text += "; no output was kept for a more recent failed run (" + WhereOutputIs(failure) + ")"
 	}
 	return text + "; the latest run " + describeRun(newest), true
 }
@@ -49,13 +49,13 @@ func (l *Log) WhyEmpty() string {
 func (l *Log) remedy(r *backends.Record) string {
 	switch {
 	case l.snapshot != nil:
-		return "it had printed nothing by " + utc(l.snapshot.CapturedAt)
+		return "the job had printed nothing as of " + utc(l.snapshot.CapturedAt)
 	case r.Outcome == backends.NotStarted:
 		return "lockrun history shows why"
 	case r.Outcome == backends.Succeeded:
 		return "the output of recent successes is kept only with --live-output"
 	case r.Outcome == stillRunning, r.Outcome == missedHeartbeat, EndIsUnknown(r):
-		return "an unfinished run has output only with --live-output, after its first snapshot"
+		return "the output of an unfinished run is available only with --live-output, once the first snapshot has been saved"
 	}
 	return WhereOutputIs(r)
 }

@@ -38,7 +38,7 @@ func (q *snapshotQuoter) quote(ctx context.Context, e *backends.Entry, v health.
 	}
 
 	command := cmp.Or(q.advise.line("logs", e.Key, "--token", fmt.Sprint(token)), "lockrun logs")
-	return quoted(s.Output, "by "+utc(s.CapturedAt)+" it had printed", command, q.room)
+	return quoted(s.Output, "output as of "+utc(s.CapturedAt), command, q.room)
 }
 
 // unfinishedRun returns the token of the slow or crashed run that makes a job unhealthy, or 0.

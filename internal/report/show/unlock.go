@@ -33,8 +33,9 @@ func LeaseOf(held *backends.HeldError) backends.State {
 
 // Unstoppable explains a holder that does not watch for stop requests.
 func (a Adviser) Unstoppable(l backends.State) string {
-	return fmt.Sprintf("%q is held on %s by a script, or by a lockrun too old to obey a stop; end it there first", l.Key, l.Holder) +
-		a.ThenUnlock("if its lock stays, break that", l)
+	return fmt.Sprintf("%q is held on %s by a script, or by a lockrun version that does not support stop requests; "+
+		"stop the job on that host first", l.Key, l.Holder) +
+		a.ThenUnlock("if the lock is still held afterwards, release it", l)
 }
 
 // forDeadHolder returns the advice for a holder that has missed a heartbeat.
@@ -54,10 +55,10 @@ func (a Adviser) forDeadHolder(l backends.State) Choice {
 // forSlowHolder returns the advice for ending a run that takes too long.
 func (a Adviser) forSlowHolder(l backends.State) Choice {
 	if l.Stoppable {
-		return choose("to end it ("+StopRisk+")", "", a.Stop(l.Key, l.Token))
+		return choose("to stop the job ("+StopRisk+")", "", a.Stop(l.Key, l.Token))
 	}
 
-	advice := a.unlock("if it still holds the lock after that", l)
-	advice.Caution = "lockrun cannot stop this job, so end it on " + l.Holder + " first, or two runs may overlap"
+	advice := a.unlock("if the lock is still held after the job has stopped", l)
+	advice.Caution = "lockrun cannot stop this job, so terminate it on " + l.Holder + " first, or two runs may overlap"
 	return advice
 }

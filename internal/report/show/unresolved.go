@@ -35,10 +35,10 @@ func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (para
 	for _, r := range j.OtherUnresolved() {
 		lines := heading(e.Key, v.About, "has an unresolved run: "+shownKey(r.RunID))
 		lines = append(lines, fmt.Sprintf("started on %s %s", r.Holder, ago(r.StartedAt, e.At)),
-			"the run was interrupted and has no attempt left, so its work may be half done")
+			"the run was interrupted and has no attempt left, so its work may be incomplete")
 
 		if r.RunningOn != "" {
-			lines = append(lines, "it is running again on "+r.RunningOn)
+			lines = append(lines, "the job is running again on "+r.RunningOn)
 		}
 		for _, c := range advise.ChoicesToResolve(j, r) {
 			lines = append(lines, c.lines()...)

@@ -55,7 +55,7 @@ func historyQuery(params url.Values) (q backends.Query, err error) {
 	if text := params.Get("n"); text != "" {
 		q.Limit, err = strconv.Atoi(text)
 		if err != nil || q.Limit < 1 {
-			return q, errors.New("n must be a positive whole number, like n=20")
+			return q, errors.New("n must be a positive integer, like n=20")
 		}
 	}
 

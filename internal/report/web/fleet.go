@@ -33,12 +33,12 @@ func absent(f roster.Fleet) (text string) {
 // describeHost returns two lines about a host. The first is empty if it is active.
 func describeHost(m *roster.Member, now time.Time) (absence, detail string) {
 	if !m.LastAsked.IsZero() {
-		detail = "Last asked " + moment(m.LastAsked, now)
+		detail = "Last seen " + moment(m.LastAsked, now)
 	}
 
 	switch m.State {
 	case roster.Silent:
-		absence = "Silent in " + some(m.SilentIn)
+		absence = "No longer attempting " + some(m.SilentIn)
 	case roster.Drained:
 		absence = "Drained by " + m.Drain.By
 		if !m.Drain.Until.IsZero() {

@@ -67,7 +67,7 @@ func (j *Job) describeGroup() {
 
 	switch {
 	case j.Trouble():
-		j.Summary += fmt.Sprintf(", %d in trouble", j.troubled)
+		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
 		j.Detail = j.worst + " is " + j.State
 	case j.Pause != nil:
 		j.Summary += ", all paused"

@@ -37,43 +37,42 @@ func tallyOf(jobs []*Job) (t tally) {
 
 // headline answers the question: is everything fine?
 func (p *Page) headline() {
-	t := tallyOf(p.Jobs)
+	t, unresolved := tallyOf(p.Jobs), p.countUnresolved()
 
 	switch {
 	case p.Err != nil:
-		p.Mood, p.Head, p.Sub = "failing", "The store does not answer", "It has not answered since lockrun serve started."
+		p.Mood, p.Head, p.Sub = "failing", "The store is unavailable", "The store has been unavailable since lockrun serve started."
 		if !p.At.IsZero() {
-			p.Sub = "Below is what it said at " + p.At.Format("15:04:05") + ". Jobs may have run since."
+			p.Sub = "This page shows the state as of " + p.At.Format("15:04:05") + ". Jobs may have run since."
 		}
 		return
 	case p.At.IsZero():
-		p.Head, p.Sub = "Reading the store", "The first time takes a moment if there are many runs."
+		p.Head, p.Sub = "Reading the store", "The initial load can take a moment if there are many runs."
 		return
 	case t.trouble > 0:
-		p.Mood, p.Head, p.Sub = p.Jobs[0].State, subject(t.trouble, p.Jobs[0], "needs", "need")+" a look", t.others()
+		p.Mood, p.Head, p.Sub = p.Jobs[0].State, subject(t.trouble, p.Jobs[0], "needs", "need")+" attention", t.others()
+	case unresolved > 0:
+		p.Mood, p.Head, p.Sub = "late", counted(unresolved, "run")+" unresolved", p.lastTrouble()
 	case t.fine == 0 && len(t.paused) == 0:
 		p.Head = "No runs yet"
 	case t.fine == 0:
 		p.Mood, p.Head = "late", allOf(len(t.paused), t.paused[0])+" paused"
 	case len(t.paused) > 0:
-		p.Head = counted(t.fine, "job") + " fine"
+		p.Head = counted(t.fine, "job") + " healthy"
 	default:
 		i := slices.IndexFunc(p.Jobs, func(j *Job) bool { return j.Health != health.Unknown })
-		p.Mood, p.Head, p.Sub = "calm", allOf(t.fine, p.Jobs[i])+" fine", p.lastTrouble()
+		p.Mood, p.Head, p.Sub = "calm", allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
 	}
 
-	if len(t.paused) > 0 && t.trouble+t.fine > 0 {
+	if len(t.paused) > 0 && t.trouble+t.fine+unresolved > 0 {
 		p.Head += ", " + counted(len(t.paused), "job") + " paused"
 	}
 	if len(t.paused) > 0 && t.trouble == 0 {
 		p.Sub = p.oldestPause(t.paused)
 	}
 
-	if n := p.countUnresolved(); n > 0 {
-		p.Head += ", " + counted(n, "run") + " unresolved"
-		if t.trouble == 0 {
-			p.Mood = "late"
-		}
+	if unresolved > 0 && t.trouble > 0 {
+		p.Head += ", " + counted(unresolved, "run") + " unresolved"
 	}
 
 	if silent := p.fleet.In(roster.Silent); len(silent) > 0 {
@@ -117,12 +116,12 @@ func counted(n int, noun string) string {
 
 // others sums up the jobs that are fine, beside those that are not.
 func (t tally) others() string {
-	text := fmt.Sprintf("The other %d are fine", t.fine)
+	text := fmt.Sprintf("The other %d jobs are healthy", t.fine)
 	switch t.fine {
 	case 0:
 		return ""
 	case 1:
-		text = "The other one is fine"
+		text = "The other job is healthy"
 	}
 
 	if t.running > 0 {
@@ -156,5 +155,5 @@ func (p *Page) lastTrouble() string {
 	}
 
 	last := slices.MinFunc(trouble, newest)
-	return fmt.Sprintf("The last trouble: %s %s %s.", nameOf(last), verb(last), moment(last.StartedAt, p.At))
+	return fmt.Sprintf("Most recent problem: %s %s %s.", nameOf(last), verb(last), moment(last.StartedAt, p.At))
 }

@@ -50,6 +50,6 @@ func plainName(host string) string {
 
 // refuseHost does not repeat the name, since it is the sender's text.
 func refuseHost(w http.ResponseWriter) {
-	http.Error(w, "lockrun: this page listens on loopback, and does not answer to this host name; "+
+	http.Error(w, "lockrun: this server listens on loopback and rejects requests for this host name; "+
 		"use localhost, or start lockrun serve with --allow-host NAME", http.StatusForbidden)
 }

@@ -162,11 +162,11 @@ func (j *Job) describe(now time.Time) {
 	case j.State == "paused":
 		j.paused(now)
 	case j.State == "slow" && j.Overdue != nil:
-		j.Summary, j.Detail = "May be dead, on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
+		j.Summary, j.Detail = "May have died on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
 	case len(j.Held) > 0:
 		j.running(now)
 	case j.Last == nil && len(j.states) > 0 && j.states[0].Token > 0: // it was held, but only as a further key
-		j.Summary = "Free, and has no runs of its own"
+		j.Summary = "Not held; used only as an additional key by other jobs"
 	case j.Last == nil:
 		j.Summary = "Has not run yet"
 	default:
@@ -216,7 +216,7 @@ func (j *Job) failing(now time.Time) {
 	case !last.Outcome.Started() && n == 1:
 		j.Summary = "Could not start " + moment(last.StartedAt, now)
 	case !last.Outcome.Started():
-		j.Summary = fmt.Sprintf("Could not start since %s, %d tries", clock(first.StartedAt, now), n)
+		j.Summary = fmt.Sprintf("Unable to start since %s, %d times in a row", clock(first.StartedAt, now), n)
 	case n == 1 && show.EndIsUnknown(last):
 		j.Summary = "Started " + moment(last.StartedAt, now) + ", and " + verb(last)
 	case n == 1:
@@ -261,11 +261,11 @@ func (j *Job) running(now time.Time) {
 	case j.Health == health.Slow:
 		j.Summary = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
 		if j.Usual == 0 {
-			j.Summary = fmt.Sprintf("Running for %s, past two more ticks", span(took(h)))
+			j.Summary = fmt.Sprintf("Running for %s, overrunning two scheduled starts", span(took(h)))
 		}
 		j.Detail = "On " + h.Holder + " since " + clock(h.StartedAt, now) + j.waiting()
 	case j.Slots > 1:
-		j.Summary = fmt.Sprintf("%d running, of at most %d", len(j.Held), j.Slots) + j.waiting()
+		j.Summary = fmt.Sprintf("%d of %d slots in use", len(j.Held), j.Slots) + j.waiting()
 		j.Detail = j.heldFor()
 	case h.Reason != "":
 		j.Summary = fmt.Sprintf("Held on %s %s, since %s", h.Holder, h.Reason, clock(h.StartedAt, now)) + j.waiting()
@@ -323,12 +323,12 @@ func sinceAndWhy(pause *backends.State, now time.Time) string {
 func (j *Job) late(now time.Time) {
 	if j.NeverFinishes() {
 		j.Summary = "Has not finished since " + clock(j.Since, now)
-		j.Detail = fmt.Sprintf("The next tick has replaced each of its last %d runs", j.Replaced)
+		j.Detail = fmt.Sprintf("Each of the last %d runs was replaced by the next before it finished", j.Replaced)
 		return
 	}
 
 	j.Summary = "Has not started, expected " + moment(j.Since, now)
-	j.Detail = "It has never run"
+	j.Detail = "The job has never run"
 	if j.Last != nil {
 		j.Detail = "Last ran " + moment(j.Last.StartedAt, now) + " on " + j.Last.Holder
 	}
@@ -336,12 +336,12 @@ func (j *Job) late(now time.Time) {
 		j.Detail = "Last marked as done " + moment(j.Last.StartedAt, now) + " by " + j.Last.Holder
 	}
 	if skip := show.BusySkip(j.facts(j.Key)); skip != nil {
-		j.Detail = skip.Holder + " has skipped its latest tick: " + skip.Reason
+		j.Detail = skip.Holder + " skipped the latest scheduled run: " + skip.Reason
 	}
 
 	for _, p := range j.Pauses {
 		if !p.From.After(j.Since) && p.To.After(j.Since) {
-			j.Detail = strings.TrimSuffix("It was paused then by "+p.By+": "+p.Reason, ": ")
+			j.Detail = strings.TrimSuffix("At that time the job was paused by "+p.By+": "+p.Reason, ": ")
 		}
 	}
 }

@@ -76,7 +76,7 @@ func functions(advise show.Adviser) template.FuncMap {
 }
 
 func newPage(v *View, name string, q url.Values) *Page {
-	p := &Page{View: v, W: newWindow(q.Get("last"), v.At), Query: q, Name: "missing", Title: "Not here"}
+	p := &Page{View: v, W: newWindow(q.Get("last"), v.At), Query: q, Name: "missing", Title: "Not found"}
 	p.W.Stale = v.Err != nil
 
 	wanted, _ := v.groups.jobOf(q.Get("key"))

@@ -34,7 +34,7 @@ func lastSign(r *backends.Record, now time.Time) string {
 
 // silence describes the lease of a holder that has missed a heartbeat.
 func silence(l *backends.State, now time.Time) string {
-	return fmt.Sprintf("it started %s, and has sent no heartbeat for %s. Its lease ends %s",
+	return fmt.Sprintf("the run started %s and has sent no heartbeat for %s. Its lease expires %s",
 		moment(*l.AcquiredAt, now), span(now.Sub(*l.RenewedAt)), moment(*l.ExpiresAt, now))
 }
 
@@ -72,9 +72,9 @@ func said(r *backends.Record) string {
 func verb(r *backends.Record) string {
 	switch {
 	case health.AskedToEnd(r):
-		return "was ended by " + r.Signal
+		return "was terminated by " + r.Signal
 	case health.IsUndoneMark(r):
-		return "was marked as done, for a while"
+		return "was marked as done (later undone)"
 	case health.IsMark(r):
 		return "was marked as done"
 	case r.Outcome == backends.Missed:
@@ -89,13 +89,13 @@ func verb(r *backends.Record) string {
 func explain(r *backends.Record) string {
 	switch {
 	case health.AskedToEnd(r):
-		return "lockrun got a signal and passed it on, as at a shutdown or a handover. The lease was released."
+		return "lockrun received a signal, for example during a shutdown or handover, and forwarded it to the job. The lease was released."
 	case health.IsUndoneMark(r):
-		return "Nothing ran. Somebody declared this run to have succeeded, and lockrun forget has undone that."
+		return "Nothing ran. An operator marked this run as succeeded, which was later undone with lockrun forget."
 	case health.IsMark(r):
-		return "Nothing ran. Somebody declared with lockrun done that this run has succeeded, so no host starts it."
+		return "Nothing ran. An operator marked this run as succeeded with lockrun done, so no host will start it."
 	case r.Outcome == backends.Unlocked && show.EndIsUnknown(r):
-		return "Somebody broke the lease. Its holder has not reported since, so nobody knows how far the job came."
+		return "An operator forcibly released the lease. Its holder has not reported since, so the job's progress is unknown."
 	}
 
 	return r.Outcome.Traits().Explanation
@@ -122,7 +122,7 @@ func (j *Job) Remarks(w Window) (all []string) {
 		all = append(all, j.unresolvedRemark(w.Now))
 	}
 	if j.Unreliable() && j.State != "failing" {
-		all = append(all, fmt.Sprintf("%d of its last %d runs went wrong", j.Bad, j.Of))
+		all = append(all, fmt.Sprintf("%d of its last %d runs failed", j.Bad, j.Of))
 	}
 
 	if gaps := j.missed(w.From); len(gaps) > 0 {

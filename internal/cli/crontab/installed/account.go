@@ -95,7 +95,7 @@ func (a Account) credential(id string) (*syscall.Credential, error) {
 	for _, text := range append([]string{a.uid, a.gid}, groups...) {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return nil, fmt.Errorf("cannot read the ids of %s: %w", a.name, err)
+			return nil, fmt.Errorf("cannot read the user and group ids of %s: %w", a.name, err)
 		}
 		ids = append(ids, uint32(n))
 	}

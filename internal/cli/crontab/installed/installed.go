@@ -85,9 +85,9 @@ func (p Program) run(input io.Reader, arg string) (string, error) {
 	case err == nil:
 		return out.String(), nil
 	case errors.As(err, new(*exec.ExitError)) && said.Len() > 0:
-		return "", fmt.Errorf("crontab %s says %q", arg, strings.Join(strings.Fields(said.String()), " "))
+		return "", fmt.Errorf("crontab %s failed: %q", arg, strings.Join(strings.Fields(said.String()), " "))
 	case errors.As(err, new(*exec.ExitError)):
-		return "", fmt.Errorf("crontab %s ended with %w", arg, err)
+		return "", fmt.Errorf("crontab %s failed: %w", arg, err)
 	}
 	return "", fmt.Errorf("cannot start %s", p.path)
 }

@@ -56,14 +56,14 @@ func (c Cron) pamVariables(a Account, in Crontab) Variables {
 	for _, args := range c.pamCalls("pam_env.so", a, in) {
 		conf := cmp.Or(args["conffile"], "/etc/security/pam_env.conf")
 		if !readPamEnvConf(v.Values, c.text(conf), a) {
-			v.Doubt = "lockrun cannot read all of " + conf + ", so this job may lack variables that it has under cron"
+			v.Doubt = "lockrun cannot parse all of " + conf + ", so this job may lack environment variables that cron would set"
 		}
 
 		if args["readenv"] != "0" {
 			readEnvironment(v.Values, c.text(cmp.Or(args["envfile"], "/etc/environment")))
 		}
 		if args["user_readenv"] == "1" {
-			v.Doubt = "cron also sets the variables of ~/.pam_environment, and this job does not get those"
+			v.Doubt = "cron also sets environment variables from ~/.pam_environment, which this run does not receive"
 		}
 	}
 	return v

@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-const untouched = "the installed crontab is as it was"
+const untouched = "the installed crontab is unchanged"
 
 // Replace implements Place.
 func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
@@ -38,7 +38,7 @@ func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 	}
 
 	if p.restore(old, copied) != nil {
-		return copied, fmt.Errorf("cannot install the crontab: %w; the installed one may be damaged, so run crontab %s",
+		return copied, fmt.Errorf("cannot install the crontab: %w; the installed crontab may be damaged; to restore the previous state, run crontab %s",
 			err, ui.ShellWord(cmp.Or(copied, "-r")))
 	}
 	_ = os.Remove(copied) // it is no older than what is installed
@@ -57,7 +57,7 @@ func (p Program) install(path, text string) error {
 		return err
 	}
 	if !p.has(text) {
-		return errors.New("crontab -l does not show what it was given (is the disk full?)")
+		return errors.New("crontab -l does not show the crontab that was just installed (is the disk full?)")
 	}
 	return nil
 }
@@ -118,14 +118,14 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 
 	path, err = writeFile(folder, name, old.Text)
 	if err != nil {
-		return "", fmt.Errorf("cannot keep a copy of the old crontab in %s: %w; %s", folder, ui.Cause(err), untouched)
+		return "", fmt.Errorf("cannot back up the old crontab in %s: %w; %s", folder, ui.Cause(err), untouched)
 	}
 	return path, nil
 }
 
 // stateFolder makes the folder for the copies.
 func stateFolder(env []string) (string, error) {
-	const noCopy = "cannot keep a copy of the old crontab: %v; " + untouched
+	const noCopy = "cannot back up the old crontab: %v; " + untouched
 
 	getenv := home.Own(func(name string) string { return config.Variable(env, name) }, os.Geteuid())
 

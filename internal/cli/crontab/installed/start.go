@@ -43,7 +43,7 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 		if j.Account.isOther() || mayPage {
 			pipe, finish, err := output.Relay(to)
 			if err != nil {
-				return 0, fmt.Errorf("cannot make a pipe: %w", err)
+				return 0, fmt.Errorf("cannot create a pipe: %w", err)
 			}
 			defer finish()
 			*stream = pipe

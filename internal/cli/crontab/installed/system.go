@@ -29,7 +29,7 @@ func CronOf(h crontab.Host) Cron { return Cron{Kind: h.Cron, OS: runtime.GOOS, R
 func (c Cron) path(name string) string { return filepath.Join(c.Root, name) }
 
 // ErrIgnored says that cron does not read a file.
-var ErrIgnored = errors.New("cron ignores it")
+var ErrIgnored = errors.New("cron ignores this file")
 
 // System returns the crontabs that have a user column, and why it left out others.
 //
@@ -77,15 +77,15 @@ func (c Cron) whyIgnored(path string) string {
 
 	switch {
 	case c.Kind == crontab.BusyBox && (inFolder || path == c.path("etc/crontab")):
-		return "BusyBox reads only the crontabs of users"
+		return "BusyBox reads only per-user crontabs"
 	case !inFolder:
 	case name[0] == '.':
 		return "its name starts with a dot"
 	case c.OS == "freebsd":
 	case c.Kind == crontab.Cronie && (name[0] == '#' || isCopy):
-		return "its name is that of a backup"
+		return "it is named like a backup file"
 	case c.Kind != crontab.Cronie && strings.Trim(name, plain) != "":
-		return "its name has other characters than letters, digits, _ and -"
+		return "its name contains characters other than letters, digits, _ and -"
 	}
 	return ""
 }
@@ -135,12 +135,12 @@ func (f File) read() (Crontab, error) {
 		return in, err
 	}
 	if !info.Mode().IsRegular() {
-		return in, errors.New("it is not a file")
+		return in, errors.New("not a regular file")
 	}
 
 	text, err := io.ReadAll(io.LimitReader(file, crontab.MaxBytes+1))
 	if len(text) > crontab.MaxBytes {
-		return in, fmt.Errorf("it is larger than %d MiB", crontab.MaxBytes>>20)
+		return in, fmt.Errorf("the file is larger than %d MiB", crontab.MaxBytes>>20)
 	}
 
 	in.Text, in.Ignored = string(text), f.isForCron() && (!f.cron.trusts(etc, link, info) || f.cron.rejectsHardLinks(info))

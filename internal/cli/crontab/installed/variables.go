@@ -39,7 +39,7 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 	switch inherits := c.inheritsPath(); {
 	case inherits && c.Kind != crontab.Cronie && v.Values["PATH"] != "":
 	case inherits && ofCrontab["PATH"] == "":
-		v.Values["PATH"], v.Doubt = c.defaultPath(), "cron passes on the PATH that it was started with, and lockrun cannot know that one"
+		v.Values["PATH"], v.Doubt = c.defaultPath(), "cron jobs inherit the cron daemon's PATH, which lockrun cannot determine"
 	default:
 		v.Values["PATH"] = c.defaultPath()
 	}
@@ -61,9 +61,9 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 
 	switch {
 	case c.Kind == crontab.Supercronic:
-		v.Doubt = "supercronic passes on the variables that it was started with, and this job does not get those"
+		v.Doubt = "supercronic passes its own environment variables to jobs, but this run does not receive them"
 	case c.OS == "freebsd":
-		v.Doubt = "cron also sets the variables of /etc/login.conf, and this job does not get those"
+		v.Doubt = "cron also sets environment variables from /etc/login.conf, which this run does not receive"
 	}
 	return v
 }
@@ -125,7 +125,7 @@ func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []
 	}
 	values["HOME"], values["LOGNAME"], values["USER"] = a.home, a.name, a.name
 
-	return Variables{Values: values, Doubt: "BusyBox's cron passes on the variables that it was started with, and this job gets yours instead"}
+	return Variables{Values: values, Doubt: "BusyBox's cron passes its own environment to jobs, but this run inherits your environment instead"}
 }
 
 // hasOldBusyBox reports whether that is release 1.35 or an earlier one, whose cron does not read a crontab's PATH.

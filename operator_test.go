@@ -135,7 +135,7 @@ func TestCheckWantsARecentSuccess(t *testing.T) {
 	check(1, "extract has not succeeded within 12h: last success 1d1h ago, at 2026-12-01T01:00:00Z, 2 failed since\n",
 		"extract", "other", "--succeeded-within", "12h")
 	taken(t, s, backends.Request{Key: "never", Holder: "web-2"})
-	check(1, "never has not succeeded within 1d: no success is known, no run has ended since, held by web-2 now\n", "never", "--succeeded-within", "1d")
+	check(1, "never has not succeeded within 1d: no success is recorded, no run has ended since, currently held by web-2\n", "never", "--succeeded-within", "1d")
 }
 
 func TestReportsWarnOfANewerKey(t *testing.T) {

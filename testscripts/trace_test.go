@@ -132,7 +132,7 @@ func TestTrace(t *testing.T) {
 
 	h.sub("a receiver that is down changes nothing, and its URL stays secret", func(h *host) {
 		const down = "http://ann:hunter2@127.0.0.1:1/hunter2?key=hunter2"
-		r := h.lockrun(0, "--key", "k", "--trace", down, "--hook-timeout", "300ms", "--", "true").says("lockrun: warning: the span of --trace: ")
+		r := h.lockrun(0, "--key", "k", "--trace", down, "--hook-timeout", "300ms", "--", "true").says("lockrun: warning: --trace export: ")
 		wrong := h.lockrun(64, "--key", "k", "--trace", "grpc://hunter2", "--", "true")
 
 		if said := r.stderr() + wrong.stderr(); strings.Contains(said, "hunter2") {

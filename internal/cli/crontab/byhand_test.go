@@ -14,7 +14,7 @@ func withoutFlags() Options {
 }
 
 func TestCheckSaysWhatALineLacks(t *testing.T) {
-	const store, late = "names no store", "would run it again"
+	const store, late = "specifies a shared store", "would run it again"
 
 	for text, want := range map[string][]string{
 		shortLine: {store, late + "; add --schedule '0 2 * * *'"},
@@ -59,9 +59,9 @@ func TestAdoptNamesEachLineThatTheDefaultsDoNotReach(t *testing.T) {
 
 	for line, want := range map[string]string{
 		shortLine: `no store and no --schedule, so every host would run the job; ` +
-			`take lockrun and its options out of the line, and write "# lockrun: --key order-reconcile --prefix '' --ttl 45m" above it`,
-		"@daily lockrun -b redis://:hunter2@h -k shop/a -c 'a hunter2'": `no --schedule, so a late host would run the job again; ` +
-			`take lockrun and its options out of the line, and write "# lockrun: --key a -b ..." above it`,
+			`remove lockrun and its options from the line, and write "# lockrun: --key order-reconcile --prefix '' --ttl 45m" above it`,
+		"@daily lockrun -b redis://:hunter2@h -k shop/a -c 'a hunter2'": `no --schedule, so a host whose cron fires late would run the job again; ` +
+			`remove lockrun and its options from the line, and write "# lockrun: --key a -b ..." above it`,
 		"@daily lockrun -k a -- a; lockrun -k b -- b":        "; add -b prod --schedule '@daily'",
 		"@daily lockrun -k a --run-id $(date +\\%F) -- a":    "; add -b prod",
 		"@daily lockrun -b prod -k a --schedule @daily -- a": "",

@@ -127,7 +127,7 @@ func TestBadLinesGiveNoCrontab(t *testing.T) {
 		"* * * * *":                          "no command",
 		"0 0 1 * * ? x":                      "more than five",
 		"0 0 * * 5#2 x":                      "each week",
-		"0~30 2 * * * x":                     "each host picks a time of its own.*skip",
+		"0~30 2 * * * x":                     "each host picks a different random time.*skip",
 		"@daily root x":                      "--system",
 		"@daily " + strings.Repeat("x", 950): "too long for cron",
 	} {
@@ -172,7 +172,7 @@ func TestRulesOfSupercronic(t *testing.T) {
 	}
 
 	forDebian, _ := Wrap(text, options)
-	if got := fmt.Sprint(Check(forDebian, supercronic)); !strings.Contains(got, "cron starts the line in Asia/Tokyo") {
+	if got := fmt.Sprint(Check(forDebian, supercronic)); !strings.Contains(got, "cron uses Asia/Tokyo") {
 		t.Errorf("the check says %s", got)
 	}
 
@@ -196,12 +196,12 @@ func TestCheck(t *testing.T) {
 		run + "-- a && b":                           `"b" runs outside`,
 		run + "-- a || b":                           `"b" runs outside`,
 		run + "-- a >file":                          `empties "file"`,
-		run + "-- MODE=x a":                         "only a shell understands",
-		run + "-- (a; b)":                           "cannot read the command",
+		run + "-- MODE=x a":                         "a shell builtin or a variable assignment",
+		run + "-- (a; b)":                           "cannot parse the shell command",
 		run + "-c 'date +%F'":                       `write \%`,
 		run + "--lockfile=x -- a":                   "another program",
-		run + "--schedule @hourly -- a":             "differs from the line's times",
-		"TZ=UTC\n" + run + "--schedule @daily -- a": "is read in UTC",
+		run + "--schedule @hourly -- a":             "differs from the line's time fields",
+		"TZ=UTC\n" + run + "--schedule @daily -- a": "uses the time zone UTC",
 	} {
 		got := Check(text, options)
 		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {

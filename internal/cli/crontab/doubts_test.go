@@ -68,41 +68,41 @@ func TestDoubts(t *testing.T) {
 		{debian, `1: \S+ looks like a user.*--system`, []string{
 			"*/5 * * * * daemon /opt/poll", "@daily shop php cron.php", "@daily backup test -x a && a", "@daily anybody cd /srv && a",
 		}},
-		{system, `1: php is a program and not a user`, []string{"@daily php cron.php"}},
-		{system, `1: python3 is a program and not a user`, []string{"@daily python3 cron.py"}},
-		{debian, `\d: dash reads &> as &, so the job goes into the background`, []string{
+		{system, `1: php is a program, not a user`, []string{"@daily php cron.php"}},
+		{system, `1: python3 is a program, not a user`, []string{"@daily python3 cron.py"}},
+		{debian, `\d: dash reads &> as &, so the job runs in the background`, []string{
 			"@daily a &>/dev/null", "@daily a &>>log", "SHELL=/bin/bash\n@daily sh -c 'a &>log'", "@daily flock l -c 'a &>log'",
 		}},
-		{debian, `1: this host runs the line with dash, which does not read .*SHELL=/bin/bash`, []string{
+		{debian, `1: this host runs the line with dash, which does not interpret .*SHELL=/bin/bash`, []string{
 			"@daily source env.sh; a", "@daily a <(b)", "@daily a <<<b", "@daily a >&log", "@daily a {b,c}", "@daily a $'b'",
 			"@daily set -o pipefail; a | b", "@daily if [[ $A ]]; then a; fi", "@daily a ${A:0:3}",
 		}},
 		{on(Host{Sh: "busybox"}), `1: this host runs the line with busybox`, []string{"@daily a <<<b"}},
-		{debian, `1: most crons end the command at the %`, []string{
+		{debian, `1: most cron implementations end the command at the %`, []string{
 			"@daily a $(date +%F)", "@daily date +%F >f; upload", "@daily curl http://h/a%20b", "@daily a --below 5%", "@daily a 5% >log",
 		}},
-		{busyBox, `1: BusyBox's cron takes the % for text`, []string{"@daily mail ops%hello"}},
+		{busyBox, `1: BusyBox's cron treats % as literal text`, []string{"@daily mail ops%hello"}},
 		{busyBox, `1: .* at the first #`, []string{"0 2 * * * curl http://h/#top", "0 0 * * * lockrun -b prod -k k --schedule @daily -c 'a # why'"}},
-		{busyBox, `1: .* on other days`, []string{"0 2 */2 * * a", "0 2 1 * */2 a"}},
-		{supercronic, `1: .* on other days`, []string{"0 2 */2 * 1 a"}},
-		{busyBox, `2: .*LOCKRUN_ variables.*\(also line 3\)`, []string{"LOCKRUN_TTL=5m\n@daily a\n@daily b"}},
+		{busyBox, `1: .* on different days`, []string{"0 2 */2 * * a", "0 2 1 * */2 a"}},
+		{supercronic, `1: .* on different days`, []string{"0 2 */2 * 1 a"}},
+		{busyBox, `2: .*LOCKRUN_ environment variables.*\(also line 3\)`, []string{"LOCKRUN_TTL=5m\n@daily a\n@daily b"}},
 		{debian, `2: the schedule follows CRON_TZ`, []string{"CRON_TZ=Asia/Tokyo\n@daily a"}},
 		{options, `2: RANDOM_DELAY`, []string{"RANDOM_DELAY=45\n@daily a", "RANDOM_DELAY=5\n*/5 * * * * a"}},
 		{options, `2: SHELL is "php"`, []string{"SHELL=/usr/bin/php\n@daily a"}},
 
-		{options, `1: \S+ looks after this host.*skip`, []string{
+		{options, `1: \S+ performs per-host maintenance.*skip`, []string{
 			"25 6 * * * test -x /usr/sbin/anacron || { cd / && run-parts /etc/cron.daily; }", "@daily nice /usr/sbin/logrotate c",
 			"@weekly sudo shutdown -r now", "@daily find /tmp -mtime +7 -delete", "@daily rm -f /var/log/app/*.gz",
 			"@daily sh -c 'docker system prune -f'", "@daily journalctl --vacuum-time=7d", "@daily /etc/init.d/app restart",
 		}},
-		{options, `1: (certbot|nginx) looks after this host`, []string{
+		{options, `1: (certbot|nginx) performs per-host maintenance`, []string{
 			"@daily docker compose -f /srv/c.yml run --rm certbot renew", "@daily docker run --rm certbot/certbot:v2 renew",
 			"@daily cd /srv && docker-compose exec -T proxy nginx -s reload",
 		}},
-		{options, `1: the job updates a file that each host has for itself`, []string{
+		{options, `1: the job updates a per-host file`, []string{
 			"* * * * * touch /tmp/cron-ok", "* * * * * a && touch ~/heartbeat", "* * * * * date >/run/app/beat", "@daily a >/var/lib/node/a.prom",
 		}},
-		{options, `1: the job tidies a log of this host`, []string{
+		{options, `1: the job cleans up a local log`, []string{
 			"0 1 * * * : >/var/log/shop.log", "@daily >/var/log/a", "@daily cat /dev/null >/var/log/a", "@daily cd /var/log && gzip -f a.log",
 			"@daily mv /var/log/a /var/log/a.$(date +\\%F)",
 		}},
@@ -112,28 +112,28 @@ func TestDoubts(t *testing.T) {
 			"@daily a # lockrun: --with-slot db=5\n@daily b # lockrun: --with db",
 		}},
 		{options, `1: --with takes .* for (a single key|the name)`, []string{"@daily a # lockrun: --with db,cdn", "@daily a # lockrun: --with heavy=2"}},
-		{options, `2: the key .* has .*U\+(00A0|201C)`, []string{"# lockrun: --key a\u00a0\n@daily a", "# lockrun: --with \u201cdb\u201d\n@daily a"}},
-		{options, `1: the mark follows the special space`, []string{"@daily a\u00a0# lockrun: skip"}},
-		{options, `3: (Puppet|Chef) writes this line`, []string{"# Puppet Name: a\nMAILTO=ops\n@daily a\n@daily b", "# Chef Name: a\nA=1\n@daily a"}},
+		{options, `2: the key .* contains .*U\+(00A0|201C)`, []string{"# lockrun: --key a\u00a0\n@daily a", "# lockrun: --with \u201cdb\u201d\n@daily a"}},
+		{options, `1: the "# lockrun:" comment follows the non-ASCII space`, []string{"@daily a\u00a0# lockrun: skip"}},
+		{options, `3: (Puppet|Chef) manages this line`, []string{"# Puppet Name: a\nMAILTO=ops\n@daily a\n@daily b", "# Chef Name: a\nA=1\n@daily a"}},
 		{options, `1: .* kernel`, []string{"@daily echo 3 >/proc/sys/vm/drop_caches"}},
-		{options, `1: .* may also find lockrun`, []string{"* * * * * pgrep -f '[w]orker' || worker"}},
-		{options, `1: the job uses this host's name`, []string{"@daily a >/backup/$(hostname).tar", `@daily [ "$HOSTNAME" != db ] || a`}},
-		{options, `1: the job depends on a file`, []string{"@daily test -e /etc/standby || a", "@daily [[ -f /etc/primary ]] && a"}},
+		{options, `1: .* may also match lockrun`, []string{"* * * * * pgrep -f '[w]orker' || worker"}},
+		{options, `1: the job uses the local host name`, []string{"@daily a >/backup/$(hostname).tar", `@daily [ "$HOSTNAME" != db ] || a`}},
+		{options, `1: the job tests for a local file`, []string{"@daily test -e /etc/standby || a", "@daily [[ -f /etc/primary ]] && a"}},
 
 		{options, `1: .* line 2 only on the same host.*\n2: .* line 1 `, []string{
 			"0 1 * * * flock db.lock dump\n5 1 * * * flock -w 60 ./db.lock -c import",
 		}},
-		{options, `2: line 1 writes "/\S+", perhaps on another host`, []string{
+		{options, `2: line 1 writes "/\S+", which this job uses`, []string{
 			"0 1 * * * dump >/tmp/a.sql\n0 2 * * * upload /tmp/a.sql", "0 1 * * * a >>/var/a.log\n0 2 * * * mail ops </var/a.log",
 			"0 1 * * * cd /b && pg_dump -f $(date).sql\n0 2 * * * rsync /b/ vault:",
 		}},
-		{options, `3: "a" gets no prefix, so it is not the key of line 2; write "eu/a"`, []string{
+		{options, `3: --prefix does not apply to the additional key "a", so it does not match the key of line 2; write "eu/a"`, []string{
 			"# lockrun: defaults --prefix eu/\n@daily a # lockrun: --key a\n@daily b # lockrun: --with a",
 		}},
-		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h does not outlast`, []string{"@daily a"}},
+		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h does not exceed`, []string{"@daily a"}},
 		{options, `1: line 2 has the same key.*\n2: line 1 `, []string{"@daily a # lockrun: --key k\n0 * * * 3 b # lockrun: --key k"}},
 
-		{options, `1: a pipe .* pipefail.* "\{ grep \.\.\. \|\| test`, []string{
+		{options, `1: a pipeline .* pipefail.* "\{ grep \.\.\. \|\| test`, []string{
 			"@daily ./backup 2>&1 | grep -v INFO | logger", "@daily mysqldump shop | sed 1d | grep -v DEFINER | gzip >x",
 		}},
 		{options, `1: this scheduler .*--slots 60`, []string{
@@ -142,44 +142,44 @@ func TestDoubts(t *testing.T) {
 			"* * * * * lockrun -b prod -k app --schedule '* * * * *' -c 'php artisan schedule:run'",
 		}},
 		{options, `1: (grep|diff) can exit 1`, []string{"@daily a | grep -v fine >>log", "@daily diff a b && c", "@daily sh -c 'a; (b | grep c)'"}},
-		{options, `1: a run counts as failed if the test is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
-		{options, `1: the job goes into the background.*--descendants wait`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},
-		{options, `1: a pipe has the exit code of its last command.*set -o pipefail`, []string{
+		{options, `1: a run counts as failed if the command's shell test is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
+		{options, `1: the job runs in the background.*--descendants wait`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},
+		{options, `1: a pipeline returns the exit code of its last command.*set -o pipefail`, []string{
 			"@daily pg_dump shop | gzip >f", "@daily a 2>&1 | logger", "@daily bash -c 'a | tee log'", "@daily a | b || alert",
 			"@daily for d in a b; do dump $d | gzip; done", "@daily (cd d && a) | sort | b",
 		}},
-		{options, `1: a host that lacks the program would mark the tick done`, []string{
+		{options, `1: a host that lacks the program would record a success`, []string{
 			"@daily if [ -x ./report ]; then ./report; fi", "@daily test -x a || exit 0; a", "@daily [ ! -x a ] || a",
 			"@daily command -v a >/dev/null && a || true", "@daily if [ -f a.php ]; then php a.php; else echo none; fi",
 			"@daily if ! which a; then exit 0; fi; a", "@daily [ ! -d /srv/a ] && exit 0; a",
 		}},
-		{given(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h does not outlast --timeout 1h.*use --standby 2h \(also line 2\)`,
+		{given(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h does not exceed --timeout 1h.*use --standby 2h \(also line 2\)`,
 			[]string{"@daily a\n@daily b"}},
-		{options, `3: --standby 2h does not outlast --timeout 6h`, []string{
+		{options, `3: --standby 2h does not exceed --timeout 6h`, []string{
 			"# lockrun: defaults --standby 2h --timeout 1h\n@daily a\n@daily b # lockrun: --timeout 6h",
 		}},
 		{supercronic, `2: when supercronic shuts down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
-		{options, `1: \S+ leaves the work to another process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
+		{options, `1: \S+ hands the work to a background process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
 
-		{options, `\d: .* release's folder`, []string{"@daily cd releases/20270110091500 && a", "D=/srv/releases/v12\n@daily $D/a"}},
-		{debian, `1: .* this host's name, so each host would get a key`, []string{"@daily a --node web-1"}},
+		{options, `\d: .* release directory`, []string{"@daily cd releases/20270110091500 && a", "D=/srv/releases/v12\n@daily $D/a"}},
+		{debian, `1: .* this host's name, so each host would use a different key`, []string{"@daily a --node web-1"}},
 		{options, `1: line 2 has the same command.*--key NAME"\n2: line 1 `, []string{"0 2 * * * a\n0 14 * * * a"}},
 		{options, `2: the key does not depend on APP_ENV.*--prefix`, []string{"APP_ENV=production\n0 2 * * * ~/nightly", "APP_ENV=staging\n@daily /a"}},
 
-		{options, `2: (Ansible|Puppet|Chef|Salt|Whenever|another tool) writes this line`, []string{
+		{options, `2: (Ansible|Puppet|Chef|Salt|Whenever|another tool) manages this line`, []string{
 			"#Ansible: report\n@daily a\n@daily b", "# Puppet Name: a\n@daily a", "# Chef Name: a\n@daily a", "# Ansible managed\n@daily a",
 			"# SALT_CRON_IDENTIFIER:a\n@daily a", "# This file is generated by a script\n@daily a",
 			"# Begin Whenever generated tasks for: x\n@daily a\n# End Whenever generated tasks for: x\n@daily b",
 		}},
 		{options, `2: lockrun would not start the job: LOCKRUN_TTL`, []string{"LOCKRUN_TTL=soon\n@daily a"}},
 
-		{given(t, "-b", "redis://:hunter2@h"), `1: --backend has a password.*with a password_file \(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
-		{given(t, "--ping", "https://h/hunter2"), `1: several jobs have one --ping.*\(also line 2\)`, []string{"@daily a\n@daily b"}},
-		{options, `2: several jobs have one --ping`, []string{"LOCKRUN_PING=https://h/hunter2\n@daily a\n@daily b"}},
+		{given(t, "-b", "redis://:hunter2@h"), `1: --backend contains a password.*set its password_file \(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
+		{given(t, "--ping", "https://h/hunter2"), `1: several jobs share a --ping.*\(also line 2\)`, []string{"@daily a\n@daily b"}},
+		{options, `2: several jobs share a --ping`, []string{"LOCKRUN_PING=https://h/hunter2\n@daily a\n@daily b"}},
 
 		{options, `2: MAILTO is empty`, []string{"MAILTO=\"\"\n@daily a >>app.log 2>&1"}},
 		{options, `1: lockrun's errors go to /dev/null`, []string{"@daily lockrun -b prod -k k --schedule @daily -- a >/dev/null 2>&1"}},
-		{options, `1: .* looks after this host.*; also, the job goes into the background`, []string{"@daily updatedb &"}},
+		{options, `1: .* performs per-host maintenance.*; also, the job runs in the background`, []string{"@daily updatedb &"}},
 	} {
 		for _, text := range c.texts {
 			out, findings := Wrap(text, c.o)
@@ -239,14 +239,14 @@ func TestMarksWithoutTheirEffect(t *testing.T) {
 
 	for text, want := range map[string]string{
 		"@daily a\n# lockrun: skip":                                       "2: no job follows",
-		"@reboot a # lockrun: --key a":                                    "1: @reboot gets no lock",
-		"#Ansible: a\n# lockrun: skip\n@daily a":                          "3: Ansible takes the line below",
-		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible takes the line below",
-		"# lockrun: ok --ttl 5m\n" + wrapped:                              "2: the job has a lock already",
-		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'":    "1: the mark is inside the quotes",
-		"# lockrun: skip\n" + wrapped:                                     "2: the job is marked skip, but has a lock",
-		"# lockrun: --key b\n" + wrapped:                                  "2: the job has a lock already, and keeps its old options (--key)",
-		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job has a lock already, and keeps its old options (--timeout)",
+		"@reboot a # lockrun: --key a":                                    "1: @reboot jobs are not converted",
+		"#Ansible: a\n# lockrun: skip\n@daily a":                          "3: Ansible expects the job directly below",
+		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible expects the job directly below",
+		"# lockrun: ok --ttl 5m\n" + wrapped:                              "2: the job already calls lockrun",
+		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'":    `1: the "# lockrun:" comment is inside the quoted command`,
+		"# lockrun: skip\n" + wrapped:                                     `2: the job is marked "# lockrun: skip" but already calls lockrun`,
+		"# lockrun: --key b\n" + wrapped:                                  "2: the job already calls lockrun, so it keeps its old options (--key)",
+		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job already calls lockrun, so it keeps its old options (--timeout)",
 	} {
 		_, findings := Wrap(text, options)
 		if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], want) {

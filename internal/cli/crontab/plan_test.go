@@ -100,11 +100,11 @@ func TestSkipAtTheEnd(t *testing.T) {
 
 func TestBadMarks(t *testing.T) {
 	for comment, want := range map[string]string{
-		"# lockrun skip":                      "only looks like a mark",
-		"# lockrun - ok":                      "only looks like a mark",
-		"## lockrun: skip":                    "only looks like a mark",
-		"# lock-run : skip":                   "only looks like a mark",
-		"# lockrun --key a":                   "only looks like a mark",
+		"# lockrun skip":                      "malformed",
+		"# lockrun - ok":                      "malformed",
+		"## lockrun: skip":                    "malformed",
+		"# lock-run : skip":                   "malformed",
+		"# lockrun --key a":                   "malformed",
 		"# lockrun:":                          "unknown",
 		"# lockrun: okay":                     "unknown",
 		"# lockrun: key=crm-backup":           "unknown",
@@ -112,7 +112,7 @@ func TestBadMarks(t *testing.T) {
 		"# lockrun: --key":                    "needs a value",
 		"# lockrun: --key a hunter2":          "not an option",
 		"# lockrun: --key $HOST":              "single quotes",
-		"# lockrun: --about 'hunter2":         "open quote",
+		"# lockrun: --about 'hunter2":         "unclosed quote",
 		"# lockrun: --ttl soon":               "not a duration",
 		"# lockrun: --schedule @hourly":       "cannot have --schedule",
 		"# lockrun: --attempts 1 --retries 2": "--retries",

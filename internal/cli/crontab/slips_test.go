@@ -14,9 +14,9 @@ func risksIn(findings []Finding) []Finding {
 
 func TestMarksOfOneJobHaveToAgree(t *testing.T) {
 	for text, want := range map[string]string{
-		"# lockrun: skip\n# lockrun: --key pay\n@daily pay":                          "marked skip",
-		"# lockrun: skip\n#DISABLED 0 3 * * * tidy\n@daily pay # lockrun: ok -k pay": "marked skip",
-		"# lockrun: skip --key pay\n@daily pay":                                      "marked skip",
+		"# lockrun: skip\n# lockrun: --key pay\n@daily pay":                          "has lock options but is also marked",
+		"# lockrun: skip\n#DISABLED 0 3 * * * tidy\n@daily pay # lockrun: ok -k pay": "has lock options but is also marked",
+		"# lockrun: skip --key pay\n@daily pay":                                      "has lock options but is also marked",
 		"# lockrun: --key tidy\n# lockrun: --key pay\n@daily pay":                    `only "pay" counts`,
 		"# lockrun: --key tidy --key pay\n@daily pay":                                `only "pay" counts`,
 
@@ -58,12 +58,12 @@ func TestMarksThatOnlyLookRight(t *testing.T) {
 		"# lockrun:\u00a0--attempts 1":       "U+00A0",
 		"# lockrun: \u2013attempts 1":        "U+2013",
 		"# lockrun: --about \u201ca b\u201d": "U+201C",
-		"# l\u043e\u0441krun: skip":          "only looks like a mark",
-		"# l\u00f6ckrun: skip":               "only looks like a mark",
-		"# lockrn: skip":                     "only looks like a mark",
-		"# lockrunn: --attempts 1":           "only looks like a mark",
-		"# 1ockrun: skip":                    "only looks like a mark",
-		"# lokcrun: skip":                    "only looks like a mark",
+		"# l\u043e\u0441krun: skip":          "malformed",
+		"# l\u00f6ckrun: skip":               "malformed",
+		"# lockrn: skip":                     "malformed",
+		"# lockrunn: --attempts 1":           "malformed",
+		"# 1ockrun: skip":                    "malformed",
+		"# lokcrun: skip":                    "malformed",
 	} {
 		for _, text := range []string{comment + "\n@daily a", "@daily a " + comment} {
 			if out, findings := Wrap(text, options); out != "" || len(findings) != 1 || !strings.Contains(findings[0].Text, want) {

@@ -51,7 +51,7 @@ func TestBadDefaults(t *testing.T) {
 		"# lockrun: defaults --ttl soon":      "not a duration",
 		"# lockrun: defaults --rerun":         "cannot have --rerun",
 		"# lockrun: default -b a":             "unknown",
-		"# lockrun defaults -b a":             "only looks like a mark",
+		"# lockrun defaults -b a":             "malformed",
 		"@daily z # lockrun: defaults -b new": "on a line of its own",
 	} {
 		out, findings := Wrap(comment+"\n@daily a\n@daily b # lockrun: --key b", options)
@@ -167,7 +167,7 @@ func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
 
 func TestAdoptionWarnsOfNewKeysWithoutAPrefix(t *testing.T) {
 	_, findings := Adopt("@daily /srv/shop/bin/backup.sh\n@daily report", options)
-	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: keys like "backup" are shared with everything else`) {
+	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: keys like "backup" may collide`) {
 		t.Errorf("got %v", findings)
 	}
 
@@ -191,7 +191,7 @@ func TestChanges(t *testing.T) {
 	want := []string{
 		"changed b: command, --ttl", "changed c: times, now @hourly", "changed e: gets a lock", "new f: @hourly",
 		"gone up: @reboot, without a lock", "gone d: @daily", "gone by-hand: @weekly, without a lock",
-		"changed A: a variable", "gone B: a variable",
+		"changed A: environment variable", "gone B: a variable",
 	}
 	if !slices.Equal(got, want) || len(findings) > 0 {
 		t.Errorf("got %q, %v", got, findings)

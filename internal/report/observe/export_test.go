@@ -38,22 +38,22 @@ func TestAnswersOfACollector(t *testing.T) {
 		"502":     {code: 502, requests: 2},
 		"503":     {code: 503, requests: 2},
 		"504":     {code: 504, requests: 2},
-		"500":     {code: 500, requests: 1, says: "answered 500"},
-		"501":     {code: 501, requests: 1, says: "answered 501"},
+		"500":     {code: 500, requests: 1, says: "responded with 500"},
+		"501":     {code: 501, requests: 1, says: "responded with 501"},
 
-		"a long Retry-After":   {code: 503, header: "Retry-After: 5", requests: 1, says: "answered 503"},
-		"a date to retry at":   {code: 429, header: "Retry-After: Fri, 01 Jan 2100 00:00:00 GMT", requests: 1, says: "answered 429"},
+		"a long Retry-After":   {code: 503, header: "Retry-After: 5", requests: 1, says: "responded with 503"},
+		"a date to retry at":   {code: 429, header: "Retry-After: Fri, 01 Jan 2100 00:00:00 GMT", requests: 1, says: "responded with 429"},
 		"a reason":             {code: 401, body: status, login: true, requests: 1, says: "401 Unauthorized (bad key xxxxx)"},
 		"a broken reason":      {code: 400, body: status[:6], requests: 1, says: "400 Bad Request"},
-		"a rejected span":      {code: 200, body: partialSuccess(1, "too\nold"), requests: 1, says: "has rejected it (too"},
+		"a rejected span":      {code: 200, body: partialSuccess(1, "too\nold"), requests: 1, says: "rejected the span (too"},
 		"mere advice":          {code: 200, body: partialSuccess(0, "upgrade"), requests: 1},
 		"a web page":           {code: 200, header: "Content-Type: text/html", requests: 1, says: "usually on port 4318"},
 		"a path that is short": {code: 404, path: "/hunter2", requests: 1, says: "add /v1/traces"},
 		"no receiver":          {code: 404, requests: 1, says: "for /v1/traces"},
 
 		"a redirect":              {code: 308, header: "Location: /new", requests: 2},
-		"a redirect to a GET":     {code: 302, header: "Location: /new", requests: 1, says: "redirects to"},
-		"a redirect with a login": {code: 308, header: "Location: /new", login: true, requests: 1, says: "redirects to"},
+		"a redirect to a GET":     {code: 302, header: "Location: /new", requests: 1, says: "target of the redirect"},
+		"a redirect with a login": {code: 308, header: "Location: /new", login: true, requests: 1, says: "target of the redirect"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -65,10 +65,10 @@ func TestHook(t *testing.T) {
 		"input and output":  {command: "cat; echo \"$A\"; echo \xff >&2", stdin: "{}", out: "{}\n1\n2\n\xff\n"},
 		"large record":      {command: "echo $(wc -c)", stdin: large, out: "1048577\n"},
 		"unread record":     {command: "true", stdin: large},
-		"failure":           {command: "exit 3", err: "it ended with code 3"},
-		"signal":            {command: "kill -9 $$", err: "it ended with code 137"},
+		"failure":           {command: "exit 3", err: "exited with code 3"},
+		"signal":            {command: "kill -9 $$", err: "exited with code 137"},
 		"too long for exec": {command: large + large, err: "cannot execute /bin/sh: argument list too long"},
-		"flood":             {command: "cat", stdin: large, out: large[:maxOutput], err: "what it printed after 64 KB was dropped"},
+		"flood":             {command: "cat", stdin: large, out: large[:maxOutput], err: "output beyond the first 64 KB was discarded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -96,7 +96,7 @@ func TestHookStopsItsParent(t *testing.T) {
 		}
 	}()
 	err := runHook(ctx, `kill -STOP $PPID; : >"$FILE"`, []string{"FILE=" + stopped}, nil, os.Stderr)
-	if fmt.Sprint(err) != "it did not end in time, and some of its processes may be left" {
+	if fmt.Sprint(err) != "did not exit in time; some of the hook's processes may still be running" {
 		t.Errorf("returned %v", err)
 	}
 }
@@ -114,7 +114,7 @@ func TestPanicIsAWarning(t *testing.T) {
 
 func TestPingRetries(t *testing.T) {
 	for want, answers := range map[string][]int{ // after these, the server hangs
-		"<nil>": {503, 429, 204}, "answered 404 Not Found": {404, 200}, "answered 503 Service Unavailable": {503},
+		"<nil>": {503, 429, 204}, "responded with 404 Not Found": {404, 200}, "answered 503 Service Unavailable": {503},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

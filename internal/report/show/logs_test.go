@@ -156,7 +156,7 @@ func TestCheckQuotesSnapshots(t *testing.T) {
 			_, err := Check(j.t.Context(), j, &config.Config{}, page)
 			j.must(errors.Join(err, page.Flush()))
 
-			const quote = `by 2000-01-01T00:00:11Z it had printed: \xbc\x1b[2Jcard 2`
+			const quote = `output as of 2000-01-01T00:00:11Z: \xbc\x1b[2Jcard 2`
 			if got := out.String(); !strings.Contains(got, state) || !strings.Contains(got, quote) || strings.Contains(got, "no output") {
 				j.t.Errorf("want %q and the snapshot in:\n%s", state, got)
 			}

@@ -59,7 +59,7 @@ func watched(t *testing.T, height int) (printed, said string) {
 func TestWatchOutlastsAnOutage(t *testing.T) {
 	out, said := watched(t, 0)
 
-	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || said != "trying again: no answer; the store answers again" {
+	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || said != "trying again: no answer; the store is available again" {
 		t.Errorf("it printed %q and said %q", out, said)
 	}
 }

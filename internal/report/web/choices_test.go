@@ -63,7 +63,7 @@ func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
 		RenewedAt: new(morning.Add(-44 * time.Minute)), ExpiresAt: new(morning.Add(time.Minute))}
 	j := holding(ago(backends.Succeeded, 3*hour), lease, 44*time.Minute)
 
-	wants(t, "the pages", pagesOf(t, j), "k needs a look", "May be dead, on app-3", "Its lease ends at 08:15",
+	wants(t, "the pages", pagesOf(t, j), "k needs attention", "May have died on app-3", "Its lease expires at 08:15",
 		"may start the job from the beginning", "lockrun unlock k --token 7")
 	if strings.Contains(offered(j), "lockrun stop") {
 		t.Error("a dead host cannot obey a stop")

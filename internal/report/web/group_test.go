@@ -22,8 +22,8 @@ func TestAGroupIsOneJob(t *testing.T) {
 		h := New(t.Context(), o)
 		body := func(path string) string { return get(t, h, path).Body.String() }
 
-		wants(t, "the overview", text(body("/")), "order-* needs a look The other 2 are fine",
-			"3 keys, 1 in trouble order-2 is failing", "order-eu-* 1 key")
+		wants(t, "the overview", text(body("/")), "order-* needs attention The other 2 jobs are healthy",
+			"3 keys, 1 unhealthy order-2 is failing", "order-eu-* 1 key")
 		wants(t, "the run", text(body("/"+newestRun(t, body("/job?key=order-*")))), "order-2 failed")
 		wants(t, "/metrics", body("/metrics"), `lockrun_job_healthy{key="order-*"} 0`)
 		if status := body("/api/status"); strings.Count(status, "\n") != 3 {

@@ -34,7 +34,7 @@ func TestAnInterruptedTickIsRed(t *testing.T) {
 	j := assessed(rebooted())
 
 	wants(t, "the lane", string(jobLane(newWindow("24h", morning), j)), `<rect class="cut"`)
-	wants(t, "the advice", offered(j), "may be half done; look before you run it again")
+	wants(t, "the advice", offered(j), "may be incomplete; check its work before running it again")
 }
 
 func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
@@ -44,7 +44,7 @@ func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
 	j := assessed(run)
 	j.addRecords(refusal)
 
-	wants(t, "the advice", offered(j), "look before you allow another attempt", "--attempts 2")
+	wants(t, "the advice", offered(j), "check its work before allowing another", "--attempts 2")
 }
 
 func TestNoAdviceWhileATickRunsAgain(t *testing.T) {

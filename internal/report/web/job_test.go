@@ -56,7 +56,7 @@ func TestJobStates(t *testing.T) {
 		{slices.Concat(ago(ok, hour), ago(failed, 2*hour)), "fine", "Succeeded 58 min ago"},
 		{ago(failed, 9*day), "failing", "Failed on 8 Dec at 08:16"},
 		{ago(backends.Stopped, hour), "rest", "Was stopped 58 min ago"},
-		{ago(backends.Unavailable, hour, 2*hour), "failing", "Could not start since 06:14, 2 tries"},
+		{ago(backends.Unavailable, hour, 2*hour), "failing", "Unable to start since 06:14, 2 times in a row"},
 		{ago(backends.NotStarted, hour), "failing", "Could not start at 07:14"},
 		{ago(backends.Unlocked, hour), "failing", "Started at 07:14, and was unlocked"},
 		{ago(backends.NotStarted, 9*day), "failing", "Could not start on 8 Dec at 08:14"},
@@ -91,12 +91,12 @@ func TestHeadlines(t *testing.T) {
 
 	for want, v := range map[string]*View{
 		"No runs yet": {At: morning},
-		"Reading the store / The first time takes a moment": {},
-		"k is fine / The last trouble: k failed at 06:14.":  {At: morning, Jobs: []*Job{assessed(ok, failed)}},
-		"k needs a look / The other one is fine.":           {At: morning, Jobs: []*Job{assessed(failed), assessed(ok)}},
+		"Reading the store / The initial load can take a moment": {},
+		"k is healthy / Most recent problem: k failed at 06:14.": {At: morning, Jobs: []*Job{assessed(ok, failed)}},
+		"k needs attention / The other job is healthy.":          {At: morning, Jobs: []*Job{assessed(failed), assessed(ok)}},
 		"No runs yet / ": {At: morning, Jobs: []*Job{assessed()}},
 		"All 2 jobs are paused / The oldest pause was set 20 days ago by maria: repairs.": {At: morning, Jobs: []*Job{paused(day), paused(20 * day)}},
-		"1 job is fine, 1 job is paused / The pause was set 1 day ago":                    {At: morning, Jobs: []*Job{paused(day), assessed(ok), assessed()}},
+		"1 job is healthy, 1 job is paused / The pause was set 1 day ago":                 {At: morning, Jobs: []*Job{paused(day), assessed(ok), assessed()}},
 	} {
 		p := newPage(v, "", nil)
 		wants(t, "the headline", p.Head+" / "+p.Sub, want)
@@ -109,7 +109,7 @@ func TestALateJobNamesThePauseThatCausedIt(t *testing.T) {
 	j := assessed(scheduled(ago(backends.Succeeded, day)))
 	j.Pauses = []backends.PastPause{{By: "maria", Reason: "new API", From: morning.Add(-6 * hour), To: morning}}
 	j.describe(morning)
-	wants(t, "the detail", j.Detail, "It was paused then by maria: new API")
+	wants(t, "the detail", j.Detail, "At that time the job was paused by maria: new API")
 }
 
 // A job that did not run all night is fine again in the morning, but somebody wants to know.
@@ -159,7 +159,7 @@ func TestAHandoverIsNotRed(t *testing.T) {
 	h := New(t.Context(), o)
 	job := get(t, h, "/job?key=service").Body.String()
 	for _, page := range []string{job, get(t, h, "/"+newestRun(t, job)).Body.String()} {
-		wants(t, "the page", strings.ToLower(text(page)), "was ended by term")
+		wants(t, "the page", strings.ToLower(text(page)), "was terminated by term")
 		for _, red := range []string{`class="x"`, `class="failing"`, "itself ended with an error"} {
 			if strings.Contains(page, red) {
 				t.Errorf("a page has %s", red)

@@ -31,7 +31,7 @@ func TestUnresolvedRunStaysOnThePage(t *testing.T) {
 		wants(t, "/metrics", body("/metrics"), `lockrun_unresolved_runs{key="`+name+`"} 1`, `lockrun_job_healthy{key="`+name+`"} 1`)
 
 		job := body("/job?key=shop/pay")
-		wants(t, "the job", job, "Unresolved run &lt;b&gt;may", "on web-1", "All about this run", "--attempts 2", "lockrun done shop/pay --run-id")
+		wants(t, "the job", job, "Unresolved run &lt;b&gt;may", "on web-1", "Run details", "--attempts 2", "lockrun done shop/pay --run-id")
 		if strings.Contains(job, "<b>may") {
 			t.Error("the run id is not escaped")
 		}

@@ -69,10 +69,10 @@ func newestRun(t *testing.T, page string) string {
 
 func TestPagesSayWhatIsWrong(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
-	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need a look, 1 job is paused The other 10 are fine, 2 running.",
+	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need attention, 1 job is paused The other 10 jobs are healthy, 2 running.",
 		"supplier-invoices Fetches and books the invoices of all suppliers Failing since 06:00, 2 times in a row Exit code 2 on web-1 supplier-invoices: gave up, nothing was booked",
 		"backup Dumps the database to S3 Has not started, expected at 03:00 Last ran yesterday at 03:00 on", "search-index Running for 1 h 59 min, usually 25 min On jobs-7d9f4-x2klp since 06:15, 1 run waiting",
-		"product-images 3 running, of at most 4", "settlement Running for 14 min on worker-2", "price-import Paused by maria until 10:00 Since 06:52: supplier moves",
+		"product-images 3 of 4 slots in use", "settlement Running for 14 min on worker-2", "price-import Paused by maria until 10:00 Since 06:52: supplier moves",
 		"tax-export Succeeded 6 h 19 min ago 15 1 * * *", "Missed 4 ticks, the last at 05:20")
 	wants(t, "the queue", text(get(t, h, "/job?key=search-index").Body.String()), "Waiting or standing by web-2 since 08:04")
 	wants(t, "the next run", text(get(t, h, "/job?key=backup").Body.String()), "Next run tomorrow at 03:00.")
@@ -80,11 +80,11 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()
 	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Exit code 2 on web-1. Usually takes", "failed 2", "06:45 failed 2 17 min web-1 supplier-invoices: gave up",
-		"Schedule 0 6 * * * .", "What it printed 06:57:07",
+		"Schedule 0 6 * * * .", "Last lines of output 06:57:07",
 		"lockrun retry supplier-invoices --run-id 2026-12-17T06:00:00Z Run this")
 	run := text(get(t, h, "/"+newestRun(t, job)).Body.String())
 	wants(t, "the run", run, "supplier-invoices failed with exit code 2 Fetches and books the invoices of all suppliers At 06:45 on web-1, after 17 min.", "WARN supplier 88121: answer 503, asking again in 30s",
-		"Run before, 06:00", "Exit code 2 Attempt 2", "Others on web-1")
+		"Previous run, 06:00", "Exit code 2 Attempt 2", "Others on web-1")
 	for _, path := range []string{"/job?key=nosuch", "/run?key=backup&at=now", "/nosuch"} {
 		if w := get(t, h, path); w.Code != 404 || !strings.Contains(w.Body.String(), "Show all jobs") {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
@@ -118,7 +118,7 @@ func TestALateJobThatHasNeverRunIsShown(t *testing.T) {
 
 	h := New(t.Context(), optionsFor(s))
 	for _, path := range []string{"/", "/job?key=vacuum"} {
-		wants(t, path, text(get(t, h, path).Body.String()), "Has not started, expected yesterday", "It has never run")
+		wants(t, path, text(get(t, h, path).Body.String()), "Has not started, expected yesterday", "The job has never run")
 	}
 }
 
@@ -250,7 +250,7 @@ func TestTheAPISelectsRecords(t *testing.T) {
 		t.Errorf("the records of one key are\n%s\nand the newest two\n%s", all, two)
 	}
 	for _, n := range []string{"0", "x", "-1"} {
-		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || w.Body.String() != "n must be a positive whole number, like n=20\n" {
+		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || w.Body.String() != "n must be a positive integer, like n=20\n" {
 			t.Errorf("n=%s: %d %s", n, w.Code, w.Body)
 		}
 	}
@@ -283,7 +283,7 @@ func TestManyJobsFitIntoASmallPage(t *testing.T) {
 	if err != nil || size > 20_000 {
 		t.Errorf("the page has %d bytes, %v", size, err)
 	}
-	wants(t, "the overview", text(string(page)), "All 600 jobs are fine", "Show the other 600 jobs")
+	wants(t, "the overview", text(string(page)), "All 600 jobs are healthy", "Show the other 600 jobs")
 }
 
 func TestASharedKeyNamesTheJobThatHoldsIt(t *testing.T) {

@@ -121,7 +121,7 @@ func refusedLines(t *trial, dryRun string) {
 		h.sh("cat >/root/line <<'END'\n" + line + "\nEND").must()
 
 		ofCron, ofLockrun := h.sh(dryRun+" /root/line"), h.sh("lockrun crontab -b prod /root/line")
-		if (ofCron.code != 0) != strings.Contains(ofLockrun.output, "does not take") {
+		if (ofCron.code != 0) != strings.Contains(ofLockrun.output, "does not accept") {
 			fail("%.40s\ncron says: %s\nlockrun says: %.300s", line, ofCron.output, ofLockrun.output)
 		}
 	}

@@ -23,7 +23,7 @@ func TestVariablesOfEachCron(t *testing.T) {
 		"Debian": {hostWith(t, crontab.Vixie, "linux", debian...), shop, both + cron + "/usr/bin:/bin SHELL=/bin/sh STORE=prod", ""},
 		"cronie": {hostWith(t, crontab.Cronie, "linux", redHat...), shop, both + cron + "/usr/bin:/bin:/usr/sbin:/sbin SHELL=/bin/sh STORE=prod USER=shop", ""},
 		"BusyBox": {hostWith(t, crontab.BusyBox, "linux", append(debian, "etc/passwd", "root:x:0:0::/root:/bin/ash\n")...), shop,
-			"CALLER=1 HOME=/home/shop LOGNAME=shop SHELL=/bin/ash USER=shop", "gets yours"},
+			"CALLER=1 HOME=/home/shop LOGNAME=shop SHELL=/bin/ash USER=shop", "inherits your environment"},
 
 		"root under cronie": {hostWith(t, crontab.Cronie, "linux", append(redHat, "run/systemd/system/x", "", "etc/locale.conf", `LANG="de_DE"`)...), root,
 			"BOTH=crontab HOME=/root LANG=de_DE LOGNAME=root PATH=/usr/bin:/bin:/usr/sbin:/sbin SHELL=/bin/sh USER=root", ""},

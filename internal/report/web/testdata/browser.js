@@ -54,7 +54,7 @@ async function watch(browser) {
   const page = await browser.newPage(), live = new URL('/live/', url).href;
   page.setDefaultTimeout(patience);
   await page.goto(live);
-  for (const [event, text] of [['news', 'fresh-trouble needs a look'], ['die', 'The store does not answer'], ['recover', 'fresh-trouble needs a look']]) {
+  for (const [event, text] of [['news', 'fresh-trouble needs attention'], ['die', 'The store is unavailable'], ['recover', 'fresh-trouble needs attention']]) {
     await page.request.get(live + event);
     await says(page, `after ${event}`, text);
   }
@@ -84,7 +84,7 @@ async function main() {
   }
   const plain = await open(browser, {javaScriptEnabled: false});
   await plain.goto(url);
-  await says(plain, 'without script', '3 jobs need a look');
+  await says(plain, 'without script', '3 jobs need attention');
   await use(browser);
   await watched;
   await browser.close();

@@ -23,7 +23,7 @@ func TestDoctor(t *testing.T) {
 	}}
 	open := func(*config.Config) (full.Backend, error) { return e, nil }
 	got := invoke(t, open, nil, "doctor")
-	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open it answers", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock its clock is ",
+	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open the store is reachable", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock the store's clock is ",
 		"ok memory: round trip ", "ok host clock ", " host ntp ", " host supervision ")
 	if got.shows(" job ") {
 		t.Errorf("%+v", got)
@@ -38,7 +38,7 @@ func TestDoctor(t *testing.T) {
 		}
 	}
 	invoke(t, unreachable, nil, "doctor").wantRows(t, codeNo, "FAILED sqlite open cannot open: nobody there; start it", "host clock")
-	if got := invoke(t, drivers.Open, nil, "doctor", "--backend", "nosuch://u:geheim@h/"); got.code != codeUsage || strings.Contains(got.err+got.out, "geheim") || !strings.Contains(got.err, "no store called nosuch") {
+	if got := invoke(t, drivers.Open, nil, "doctor", "--backend", "nosuch://u:geheim@h/"); got.code != codeUsage || strings.Contains(got.err+got.out, "geheim") || !strings.Contains(got.err, "unknown store type nosuch") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -85,7 +85,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		unwant []string
 	}{
 		{"nothing known", jobStore(t), nil, "", "--ttl 45m", 0,
-			[]string{"ok job ttl 45m; there is no finished run", "ok job heartbeat every 15m", "ok job grace 10s from TERM to KILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
+			[]string{"ok job ttl 45m; there are no finished runs", "ok job heartbeat every 15m", "ok job grace 10s from SIGTERM to SIGKILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
 		{"a lease long enough", jobStore(t, 20*time.Minute, 30*time.Minute, 9*time.Hour), nil, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; the longest recent run took 30m", "advice job grace 10s ", "1 of 1 stopped runs had to be killed"}, nil},
 		{"a lease under 1.5 times the longest run", jobStore(t, 20*time.Minute, 31*time.Minute, time.Minute), nil, "", "--ttl 45m", 0,
@@ -100,10 +100,10 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a timeout without", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
 		{"risky options", jobStore(t, time.Hour), nil, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
 			[]string{"ok job schedule the next tick is ", "advice job on-lost ", "advice job on-unavailable the command runs without a lock"}, nil},
-		{"ticks that overlap", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can take longer than that"}, nil},
+		{"ticks that overlap", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can outlast the schedule's interval"}, nil},
 		{"skipping", jobStore(t), nil, "", "--on-unavailable skip", 0, []string{"the run is skipped if the store is down; monitor"}, nil},
 		{"three stores", jobStore(t), nil, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,
-			[]string{"record open it answers", "fallback open it answers", "the fallback's lock is used if the store is down; hosts"}, nil},
+			[]string{"record open the store is reachable", "fallback open the store is reachable", "the lock is acquired in the fallback store if the primary store is down; hosts"}, nil},
 		{"a pod", jobStore(t), nil, pod, "--ttl 45m", 0, []string{"ok job terminationGracePeriodSeconds if the pod is deleted, lockrun needs up to 12s"}, nil},
 		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set it to 47 or more"}, nil},
 		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set it to 72 or more"}, nil},
@@ -122,7 +122,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 func TestDoctorComparesClocks(t *testing.T) {
 	for off, want := range map[time.Duration]string{time.Hour: "1h ahead of", -time.Hour: "1h behind"} {
 		_, open := withClock(func() time.Time { return time.Now().Add(off) })
-		invoke(t, open, nil, "doctor").wantRows(t, 0, "advice memory: clock its clock is "+want+" this host's")
+		invoke(t, open, nil, "doctor").wantRows(t, 0, "advice memory: clock the store's clock is "+want+" this host's")
 	}
 }
 

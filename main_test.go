@@ -243,8 +243,8 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 	path := tempFile(t, "backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n")
 	for _, c := range []struct{ env, args, says string }{
 		{"LOCKRUN_CONFIG=" + path, "", path + ":3: redis URL: unknown parameter"},
-		{"LOCKRUN_CONFIG=" + path, "-b dev", path + ":5: backend URL: it does not begin with a scheme"},
-		{"LOCKRUN_BACKEND=nosuch://h/", "", "LOCKRUN_BACKEND: nosuch://h/: there is no store called nosuch"},
+		{"LOCKRUN_CONFIG=" + path, "-b dev", path + ":5: backend URL: the URL must begin with a scheme"},
+		{"LOCKRUN_BACKEND=nosuch://h/", "", "LOCKRUN_BACKEND: nosuch://h/: unknown store type nosuch"},
 		{"", "-b sqlite:///nosuch/x.db?a=1", "--backend: sqlite URL: unknown parameter"},
 		{"", "-b sqlite://" + t.TempDir() + "/x.db --record redis://h:x/", "--record: redis URL: the port"},
 		{"", "-b sqlite://" + t.TempDir() + "/x.db --on-unavailable fallback --fallback redis://h/?colour=red", "--fallback: redis URL: unknown parameter"},

@@ -30,7 +30,7 @@ const (
 // Deprecated: Use NewOwner.
 func CheckOwner(owner string) error {
 	if len(owner) != 32 || strings.Trim(owner, "0123456789abcdef") != "" {
-		return &UsageError{What: "owner", Why: "it is not 32 hexadecimal digits"}
+		return &UsageError{What: "owner", Why: "must be 32 hexadecimal digits"}
 	}
 	return nil
 }
@@ -44,13 +44,13 @@ func (r Request) Check() error {
 	case err != nil:
 		return err
 	case r.TTL <= 0:
-		return &UsageError{What: "ttl " + r.TTL.String(), Why: "it is not positive"}
+		return &UsageError{What: "ttl " + r.TTL.String(), Why: "must be positive"}
 	case r.Slots < 1:
-		return &UsageError{What: fmt.Sprint("slots ", r.Slots), Why: "there has to be at least one"}
+		return &UsageError{What: fmt.Sprint("slots ", r.Slots), Why: "must be at least 1"}
 	case r.Token < 0 || r.Token >= 1<<53:
-		return &UsageError{What: fmt.Sprint("token ", r.Token), Why: "it is not from 0 to 2^53-1"}
+		return &UsageError{What: fmt.Sprint("token ", r.Token), Why: "must be between 0 and 2^53-1"}
 	case r.HoldAtLeast < 0:
-		return &UsageError{What: "hold-at-least " + r.HoldAtLeast.String(), Why: "it is negative"}
+		return &UsageError{What: "hold-at-least " + r.HoldAtLeast.String(), Why: "must not be negative"}
 	}
 	return nil
 }
@@ -61,13 +61,13 @@ func (r Request) Check() error {
 func (g Grant) Check(r Request) error {
 	switch {
 	case g.Token <= 0 || g.Token >= 1<<53:
-		return fmt.Errorf("the store granted the token %d, which is not from 1 to 2^53-1", g.Token)
+		return fmt.Errorf("the store granted token %d, which is not between 1 and 2^53-1", g.Token)
 	case g.Slot < 0 || g.Slot >= r.Slots:
 		return fmt.Errorf("the store granted slot %d of %d", g.Slot, r.Slots)
 	case g.Attempt < 1:
-		return fmt.Errorf("the store counted this as attempt %d", g.Attempt)
+		return fmt.Errorf("the store returned invalid attempt number %d", g.Attempt)
 	case g.TTL <= 0 || g.TTL > r.TTL+time.Millisecond || g.Drift < 0:
-		return fmt.Errorf("the store granted %v instead of %v", g.TTL, r.TTL)
+		return fmt.Errorf("the store granted a TTL of %v instead of %v", g.TTL, r.TTL)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ type Waiter interface {
 // ErrNoWaiter says that a backend cannot wait.
 //
 // Deprecated: Every Backend can.
-var ErrNoWaiter = errors.New("the store that refused cannot tell when it would grant")
+var ErrNoWaiter = errors.New("the store does not support waiting for a lease")
 
 // WaitOn waits until it is worth repeating r.
 //
@@ -225,7 +225,7 @@ func IsCertificate(err error) bool {
 func (u *URL) NoTLS(remedy string) error {
 	for _, name := range []string{"ca", "cert", "key", "server_name"} {
 		if u.Param(name) != "" {
-			return u.wrong(name+" is given without TLS", remedy)
+			return u.wrong(name+" is set, but TLS is disabled", remedy)
 		}
 	}
 	return nil

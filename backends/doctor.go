@@ -27,7 +27,7 @@ func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	if errors.Is(err, ErrConflict) {
 		err = nil
 	}
-	return []Check{Checked(s, "write", "leases can be taken", err)}
+	return []Check{Checked(s, "write", "leases can be acquired", err)}
 }
 
 // ProbeWrites creates, changes and deletes a document, as a run does. The name must be new, and in no folder of package lease.
@@ -37,7 +37,7 @@ func ProbeWrites(ctx context.Context, s Store, name string) error {
 		_, _, err = s.Swap(ctx, name, created.Version, []byte("{}"))
 	}
 	if errors.Is(err, ErrConflict) {
-		err = Permanent("the server accepts a write, but does not keep it", "check for triggers, policies and proxies that change requests")
+		err = Permanent("the server acknowledged a write but did not store it", "check for triggers, policies and proxies that change requests")
 	}
 
 	return cmp.Or(err, s.Delete(ctx, name))
@@ -49,9 +49,9 @@ func CheckServers(s Store, n int, ask func(i int) error) Check {
 	_ = Each(n, func(i int) error { errs[i] = ask(i); return nil })
 	down := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(down) == 0 || len(down) == n {
-		return Checked(s, "servers", "all of them answer", errors.Join(down...))
+		return Checked(s, "servers", "all servers respond", errors.Join(down...))
 	}
 	c := Checked(s, "servers", "", down[0])
-	c.OK, c.Remedy = true, "start it again; lockrun needs a majority"
+	c.OK, c.Remedy = true, "restart that server; lockrun needs a majority of the servers"
 	return c
 }

@@ -19,14 +19,14 @@ var ErrNotHeld = errors.New("not held")
 
 // ErrVersion means that the store has data of an older layout or a newer format. Another release may hold the key there, so
 // it must not be treated as an outage.
-var ErrVersion = errors.New("it was written by another version of lockrun")
+var ErrVersion = errors.New("the data was written by another version of lockrun")
 
 // ErrLogin means that the server refused user or password.
-var ErrLogin = errors.New("the login was refused")
+var ErrLogin = errors.New("authentication failed")
 
 // ErrLocal means a mistake on this host, like a missing credentials file. The store may be up, and other hosts may hold the
 // key, so it must not be treated as an outage.
-var ErrLocal = errors.New("this host is not set up for the store")
+var ErrLocal = errors.New("this host is not configured correctly for the store")
 
 // HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
 type HeldError struct {
@@ -65,7 +65,7 @@ func (e *HeldError) Error() string {
 	case e.Final:
 		return fmt.Sprintf("%q: %s", e.Key, e.Reason)
 	case e.Reason == Waiting && !e.Paused:
-		return fmt.Sprintf("%q goes to %s, which has waited since %s", e.Key, e.Holder, e.Since.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("%q is reserved for %s, which has been waiting since %s", e.Key, e.Holder, e.Since.UTC().Format(time.RFC3339))
 	}
 
 	verb, until := "held", "until resumed"

@@ -83,10 +83,10 @@ func (c *HTTP) Fail(a *Answer) error {
 	}
 
 	code, text := a.Reason()
-	said := fmt.Sprintf("it answered %d %s: %s", a.Status, cmp.Or(code, http.StatusText(a.Status)), text)
+	said := fmt.Sprintf("the server returned %d %s: %s", a.Status, cmp.Or(code, http.StatusText(a.Status)), text)
 	said = strings.TrimSuffix(said, ": ")
 	if file := c.loginFile(); file != "" && a.refusesLogin() {
-		said = withoutStop(said) + " (the login is from " + file + ")"
+		said = withoutStop(said) + " (credentials from " + file + ")"
 	}
 
 	outage := a.busy() || a.refusesWrites()
@@ -96,7 +96,7 @@ func (c *HTTP) Fail(a *Answer) error {
 	case strings.Contains(text, "HTTP request to an HTTPS server"):
 		e.Remedy = "use TLS, or correct the port"
 	case a.refusesWrites() && !a.busy(): // Help would take its status for a missing right
-		e.Remedy = "raise the quota, or lift the policy or lock that refuses the write"
+		e.Remedy = "raise the quota, or remove the policy or resource lock that blocks the write"
 	case c.Help != nil:
 		e.Remedy = c.Help(a.Status, code)
 	}

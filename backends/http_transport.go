@@ -20,7 +20,7 @@ type clients struct {
 }
 
 // errNewRoots ends a connection before it is made, because the clients have been replaced.
-var errNewRoots = errors.New("the authorities have changed")
+var errNewRoots = errors.New("the CA certificates have changed")
 
 func (c *HTTP) connect() {
 	c.clients.Store(c.newClients(c.TLS))

@@ -60,7 +60,7 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 		return u.TLS()
 	case "", "false":
 	default:
-		return nil, u.wrong("tls is neither true nor false", "use tls=true, or for fewer checks tls=verify-ca or tls=skip-verify")
+		return nil, u.wrong("tls has an invalid value", "use tls=true, or tls=verify-ca or tls=skip-verify for weaker verification")
 	}
 
 	if u.Param("ca") != "" {
@@ -69,7 +69,7 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 
 	for _, name := range []string{"cert", "key", "server_name"} {
 		if u.Param(name) != "" {
-			return nil, u.wrong(name+" is given, but TLS is off", "add tls=true")
+			return nil, u.wrong(name+" is set, but TLS is off", "add tls=true")
 		}
 	}
 	return nil, nil
@@ -90,7 +90,7 @@ func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 
 	roots := &secret.Roots{
 		Read:     func() []byte { return secret.Reread(file) },
-		Unusable: unusableFile("ca "+file+" holds no certificate", "it has to be PEM"),
+		Unusable: unusableFile("ca "+file+" contains no certificate", "use a PEM file"),
 	}
 	secret.Trust(c, roots.Current)
 
@@ -136,10 +136,10 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	case key == "":
 		return nil
 	case cert == "":
-		return u.wrong("key is given without cert", "give both")
+		return u.wrong("key is set without cert", "set both parameters")
 	}
 
-	const remedy = "both have to be readable PEM files that belong together"
+	const remedy = "cert and key must be a matching pair of readable PEM files"
 
 	var last atomic.Pointer[tls.Certificate]
 	first, unusable := loadKeyPair(cert, key)

@@ -15,9 +15,9 @@ func TestTLSParameters(t *testing.T) {
 	}
 	for _, c := range []struct{ query, why string }{
 		{"?ca=/nowhere.pem", "ca cannot be read: open /nowhere.pem: no such file"},
-		{"?tls=true&key=" + noPEM, "key is given without cert"},
-		{"?tls=yes", "neither true nor false"},
-		{"?server_name=x", "server_name is given, but TLS is off"},
+		{"?tls=true&key=" + noPEM, "key is set without cert"},
+		{"?tls=yes", "tls has an invalid value"},
+		{"?server_name=x", "server_name is set, but TLS is off"},
 		{"?tls=true&cert=/nowhere.pem", "cert and key cannot be used"},
 	} {
 		u, err := ParseURL("kafka://h/t" + c.query)

@@ -47,7 +47,7 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	var step *dial.Error
 	switch {
 	case errors.As(err, &inner):
-		return inner.text, "check the address, and firewalls on the way", false
+		return inner.text, "check the address and any firewalls", false
 	case dial.IsTimeout(err):
 		why, remedy = whyTimedOut(err)
 		return why, remedy, false
@@ -56,13 +56,13 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	case errors.As(err, &dns):
 		return "DNS lookup of " + dns.Name + " failed: " + dns.Err, "check the host in the URL, and this host's name servers", false
 	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
-		return "it does not speak HTTP", "check host and port, and whether that port needs TLS", false
+		return "the server does not speak HTTP", "check host and port, and whether that port needs TLS", false
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused", "check the port, and that the server is running", false
 	case errors.As(err, &step) && IsHangUp(err):
-		return step.Step.String() + " failed: it closed the connection", "check whether the port uses TLS, and the server's log", false
+		return step.Step.String() + " failed: the server closed the connection", "check the server's log, and whether the port uses TLS", false
 	case IsHangUp(err):
-		return "it closed the connection", "check whether the port needs TLS, and the server's log", false
+		return "the server closed the connection", "check the server's log, and whether the port needs TLS", false
 	case step != nil:
 		return step.Step.String() + " failed: " + withoutOperation(step.Err), "check the address, and this host's network", false
 	}
@@ -81,7 +81,7 @@ func whyTimedOut(err error) (why, remedy string) {
 		return failed.Step.String() + " did not complete in time", timeoutRemedies[failed.Step]
 	}
 
-	return "the request was not answered in time", "check the address, and that the server is responsive"
+	return "the request did not complete in time", "check the address, and that the server is responsive"
 }
 
 // whyTLSFailed returns empty strings unless err is a TLS error that somebody has to correct.
@@ -90,15 +90,15 @@ func whyTLSFailed(err error) (why, remedy string) {
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &certificate) && errors.As(err, new(x509.UnknownAuthorityError)):
-		return certificate.Err.Error(), "give the CA certificate with ca=FILE or SSL_CERT_FILE"
+		return certificate.Err.Error(), "specify the CA certificate with ca=FILE or SSL_CERT_FILE"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return invalid.Error(), "check this host's clock, or renew the server's certificate"
 	case certificate != nil:
 		return certificate.Err.Error(), "use a host name that is in the certificate, or verify only its issuer with tls=verify-ca&ca=FILE"
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return "the server does not speak TLS", "leave TLS out, or correct the port"
+		return "the server does not speak TLS", "disable TLS in the URL, or correct the port"
 	case refusesTLS(err):
-		return "the server refuses the TLS connection: " + withoutOperation(err), "check cert and key in the URL"
+		return "the server rejected the TLS connection: " + withoutOperation(err), "check cert and key in the URL"
 	}
 
 	return "", ""

@@ -49,7 +49,7 @@ func ParseURL(raw string) (*URL, error) {
 	}
 
 	if isTableARN(raw) {
-		return nil, &UsageError{What: "backend URL", Why: "it is an ARN", Remedy: "write dynamodb://TABLE?region=REGION&account=NUMBER"}
+		return nil, &UsageError{What: "backend URL", Why: "an ARN is not a valid URL", Remedy: "use dynamodb://TABLE?region=REGION&account=NUMBER"}
 	}
 
 	scheme, rest, found := strings.Cut(strings.TrimPrefix(raw, "jdbc:"), "://")
@@ -72,7 +72,7 @@ func ParseURL(raw string) (*URL, error) {
 	strayAt := strings.Contains(hosts, "@") || authority != "" && strings.Contains(path+query, "@")
 	if !decoded || strayAt || strings.ContainsFunc(rest, neverRaw) {
 		return nil, u.wrong("a special character is not encoded",
-			"write %40 for '@', %23 for '#', %2F for '/', %25 for '%' in user, password and path, or keep the password in a password_file")
+			"use %40 for '@', %23 for '#', %2F for '/' and %25 for '%' in the user name, password and path, or keep the password in a password_file")
 	}
 
 	if u.isDatabase() {
@@ -82,7 +82,7 @@ func ParseURL(raw string) (*URL, error) {
 		hosts = u.takeGoAddress(hosts)
 	}
 	if u.hasSecondScheme(hosts) {
-		return nil, u.Wrong("it has a second scheme", "only host:port after "+u.Scheme+"://, and add ?tls=true for TLS")
+		return nil, u.Wrong("the URL contains a second scheme", "only host:port after "+u.Scheme+"://, and add ?tls=true for TLS")
 	}
 
 	if hosts != "" || hasLogin && !u.isDatabase() { // a database may have a socket instead
@@ -105,17 +105,17 @@ func isTableARN(raw string) bool {
 
 // noScheme says how to write what is not a URL.
 func noScheme(raw string) error {
-	remedy := "write scheme://host/path"
+	remedy := "use scheme://host/path"
 	switch {
 	case strings.Contains(raw, "tcp("), strings.Contains(raw, "unix("):
-		remedy = "write mysql://user@host:3306/database"
+		remedy = "use mysql://user@host:3306/database"
 	case strings.Contains(raw, "dbname="):
-		remedy = "write postgres://user@host:5432/database"
+		remedy = "use postgres://user@host:5432/database"
 	case strings.HasPrefix(raw, "sqlite:"):
-		remedy = "write sqlite:///path, with three slashes"
+		remedy = "use sqlite:///path, with three slashes"
 	}
 
-	return &UsageError{What: "backend URL", Why: "it does not begin with a scheme like sqlite:// or redis://", Remedy: remedy}
+	return &UsageError{What: "backend URL", Why: "the URL must begin with a scheme like sqlite:// or redis://", Remedy: remedy}
 }
 
 // usualScheme returns lockrun's name for a scheme. After the name of an SQL database, "+" only names a client library.
@@ -224,9 +224,9 @@ func (u *URL) checkHosts(login bool) error {
 		}
 		switch {
 		case port != "" && (err != nil || n < 1 || n > 65535) && !u.isProject(h):
-			return u.wrongHost("the port of a host is not a number from 1 to 65535", login)
+			return u.wrongHost("the port must be a number from 1 to 65535", login)
 		case address == "" || strings.ContainsAny(address, "[]%\\\"<>^`{|}") || strings.Contains(address, ":") && !isAddress:
-			return u.wrongHost("a host is not like name, name:port or [address]:port", login)
+			return u.wrongHost("each host must have the form name, name:port or [address]:port", login)
 		}
 	}
 	return nil
@@ -236,9 +236,9 @@ func (u *URL) checkHosts(login bool) error {
 func (u *URL) isProject(h string) bool { return u.Scheme == "firestore" && strings.Contains(h, ".") }
 
 func (u *URL) wrongHost(why string, login bool) error {
-	remedy := "correct it"
+	remedy := "correct the URL"
 	if login {
-		remedy = "correct it; if that is a part of the password, encode its special characters, like %40 for '@'"
+		remedy = "correct the URL; if the password contains special characters, percent-encode them, like %40 for '@'"
 	}
 	return u.wrong(why, remedy)
 }
@@ -247,10 +247,10 @@ func (u *URL) wrongHost(why string, login bool) error {
 func (u *URL) Only(known ...string) error {
 	for _, name := range slices.Sorted(maps.Keys(u.Query)) {
 		if !slices.Contains(known, name) {
-			return u.wrong(fmt.Sprintf("unknown parameter %.40q", name), "it takes "+cmp.Or(strings.Join(known, ", "), "none"))
+			return u.wrong(fmt.Sprintf("unknown parameter %.40q", name), "supported parameters: "+cmp.Or(strings.Join(known, ", "), "none"))
 		}
 		if len(u.Query[name]) > 1 {
-			return u.wrong("parameter "+name+" is given more than once", "give it once")
+			return u.wrong("parameter "+name+" is given more than once", "remove the duplicate")
 		}
 	}
 	return nil
@@ -361,7 +361,7 @@ func (u *URL) Addrs(port string) []string {
 }
 
 // Wrong returns the error for a URL that has to be corrected. example is a good one.
-func (u *URL) Wrong(why, example string) error { return u.wrong(why, "write "+example) }
+func (u *URL) Wrong(why, example string) error { return u.wrong(why, "use "+example) }
 
 func (u *URL) wrong(why, remedy string) error {
 	return &UsageError{What: u.Scheme + " URL", Why: why, Remedy: remedy}

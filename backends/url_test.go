@@ -67,7 +67,7 @@ func TestURLsRefused(t *testing.T) {
 
 func TestPortsRefused(t *testing.T) {
 	for _, raw := range []string{"redis://h:99999", "redis://h:65536/0", "kafka://a:1,b:0/t", "zookeeper://[::1]:70000/x"} {
-		if _, err := ParseURL(raw); err == nil || !strings.Contains(err.Error(), "the port of a host is not a number from 1 to 65535") {
+		if _, err := ParseURL(raw); err == nil || !strings.Contains(err.Error(), "the port must be a number from 1 to 65535") {
 			t.Errorf("ParseURL(%q): %v", raw, err)
 		}
 	}
@@ -81,16 +81,16 @@ func TestPortsRefused(t *testing.T) {
 // An error about a host mentions passwords only if the URL may have one.
 func TestBadHosts(t *testing.T) {
 	for raw, want := range map[string]string{
-		"zookeeper://h1,,h2/x":         "a host is not like name",
-		"zookeeper://h1,/x":            "a host is not like name",
-		"zookeeper://h1:abc/x":         "the port of a host is not a number",
-		"etcd://https://h1:2379/x":     "it has a second scheme; write only host:port after etcd://",
-		"kafka://SASL_SSL://b:9092/x":  "it has a second scheme",
-		"zookeeper://:2181/x":          "a host is not like name",
+		"zookeeper://h1,,h2/x":         "each host must have the form name",
+		"zookeeper://h1,/x":            "each host must have the form name",
+		"zookeeper://h1:abc/x":         "the port must be a number",
+		"etcd://https://h1:2379/x":     "the URL contains a second scheme; use only host:port after etcd://",
+		"kafka://SASL_SSL://b:9092/x":  "the URL contains a second scheme",
+		"zookeeper://:2181/x":          "each host must have the form name",
 		"zookeeper://fe80::1:2181/x":   "[address]:port",
-		"zookeeper://u:p@h1,,h2/x":     "if that is a part of the password, encode",
-		"zookeeper://u@sEcReT:tAiL/x":  "the port of a host is not a number from 1 to 65535; correct it; if that is a part of the password, encode",
-		"zookeeper://:sEc@ReT:tAiL/x/": "if that is a part of the password, encode",
+		"zookeeper://u:p@h1,,h2/x":     "if the password contains special characters, percent-encode",
+		"zookeeper://u@sEcReT:tAiL/x":  "the port must be a number from 1 to 65535; correct the URL; if the password contains special characters, percent-encode",
+		"zookeeper://:sEc@ReT:tAiL/x/": "if the password contains special characters, percent-encode",
 	} {
 		_, err := ParseURL(raw)
 		var usage *UsageError

@@ -19,7 +19,7 @@ import (
 // configured backend name.
 func TestOpenAsksForAURL(t *testing.T) {
 	_, err := lock.Open(sqlite.Open, "prod")
-	if err == nil || !strings.HasSuffix(err.Error(), "write scheme://host/path") {
+	if err == nil || !strings.HasSuffix(err.Error(), "use scheme://host/path") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -39,7 +39,7 @@ func TestEachStoreRefusesTheURLsOfTheOthers(t *testing.T) {
 			}
 
 			_, err := lock.Open(open, other+"://127.0.0.1:1/jobs")
-			if wrong, ok := errors.AsType[*backends.UsageError](err); !ok || !strings.HasSuffix(wrong.Why, "is for another store") {
+			if wrong, ok := errors.AsType[*backends.UsageError](err); !ok || !strings.HasSuffix(wrong.Why, "does not support this URL scheme") {
 				t.Errorf("%s with %s://: %v", nameOf(open), other, err)
 			}
 		}

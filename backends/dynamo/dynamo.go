@@ -39,12 +39,12 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 	if len(u.Hosts) != 1 || u.User != "" || strings.Trim(u.Path, "/") != "" || strings.Contains(u.Hosts[0], ":") {
-		return nil, u.Wrong("it does not name one table", example)
+		return nil, u.Wrong("the URL must name exactly one table", example)
 	}
 
 	account := u.Param("account")
 	if u.Query["account"] != nil && (len(account) != 12 || strings.Trim(account, "0123456789") != "") {
-		return nil, u.Wrong("account does not have twelve digits", "account=123456789012")
+		return nil, u.Wrong("account must have twelve digits", "account=123456789012")
 	}
 
 	service, err := awsauth.AWS(u, "dynamodb")
@@ -71,12 +71,12 @@ func (s *Store) Billed() bool { return cloudauth.IsVendor(s.url) }
 
 func (s *Store) Name() string { return "dynamodb://" + s.table }
 
-const notOurs = "name another table, since this one is not lockrun's"
+const notOurs = "use another table, because this table does not have lockrun's schema"
 
 func (s *Store) help(_ int, code string) string {
 	_, code, _ = strings.Cut(code, "#")
 	if code == "ResourceNotFoundException" {
-		return "check the table, the region (" + s.region + ") and the account; run lockrun init only if no host has the table yet"
+		return "check the table, the region (" + s.region + ") and the account; run lockrun init only if no other host uses the table yet"
 	}
 
 	return map[string]string{

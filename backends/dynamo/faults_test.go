@@ -33,8 +33,8 @@ func testFaults(t *testing.T, server *testserver.Cloud) {
 	backendtest.WrongAddresses(t, at)
 	backendtest.Refuses(t, driver.Open(t, "dynamodb://faults?endpoint=https://"+server.Addr()), backendtest.Permanent, "does not speak TLS")
 	users := driver.Open(t, "dynamodb://users?endpoint=http://"+server.Addr())
-	backendtest.Fails(t, users.Init(t.Context()), backendtest.Permanent, "not lockrun's")
-	backendtest.Refuses(t, users, backendtest.Permanent, "not lockrun's")
+	backendtest.Fails(t, users.Init(t.Context()), backendtest.Permanent, "not have lockrun's schema")
+	backendtest.Refuses(t, users, backendtest.Permanent, "not have lockrun's schema")
 	for _, attribute := range []string{"owner", "version"} {
 		post("PutItem", `{"TableName": "faults", "Item": {"kind": {"S": "k"}, "name": {"S": "foreign"}, "`+attribute+`": {"S": "42"}}}`)
 		backendtest.Foreign(t, s)
@@ -58,7 +58,7 @@ func TestWrongURLs(t *testing.T) {
 		"dynamodb://table":                         "AWS_REGION",
 		"dynamodb://table/x?region=eu-west-1":      "one table",
 		"dynamodb://table?endpoint=localhost:8000": "endpoint=http://host:port",
-		"dynamodb://table?region=eu-west-1&x=y":    "it takes region, endpoint",
+		"dynamodb://table?region=eu-west-1&x=y":    "supported parameters: region, endpoint",
 		"dynamodb://table?region=eu-west-1":        "",
 	})
 }

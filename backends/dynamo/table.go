@@ -83,7 +83,7 @@ func (s *Store) createIfMissing(ctx context.Context) (ready bool, err error) {
 	case table.TableStatus != "ACTIVE" && table.TableStatus != "UPDATING":
 		return false, nil
 	case !slices.Equal(table.KeySchema, keySchema):
-		return false, backends.Permanent("the table's keys are not kind and name", notOurs)
+		return false, backends.Permanent("the table's primary key does not consist of the attributes kind and name", notOurs)
 	}
 
 	return true, nil
@@ -127,18 +127,18 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 const writeUnitsPerRun = 20
 
 func (s *Store) checkTable(ctx context.Context) backends.Check {
-	check := backends.Checked(s, "table", "it has no replica that lags, and enough capacity for a run", nil)
+	check := backends.Checked(s, "table", "the table has no asynchronous replicas, and has enough capacity for a run", nil)
 	table, _, err := s.describe(ctx)
 
 	switch units := table.ProvisionedThroughput.WriteCapacityUnits; {
 	case err != nil:
-		check.Cause = "not checked: replicas and capacity, which only dynamodb:DescribeTable shows"
+		check.Cause = "not checked: reading the table's replicas and capacity requires dynamodb:DescribeTable"
 	case len(table.Replicas) > 0 && table.MultiRegionConsistency != "STRONG":
-		check.Cause = "it is a global table, and each of its regions can grant the same lease"
-		check.Remedy = "write the same region= into the URL on all hosts"
+		check.Cause = "this is a global table, so several regions can grant the same lease"
+		check.Remedy = "set the same region= in the URL on all hosts"
 	case units > 0 && units < writeUnitsPerRun:
-		check.Cause = fmt.Sprintf("it has %d write units a second, and a run takes up to %d", units, writeUnitsPerRun)
-		check.Remedy = "switch it to on-demand billing if many jobs start at once"
+		check.Cause = fmt.Sprintf("the table has %d write units per second, and a run consumes up to %d", units, writeUnitsPerRun)
+		check.Remedy = "switch the table to on-demand billing if many jobs start concurrently"
 	}
 
 	return check

@@ -16,7 +16,7 @@ import (
 
 const loginPath = "/v3/auth/authenticate"
 
-var errStaleLogin = &backends.Error{Err: errors.New("it does not accept the login"), Remedy: "check user and password"}
+var errStaleLogin = &backends.Error{Err: errors.New("the server rejected the credentials"), Remedy: "check the user name and password"}
 
 type object = map[string]any
 
@@ -91,7 +91,7 @@ func (s *Store) askMember(ctx context.Context, patience time.Duration, member in
 		case a.Status == http.StatusBadRequest:
 			return r, s.explain(s.Fail(a))
 		default:
-			return r, &backends.Error{Err: errors.New("it cancelled the request"), Remedy: s.help(a.Status, "")}
+			return r, &backends.Error{Err: errors.New("the server cancelled the request"), Remedy: s.help(a.Status, "")}
 		}
 	}
 
@@ -118,10 +118,10 @@ func (s *Store) explain(err error) error {
 	case strings.Contains(text, "authentication failed"):
 		better.Err = backends.InWords(text, backends.ErrLogin)
 	case strings.Contains(text, "CommonName"):
-		better.Remedy = "use a client certificate without a common name, and log in with user and password"
+		better.Remedy = "use a client certificate without a common name, and authenticate with a user name and password"
 	case s.TLS != nil && strings.Contains(text, "answered 503") && !strings.Contains(text, "etcdserver:"):
-		better.Remedy = "etcd's gateway cannot reach its own server; " +
-			"with client certificates, the server's certificate needs the usage clientAuth and a trusted authority"
+		better.Remedy = "etcd's gateway cannot connect to its own server; " +
+			"with mTLS, the server's certificate must allow the clientAuth usage and be signed by a trusted CA"
 	}
 
 	return &better
@@ -130,17 +130,17 @@ func (s *Store) explain(err error) error {
 func (s *Store) help(status int, _ string) string {
 	switch status {
 	case http.StatusBadRequest:
-		return "check user and password"
+		return "check the user name and password"
 	case http.StatusForbidden:
-		return "let the user's role read and write: etcdctl role grant-permission ROLE readwrite --prefix " + s.prefix
+		return "grant the user's role read and write permission: etcdctl role grant-permission ROLE readwrite --prefix " + s.prefix
 	case http.StatusPreconditionFailed:
-		return "leave the user out of the URL, or enable authentication in etcd"
+		return "remove the user from the URL, or enable authentication in etcd"
 	case http.StatusNotFound:
 		return "lockrun needs etcd 3.4 or later, with its JSON gateway; in a config file, set enable-grpc-gateway: true"
 	case http.StatusTooManyRequests:
-		return "if its database is full, compact and defragment it, and disarm the alarm"
+		return "if the etcd database is full, compact and defragment it, and disarm the alarm"
 	}
-	return "check that most of the servers are running and can reach each other"
+	return "check that a majority of the servers are running and can reach each other"
 }
 
 // sign adds the token of the login. The servers forget tokens that were not used for some minutes.

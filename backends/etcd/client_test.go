@@ -55,7 +55,7 @@ func TestLimitsOfTheGateway(t *testing.T) {
 
 	server = testserver.StartEtcds(t, 1, certs, "--cert-file", certs.ServerOnly(t))[0]
 	s := driver.Open(t, "etcd://"+server.Addr()+"?"+certs.Query())
-	backendtest.Refuses(t, s, backendtest.Temporary, "needs the usage clientAuth")
+	backendtest.Refuses(t, s, backendtest.Temporary, "must allow the clientAuth usage")
 }
 
 func TestOnlyTLSGoesThroughAProxy(t *testing.T) {

@@ -55,7 +55,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	cause := fmt.Sprintf("the database uses %.0f%% of its quota of %.0f MiB", 100*size/quota, quota/(1<<20))
 	check := backends.Checked(s, "size", cause, nil)
 	if size >= 0.8*quota {
-		check.Remedy = "compact and defragment it, or raise --quota-backend-bytes; a full etcd refuses everybody's writes"
+		check.Remedy = "compact and defragment the database, or raise --quota-backend-bytes; etcd rejects all writes when it is full"
 	}
 
 	return check
@@ -74,9 +74,9 @@ func metric(text []byte, name string) float64 {
 func (s *Store) checkCompaction(ctx context.Context) backends.Check {
 	_, _, err := s.ask(ctx, "range", object{"key": []byte(s.prefix), "revision": 1})
 	if err != nil && strings.Contains(err.Error(), "compacted") {
-		return backends.Checked(s, "compaction", "old revisions are removed", nil)
+		return backends.Checked(s, "compaction", "old revisions are compacted", nil)
 	}
-	c := backends.Checked(s, "compaction", "no old revision has been removed yet, and each heartbeat adds one", err)
+	c := backends.Checked(s, "compaction", "the database has never been compacted, and each heartbeat adds a revision", err)
 	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h, or it will fill up")
 	return c
 }

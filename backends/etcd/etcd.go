@@ -47,7 +47,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	case err != nil:
 		return nil, err
 	case len(u.Hosts) == 0:
-		return nil, u.Wrong("it names no host", "etcd://h1:2379,h2:2379/lockrun")
+		return nil, u.Wrong("the URL has no host", "etcd://h1:2379,h2:2379/lockrun")
 	}
 	named := *u
 	named.Path = cmp.Or(strings.TrimRight(u.Path, "/"), "/lockrun")

@@ -62,10 +62,10 @@ func TestErrors(t *testing.T) {
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // some versions answer, others hang up
 	backendtest.Refuses(t, at(plain.Addr()+files), backendtest.Temporary, "whether the port .* TLS")
 	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check cert and key")
-	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check user and password")
-	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check the user name and password")
+	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()), backendtest.Permanent, "check the user name and password")
 	backendtest.Refuses(t, reader, backendtest.Permanent, "grant-permission")
-	backendtest.Refuses(t, at("root:right@"+plain.Addr()), backendtest.Permanent, "leave the user out")
+	backendtest.Refuses(t, at("root:right@"+plain.Addr()), backendtest.Permanent, "remove the user")
 	testServerFaults(t, plain)
 }
 
@@ -87,7 +87,7 @@ func post(t *testing.T, server *testserver.Etcd, path string, body object) {
 }
 
 func TestOtherHTTPServers(t *testing.T) {
-	for status, want := range map[int]string{200: "cannot parse its answer", 401: "does not accept the login", 404: "etcd 3.4 or later.*enable-grpc-gateway", 408: "most of the servers"} {
+	for status, want := range map[int]string{200: "cannot parse the server's response", 401: "rejected the credentials", 404: "etcd 3.4 or later.*enable-grpc-gateway", 408: "a majority of the servers"} {
 		backendtest.Refuses(t, driver.Open(t, "etcd://"+backendtest.AnsweringHTTP(t, status, "")), status == 404, want)
 	}
 }
@@ -111,5 +111,5 @@ func TestCluster(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	backendtest.WrongURLs(t, Open, map[string]string{"etcd:///x": "names no host", "etcd://h?x=1": "unknown parameter"})
+	backendtest.WrongURLs(t, Open, map[string]string{"etcd:///x": "has no host", "etcd://h?x=1": "unknown parameter"})
 }

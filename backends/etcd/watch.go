@@ -81,7 +81,7 @@ func (s *Store) follow(ctx context.Context, name, version string) (backends.Item
 		case len(events) > 0:
 			return s.item(events[len(events)-1].KV), nil
 		case r.Result.Canceled:
-			return none, &backends.Error{Err: errors.New("it ended the watch: " + r.Result.Reason), Remedy: "check its log"}
+			return none, &backends.Error{Err: errors.New("the server cancelled the watch: " + r.Result.Reason), Remedy: "check the server's log"}
 		case r.Result.Created:
 			item, err := poll.Load(ctx, s.timeout, s, name)
 			if err != nil || item.Version != version {

@@ -34,7 +34,7 @@ func testNetwork(t *testing.T, e *testserver.Firestore) {
 }
 
 func TestIncompleteAnswers(t *testing.T) {
-	for body, want := range map[string]string{`[]`: "has no time", `[{"error":{"message":"too slow"}}]`: "was cut off: too slow"} {
+	for body, want := range map[string]string{`[]`: "has no server timestamp", `[{"error":{"message":"too slow"}}]`: "was truncated: too slow"} {
 		s := driver.Open(t, "firestore://p/c?endpoint=http://"+backendtest.AnsweringHTTP(t, 200, body))
 		if err := backendtest.Try(t.Context(), s, "k"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", body, err)
@@ -74,8 +74,8 @@ func TestWrongURLs(t *testing.T) {
 		"firestore://project/a?endpoint=ftp://x":  "endpoint=https://HOST",
 		"firestore://p/a?endpoint=x&emulator=y:1": "only one of them",
 		"firestore://p/a?emulator=":               "emulator is empty",
-		"firestore://p/a?quota_project=My+Name":   "not a project's id",
-		"firestore://project/a?collection=b":      "it takes database",
+		"firestore://p/a?quota_project=My+Name":   "not a valid project ID",
+		"firestore://project/a?collection=b":      "supported parameters: database",
 		"firestore://example.com:project/a/b/c":   "",
 	})
 }

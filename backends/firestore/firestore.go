@@ -44,7 +44,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 	path := strings.Split(strings.Trim(u.Path, "/"), "/")
 	if len(u.Hosts) != 1 || u.User != "" || path[0] == "" || len(path)%2 == 0 {
-		return nil, u.Wrong("it does not name a project and a collection", example)
+		return nil, u.Wrong("the URL must name a project and a collection", example)
 	}
 	last, database := len(path)-1, cmp.Or(u.Param("database"), "(default)")
 	s := &Store{name: u.String(), project: u.Hosts[0], collection: path[last]}
@@ -85,7 +85,7 @@ func (s *Store) connect(u *backends.URL) error {
 
 	quotaProject := u.Param("quota_project")
 	if strings.Trim(quotaProject, "abcdefghijklmnopqrstuvwxyz0123456789-.:") != "" {
-		return u.Wrong("quota_project is not a project's id", "its id, not its name")
+		return u.Wrong("quota_project is not a valid project ID", "the project's ID, not its name")
 	}
 	s.Login = googleauth.Google(u.Param("credentials"), "https://www.googleapis.com/auth/datastore", quotaProject)
 
@@ -99,7 +99,7 @@ func server(u *backends.URL) (endpoint string, emulator bool, err error) {
 
 	switch given := u.Query["emulator"] != nil; {
 	case given && endpoint != "":
-		return "", false, u.Wrong("it has both emulator and endpoint", "only one of them")
+		return "", false, u.Wrong("emulator and endpoint are mutually exclusive", "only one of them")
 	case given && u.Param("emulator") == "": // most likely an unset variable, and Google was not meant
 		return "", false, u.Wrong("emulator is empty", "emulator=127.0.0.1:8080")
 	case endpoint == "" && host != "":
@@ -111,7 +111,7 @@ func server(u *backends.URL) (endpoint string, emulator bool, err error) {
 	}
 
 	if cloudauth.Host(endpoint) == "" {
-		return "", false, u.Wrong("the server is not an address", "endpoint=https://HOST or emulator=127.0.0.1:8080")
+		return "", false, u.Wrong("the server address is invalid", "endpoint=https://HOST or emulator=127.0.0.1:8080")
 	}
 
 	return endpoint, emulator, nil
@@ -124,17 +124,17 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	case code == "SERVICE_DISABLED":
 		return "run gcloud services enable firestore.googleapis.com --project " + s.project
 	case code == "ACCESS_TOKEN_SCOPE_INSUFFICIENT":
-		return "give the VM or node pool the scope datastore or cloud-platform"
+		return "give the VM or node pool the datastore or cloud-platform access scope"
 	case code == "USER_PROJECT_DENIED":
-		return "give the account roles/serviceusage.serviceUsageConsumer in the quota project"
+		return "grant the account roles/serviceusage.serviceUsageConsumer in the quota project"
 	case code == "FAILED_PRECONDITION":
 		return "use a database in native mode, not in Datastore mode"
 	case status == 401:
 		return "check that the account and its key still exist"
 	case status == 403:
-		return "give the account roles/datastore.user in project " + s.project
+		return "grant the account roles/datastore.user in project " + s.project
 	case status == 404:
-		return "check project and database in the URL, or create it: gcloud firestore databases create --project " + s.project
+		return "check the project and database in the URL, or create the database: gcloud firestore databases create --project " + s.project
 	case status == 429:
 		return "check the quotas and the billing of project " + s.project
 	}
@@ -189,7 +189,7 @@ func (s *Store) ask(ctx context.Context, what string, body, into any, expected .
 	if r, ok := into.(*found); ok && err == nil {
 		for _, one := range *r {
 			if one.Error != nil {
-				return a, errors.New("its answer was cut off: " + one.Error.Message)
+				return a, errors.New("the response was truncated: " + one.Error.Message)
 			}
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		return nil, time.Time{}, err
 	}
 	if len(r) == 0 || r[0].Time.IsZero() {
-		return nil, time.Time{}, errors.New("its answer has no time, and leases end by the server's clock")
+		return nil, time.Time{}, errors.New("the response has no server timestamp, which lockrun needs to determine lease expiry")
 	}
 	var items []backends.Item
 	for _, one := range r {
@@ -286,11 +286,11 @@ const never = "1970-01-02T00:00:00Z"
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.Remove(ctx, "k/~", never) // no key has this name
 	if errors.Is(err, errors.ErrUnsupported) {
-		err = backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
+		err = backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
 			"use Google's service, or Google's own emulator")
 	}
 
-	writes := backends.Checked(s, "write", "leases can be taken", err)
+	writes := backends.Checked(s, "write", "leases can be acquired", err)
 	if err != nil {
 		return []backends.Check{writes}
 	}

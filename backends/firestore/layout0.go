@@ -82,7 +82,7 @@ func (o *oldDocuments) read(ctx context.Context, what string, body object) (all 
 	for _, p := range parts {
 		switch {
 		case p.Error != nil:
-			return nil, now, errors.New("its answer was cut off: " + p.Error.Message)
+			return nil, now, errors.New("the response was truncated: " + p.Error.Message)
 		case p.Found != nil:
 			all = append(all, *p.Found)
 		case p.Document != nil:

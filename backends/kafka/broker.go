@@ -155,8 +155,8 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 	defer cancel()
 	c, err := l.dialer.DialContext(one, "tcp", broker)
 	if backends.IsHangUp(err) {
-		return &backends.Error{Err: backends.InWords(broker+": it closed the connection", err), // as a proxy does during a restart
-			Remedy: "if it does not speak TLS, leave TLS out, or correct the port"}
+		return &backends.Error{Err: backends.InWords(broker+": the server closed the connection", err), // as a proxy does during a restart
+			Remedy: "if the broker does not use TLS, remove the TLS parameters from the URL; otherwise correct the port"}
 	}
 	if err != nil {
 		return l.explain(one, err)

@@ -135,7 +135,7 @@ func testJobUser(t *testing.T, k *testserver.Kafka) {
 	_, rest, _ := strings.Cut(k.URL("locks"), "@")
 
 	s, rotate := driver.OpenWithPasswordFile(t, "kafka://job256@"+rest, "outdated")
-	backendtest.Refuses(t, s, backendtest.Permanent, "login was refused")
+	backendtest.Refuses(t, s, backendtest.Permanent, "authentication failed")
 	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
 		t.Errorf("before the file has changed: %v", err)
 	}
@@ -145,7 +145,7 @@ func testJobUser(t *testing.T, k *testserver.Kafka) {
 	snapshottest.Lifecycle(t, s, "live")
 	backendtest.Findings(t, s, "^advice settings: not checked.*DescribeConfigs.*$")
 
-	refuses(t, "kafka://job256:4@"+rest+"&sasl=scram-sha-512", backendtest.Permanent, "login was refused")
+	refuses(t, "kafka://job256:4@"+rest+"&sasl=scram-sha-512", backendtest.Permanent, "authentication failed")
 }
 
 func TestPlainIsTheLastResort(t *testing.T) {

@@ -68,7 +68,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 
 	checks := []backends.Check{
 		backends.Checked(s, "connection", "cluster "+l.cluster, nil),
-		backends.Checked(s, "topic", "it exists, and has enough replicas", wrong),
+		backends.Checked(s, "topic", "the topic exists and has enough replicas", wrong),
 	}
 
 	for _, setting := range wanted {
@@ -82,14 +82,14 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 	}
 
 	if len(l.settings) == 0 {
-		unseen := backends.Checked(s, "settings", "not checked: the user may not see them", nil)
-		unseen.Remedy = "allow DescribeConfigs on the topic; a short retention would lose leases and done runs unnoticed"
+		unseen := backends.Checked(s, "settings", "not checked: the user lacks permission to read the topic's settings", nil)
+		unseen.Remedy = "allow DescribeConfigs on the topic; otherwise lockrun cannot detect a short retention, which loses leases and records of successful runs"
 		checks = append(checks, unseen)
 	}
 
 	return append(checks,
 		backends.Checked(s, "in sync", inSync, nil),
-		backends.Checked(s, "size", "not checked: watch the brokers' disks", nil),
+		backends.Checked(s, "size", "not checked: monitor the brokers' disk space", nil),
 		s.checkWrite(ctx, l))
 }
 
@@ -103,5 +103,5 @@ func (s *Store) checkWrite(ctx context.Context, l *link) backends.Check {
 		return backends.Checked(s, "append", "", err)
 	}
 
-	return backends.Checked(s, "rights", "leases can be taken", err)
+	return backends.Checked(s, "rights", "leases can be acquired", err)
 }

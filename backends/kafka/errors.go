@@ -38,35 +38,36 @@ var advice = map[code]struct {
 	cause, remedy string
 	permanent     bool
 }{
-	outOfRange:  {"the topic has lost records", "", false},
-	noTopic:     {"there is no such topic", "run lockrun init", true},
-	noLeader:    {"the partition has no leader", "start the brokers that are down", false},
-	6:           {"another broker leads the partition now", "", false},
-	7:           {"the replicas do not answer in time", "", false},
-	tooLarge:    {"the record is larger than the topic allows", "raise max.message.bytes of the topic", false},
-	17:          {"Kafka does not allow this name for a topic", "use letters, digits, '.', '_' and '-'", true},
-	19:          {"fewer replicas are in sync than min.insync.replicas of the topic", "start the brokers that are down", false},
-	noRight:     {"the user may not use this topic", "allow the user to Read, Write and Describe it", true},
-	31:          {"the user may not create the topic", "allow the user to Create it, or have an administrator run what lockrun init --print shows", true},
-	noMechanism: {"the broker does not offer this login", "set sasl= to one that it offers; lockrun has only PLAIN and SCRAM", true},
-	34:          {"the broker takes no logins on this port", "leave user and sasl out, or use the port for logins", true},
+	outOfRange: {"the topic has lost records", "", false},
+	noTopic:    {"the topic does not exist", "run lockrun init", true},
+	noLeader:   {"the partition has no leader", "start the brokers that are down", false},
+	6:          {"another broker leads the partition now", "", false},
+	7:          {"the replicas did not respond in time", "", false},
+	tooLarge:   {"the record is larger than the topic allows", "raise max.message.bytes of the topic", false},
+	17:         {"the topic name is invalid", "use letters, digits, '.', '_' and '-'", true},
+	19:         {"fewer replicas are in sync than min.insync.replicas of the topic", "start the brokers that are down", false},
+	noRight:    {"the user is not authorised to use this topic", "grant the user Read, Write and Describe on the topic", true},
+	31: {"the user is not authorised to create the topic",
+		"grant the user Create on the topic, or have an administrator run the output of lockrun init --print", true},
+	noMechanism: {"the broker does not support this SASL mechanism", "set sasl= to a mechanism that the broker offers; lockrun supports only PLAIN and SCRAM", true},
+	34:          {"the broker does not accept SASL authentication on this port", "remove the user and sasl= from the URL, or use the broker's SASL port", true},
 	35:          {"the broker does not support this request", "use Kafka 2.1 or later", true},
-	38:          {"the cluster refuses this number of replicas", createByHand, true},
-	40:          {"the cluster refuses a setting of the topic", createByHand, true},
-	44:          {"a policy of the cluster refuses the request", createByHand, true},
+	38:          {"the cluster rejected the replication factor", createByHand, true},
+	40:          {"the cluster rejected a topic setting", createByHand, true},
+	44:          {"the request violates a cluster policy", createByHand, true},
 	56:          {"the broker cannot use its disk", "", false},
-	badLogin:    {"the login was refused", "check user, password and sasl=", true},
-	badCodec:    {"the broker refuses the compression", "set compression.type=producer on the topic", false},
-	badRecord:   {"the broker refuses the record", "give the topic cleanup.policy=delete, and no schema validation", false},
-	errNotKafka: {"it does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
-	errEmpty:    {"the answer is incomplete", "", false},
-	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on it", true},
-	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "use another topic, for lockrun alone", true},
+	badLogin:    {"authentication failed", "check the user name, password and sasl=", true},
+	badCodec:    {"the broker rejected the compression type", "set compression.type=producer on the topic", false},
+	badRecord:   {"the broker rejected the record", "set cleanup.policy=delete on the topic, and disable schema validation", false},
+	errNotKafka: {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
+	errEmpty:    {"the response is incomplete", "", false},
+	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on the topic", true},
+	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "use another topic that is dedicated to lockrun", true},
 	errImpostor: {"the server does not know the user's password, so it may be an impostor", "check host and port", true},
 }
 
 func (c code) Error() string {
-	return cmp.Or(advice[c].cause, fmt.Sprintf("the broker answers with error %d", int16(c)))
+	return cmp.Or(advice[c].cause, fmt.Sprintf("the broker returned error %d", int16(c)))
 }
 
 // Is makes a wrong user or password a backends.ErrLogin.
@@ -87,7 +88,7 @@ func (l *link) explain(ctx context.Context, err error) error {
 		return &backends.Error{Err: backends.InWords(l.broker+": "+err.Error(), err),
 			Remedy: cmp.Or(advice[c].remedy, "check the broker's log"), Permanent: advice[c].permanent}
 	case l.nodes == nil && l.conn != nil && backends.IsHangUp(err):
-		return &backends.Error{Err: backends.InWords(l.broker+": it closed the connection", err),
+		return &backends.Error{Err: backends.InWords(l.broker+": the server closed the connection", err),
 			Remedy: "check whether the port needs tls=true, or a user with a password"}
 	case l.authenticating:
 		err = dial.During(dial.Login, err)

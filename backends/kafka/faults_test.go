@@ -39,16 +39,16 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	c.CreateTopic("compact", with("cleanup.policy", "compact"))
 	c.CreateTopic("small", with("max.message.bytes", "200"))
 	c.CreateTopic("good", good)
-	refuses(t, k.URL("none"), backendtest.Permanent, "no such topic.*run lockrun init")
+	refuses(t, k.URL("none"), backendtest.Permanent, "topic does not exist.*run lockrun init")
 	if c.HasTopic("none") {
 		t.Error("a topic was created without lockrun init")
 	}
-	refuses(t, k.URL("a/b"), backendtest.Permanent, "does not allow this name")
+	refuses(t, k.URL("a/b"), backendtest.Permanent, "topic name is invalid")
 	refuses(t, k.URL("times"), backendtest.Permanent, "message.timestamp.type=CreateTime.*kafka-configs.sh.*LogAppendTime")
 	refuses(t, k.URL("compact"), backendtest.Permanent, "cleanup.policy=compact")
 	refuses(t, k.URL("small"), backendtest.Temporary, "max.message.bytes")
-	refuses(t, k.URL("good")+"?tls=true", backendtest.Temporary, "does not speak TLS")
-	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "takes no logins on this port; leave")
+	refuses(t, k.URL("good")+"?tls=true", backendtest.Temporary, "does not use TLS")
+	refuses(t, strings.Replace(k.URL("good"), "//", "//u:p@", 1), backendtest.Permanent, "does not accept SASL authentication on this port; remove")
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, "kafka://"+addr+"/good") })
 }
 
@@ -121,9 +121,9 @@ func TestLogins(t *testing.T) {
 	}
 	testJobUser(t, k)
 	backendtest.Findings(t, driver.OpenWith(t, bob, backends.Options{ReadOnly: true, Timeout: time.Minute}), "failed rights: .*Write")
-	refuses(t, bob, backendtest.Permanent, "may not.*Write")
-	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backendtest.Permanent, "login was refused.*check user, password")
-	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backendtest.Permanent, "may not")
+	refuses(t, bob, backendtest.Permanent, "not authorised.*Write")
+	refuses(t, strings.Replace(bob, "bob:2", "bob:wrong", 1), backendtest.Permanent, "authentication failed.*check the user name, password")
+	refuses(t, strings.Replace(bob, "bob:2", "eve:3", 1), backendtest.Permanent, "not authorised")
 	refuses(t, strings.Replace(bob, "bob:2@", "", 1), backendtest.Temporary, "a user with a password")
 	plain, _, _ := strings.Cut(ann, "?")
 	err := backendtest.Try(t.Context(), driver.Open(t, plain), "k")
@@ -171,18 +171,18 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	backendtest.WrongURLs(t, Open, map[string]string{"kafka://h": "brokers and a topic", "kafka://h/__x": "Kafka's own",
-		"kafka://h/t?sasl=plain": "without a user", "kafka://u@h/t?sasl=gssapi": "scram-sha-256",
-		"kafka://h/t?partitions=0": "from 1 to 1000", "kafka://h/t?client_id=a+b": "has a space"})
+	backendtest.WrongURLs(t, Open, map[string]string{"kafka://h": "brokers and a topic", "kafka://h/__x": "reserved by Kafka",
+		"kafka://h/t?sasl=plain": "requires a user name", "kafka://u@h/t?sasl=gssapi": "scram-sha-256",
+		"kafka://h/t?partitions=0": "from 1 to 1000", "kafka://h/t?client_id=a+b": "contains a space"})
 }
 
 // A healthy broker cannot be made to give these answers.
 func TestErrorCodes(t *testing.T) {
-	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "another broker leads", 7: "do not answer in time",
+	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "another broker leads", 7: "did not respond in time",
 		56: "cannot use its disk", 999: "error 999; check the broker's log", errEmpty: "incomplete"} {
 		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Temporary, want)
 	}
-	for c, want := range map[code]string{31: "may not create", 33: "sasl=", errOwnTimes: "LogAppendTime", errForeign: "another topic", errImpostor: "does not know the"} {
+	for c, want := range map[code]string{31: "not authorised to create", 33: "sasl=", errOwnTimes: "LogAppendTime", errForeign: "another topic", errImpostor: "does not know the"} {
 		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Permanent, want)
 	}
 }

@@ -26,11 +26,11 @@ func accountOf(u *backends.URL) (*account, error) {
 
 	switch {
 	case named != "" && mechanisms[named] == nil:
-		return nil, u.Wrong("sasl is not plain, scram-sha-256 or scram-sha-512 (IAM, OAuth and Kerberos are not supported)", usage)
+		return nil, u.Wrong("sasl must be plain, scram-sha-256 or scram-sha-512 (IAM, OAuth and Kerberos are not supported)", usage)
 	case u.User == "" && named == "":
 		return nil, nil
 	case u.User == "":
-		return nil, u.Wrong("sasl is given without a user", usage)
+		return nil, u.Wrong("sasl requires a user name", usage)
 	}
 
 	return &account{gate: logins.New(u), named: named}, nil

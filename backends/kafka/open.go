@@ -85,13 +85,13 @@ func checkURL(u *backends.URL) error {
 
 	switch {
 	case len(u.Hosts) == 0 || topic == "":
-		return u.Wrong("it does not name brokers and a topic", example)
+		return u.Wrong("the URL must name brokers and a topic", example)
 	case strings.HasPrefix(topic, "__"):
-		return u.Wrong("topics that begin with __ are Kafka's own", example)
+		return u.Wrong("topic names that begin with __ are reserved by Kafka", example)
 	case partitions < 1 || partitions > 1000:
-		return u.Wrong("partitions is not a number from 1 to 1000", "the URL without it")
+		return u.Wrong("partitions must be a number from 1 to 1000", "the URL without that parameter")
 	case strings.ContainsFunc(u.Param("client_id"), func(r rune) bool { return r <= ' ' || r > '~' }):
-		return u.Wrong("client_id has a space, or a character that is not ASCII", "it with letters, digits and dashes")
+		return u.Wrong("client_id contains a space or a non-ASCII character", "only letters, digits and dashes")
 	}
 
 	return nil

@@ -72,7 +72,7 @@ func testQuota(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.Refuses(t, s, backendtest.Temporary, "exceeded quota.*lockrun prune")
 	backendtest.Renew(t, held)
 
-	use("900", "can be taken")
+	use("900", "can be acquired")
 	backendtest.Findings(t, s, "^advice quota: 900 of the 1000 .*lockrun prune$")
 }
 

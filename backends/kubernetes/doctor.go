@@ -29,8 +29,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, err := s.ask(ctx, "POST", "?dryRun=All", trial, new(any))
 
 	checks := []backends.Check{
-		backends.Checked(s, "write", "leases can be taken", err),
-		backends.Checked(s, "rights", "the account may do all that lockrun needs", s.checkRights(ctx)),
+		backends.Checked(s, "write", "leases can be acquired", err),
+		backends.Checked(s, "rights", "the account has all required permissions", s.checkRights(ctx)),
 		s.checkQuota(ctx),
 		s.checkSize(ctx),
 	}
@@ -39,7 +39,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		checks = append(checks, s.passed("cluster", cause, remedy))
 	}
 	if s.TLS.InsecureSkipVerify {
-		checks = append(checks, s.passed("tls", "the server's certificate is not checked",
+		checks = append(checks, s.passed("tls", "the server's certificate is not verified",
 			"replace insecure-skip-tls-verify with certificate-authority in "+s.cluster.From))
 	}
 
@@ -59,7 +59,7 @@ func (s *Store) checkRights(ctx context.Context) error {
 
 		_, err := s.Ask(ctx, "POST", reviews, nil, object{"spec": object{"resourceAttributes": what}}, &may)
 		if err == nil && !may.Status.Allowed {
-			return &backends.Error{Err: errors.New("the account may not " + verbs[i] + " leases"), Remedy: s.help(403, "")}
+			return &backends.Error{Err: errors.New("the account lacks permission to " + verbs[i] + " leases"), Remedy: s.help(403, "")}
 		}
 
 		return err
@@ -85,7 +85,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 		}
 
 		used, hard := quantity(q.Status.Used[leaseQuota]), quantity(q.Status.Hard[leaseQuota])
-		cause = fmt.Sprintf("%.0f of the %.0f Leases of the quota %s are in use", used, hard, q.Metadata.Name)
+		cause = fmt.Sprintf("%.0f of the %.0f Leases allowed by quota %s are in use", used, hard, q.Metadata.Name)
 		if used >= 0.8*hard {
 			return s.passed("quota", cause, makeRoom)
 		}
@@ -113,7 +113,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	n := len(first.Items) + first.Metadata.RemainingItemCount
 	check := s.passed("size", fmt.Sprintf("Leases in the namespace: %d", n), "")
 	if n >= manyLeases {
-		check.Remedy = "run lockrun prune, or use another store; each one takes room in the cluster's etcd"
+		check.Remedy = "run lockrun prune, or use another store; each Lease uses space in the cluster's etcd"
 	}
 
 	return check

@@ -110,7 +110,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	reader := driver.Open(t, "kubernetes://default")
 	backendtest.Refuses(t, reader, backendtest.Permanent, `cannot create resource "leases"`)
 	backendtest.Sees(t, reader, 2)
-	backendtest.Findings(t, reader, `failed write: .*\nfailed rights: the account may not watch leases.*create role`)
+	backendtest.Findings(t, reader, `failed write: .*\nfailed rights: the account lacks permission to watch leases.*create role`)
 	testServerFaults(t, server)
 }
 
@@ -134,7 +134,7 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 }
 
 func TestARefusedPodMentionsKubeconfig(t *testing.T) {
-	for warning, pattern := range map[string]string{"": "Forbidden; give the account", "set": "not KUBECONFIG: add .context=NAME.*give the account"} {
+	for warning, pattern := range map[string]string{"": "Forbidden; bind this Role to the account", "set": "not KUBECONFIG: add .context=NAME.*bind this Role to the account"} {
 		s := &Store{}
 		s.cluster.Warning, s.Help = warning, s.help
 

@@ -53,10 +53,10 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 	if len(u.Hosts) != 1 || u.Path != "" || u.User != "" || strings.Contains(u.Hosts[0], ":") {
-		return nil, u.Wrong("it does not name one namespace", "kubernetes://namespace")
+		return nil, u.Wrong("the URL must name exactly one namespace", "kubernetes://namespace")
 	}
 	if u.Query["context"] != nil && u.Param("context") == "" {
-		return nil, u.Wrong("context is empty", "context=NAME, as kubectl config get-contexts shows it")
+		return nil, u.Wrong("context is empty", "context=NAME, with a name from kubectl config get-contexts")
 	}
 
 	s := &Store{name: u.String(), namespace: u.Hosts[0], address: u, timeout: o.WithDefaults().Timeout}
@@ -130,7 +130,7 @@ func (s *Store) help(status int, _ string) string {
 		return s.remedy(status)
 	}
 
-	return "the pod's account was used, not KUBECONFIG: add ?context=NAME to the URL to use that file, or " + s.remedy(status)
+	return "the pod's service account was used, not KUBECONFIG: add ?context=NAME to the URL to use that file, or " + s.remedy(status)
 }
 
 func (s *Store) remedy(status int) string {
@@ -138,11 +138,11 @@ func (s *Store) remedy(status int) string {
 	case 401:
 		return "get a new token or certificate: the one from " + s.cluster.From + " has expired, or is for another cluster"
 	case 403:
-		return "give the account this Role: kubectl create role lockrun -n " + s.namespace + " --verb=" + strings.Join(verbs, ",") + " --resource=leases"
+		return "bind this Role to the account: kubectl create role lockrun -n " + s.namespace + " --verb=" + strings.Join(verbs, ",") + " --resource=leases"
 	case 404:
 		return "correct the namespace in the URL, or create it: kubectl create namespace " + s.namespace
 	case 429:
-		return "the API server is too busy; with a longer --ttl, lockrun asks it less often"
+		return "the API server is too busy; use a longer --ttl so that lockrun sends fewer requests"
 	}
 	return "check that the API server is healthy"
 }

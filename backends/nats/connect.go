@@ -39,7 +39,7 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 	}
 
 	if _, err := c.keys(); errors.As(err, new(*os.PathError)) { // a file with other content may just be being replaced
-		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user's credentials or the seed of an nkey")
+		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user credentials file or an nkey seed")
 	}
 
 	if err := c.readTLS(u); err != nil {
@@ -65,7 +65,7 @@ func (c *client) readTLS(u *backends.URL) (err error) {
 		c.options = append(c.options, nats.TLSHandshakeFirst())
 	case "", "false":
 	default:
-		return u.Wrong("handshake_first is neither true nor false", "handshake_first=true")
+		return u.Wrong("handshake_first must be true or false", "handshake_first=true")
 	}
 
 	configure := u.OptionalTLS
@@ -132,7 +132,7 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 	options, err := c.keys()
 	if err != nil {
 		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Permanent: true,
-			Remedy: "put a user's credentials or the seed of an nkey into " + c.url.Param("credentials")}
+			Remedy: "put user credentials or an nkey seed in " + c.url.Param("credentials")}
 	}
 
 	config, err := secret.Current(c.tls)
@@ -193,8 +193,8 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 	}
 
 	if backends.IsHangUp(err) {
-		return nil, &backends.Error{Err: backends.InWords(server+": it closed the connection", err),
-			Remedy: "check whether the port needs TLS or handshake_first=true, and the server's log"}
+		return nil, &backends.Error{Err: backends.InWords(server+": the server closed the connection", err),
+			Remedy: "check the server's log, and whether the port needs TLS or handshake_first=true"}
 	}
 
 	return conn, explain(ctx, server, trace.Attribute(ctx, err))
@@ -206,14 +206,14 @@ func explain(ctx context.Context, server string, err error) error {
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		err = tls.RecordHeaderError{}
 	case errors.Is(err, nats.ErrNoResponders):
-		err = &backends.Error{Err: errors.New("JetStream does not answer"),
-			Remedy: "enable it, and check that most of the servers are running; on a leaf node, name its domain with domain="}
+		err = &backends.Error{Err: errors.New("JetStream is not responding"),
+			Remedy: "enable JetStream, and check that a majority of the servers are running; on a leaf node, set domain= to the JetStream domain"}
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = &backends.Error{Err: backends.InWords("it does not accept the login", backends.ErrLogin), Permanent: true,
-			Remedy: "check user, password and credentials; a user without a password counts as a token"}
+		err = &backends.Error{Err: backends.InWords("the server rejected the credentials", backends.ErrLogin), Permanent: true,
+			Remedy: "check the user name, password and credentials file; a user name without a password is treated as a token"}
 	case errors.Is(err, nats.ErrPermissionViolation):
 		_, what, _ := strings.Cut(err.Error(), "violation: ")
-		err = backends.Permanent(what, "allow the user to do that")
+		err = backends.Permanent(what, "grant the user this permission")
 	}
 
 	return backends.Unreachable(ctx, server, err)

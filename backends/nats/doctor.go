@@ -47,10 +47,10 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		return err
 	})
 
-	checks := []backends.Check{backends.Checked(s, "write", "leases can be taken", err)}
+	checks := []backends.Check{backends.Checked(s, "write", "leases can be acquired", err)}
 	if err == nil {
 		err = cmp.Or(s.Delete(ctx, probe), s.Watch(ctx, probe, "never"))
-		checks = append(checks, backends.Checked(s, "rights", "runs can wait, and remove old records", err), s.checkSize(ctx))
+		checks = append(checks, backends.Checked(s, "rights", "the user has the permissions to wait for locks and remove old records", err), s.checkSize(ctx))
 	}
 
 	return append(checks, backends.CheckServers(s, len(s.servers), func(i int) error {
@@ -88,7 +88,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 		return json.Unmarshal(answer.Data, &account)
 	})
 	if err != nil {
-		return backends.Checked(s, "size", "not checked: the account's limits need the right to publish to $JS.API.INFO", nil)
+		return backends.Checked(s, "size", "not checked: reading the account's limits requires permission to publish to $JS.API.INFO", nil)
 	}
 
 	tier, tiered := account.Tiers[fmt.Sprint("R", bucket.Config.Replicas)]
@@ -97,7 +97,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	}
 
 	if tier.Limits.MaxStore <= 0 {
-		return backends.Checked(s, "size", "bucket and account have no limit; the servers' disks are not checked", nil)
+		return backends.Checked(s, "size", "the bucket and account have no limit on size; the servers' disks are not checked", nil)
 	}
 
 	return s.fullness("account", tier.Store, tier.Limits.MaxStore)

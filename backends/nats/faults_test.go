@@ -76,11 +76,11 @@ func TestErrors(t *testing.T) {
 	err = backendtest.Try(t.Context(), at(secure.Addr()+"/b?ca="+certs.File), "k")
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // the server's alert races with its hanging up
 	backendtest.Refuses(t, at(secure.Addr()+"/b"), backendtest.Permanent, "ca=FILE")
-	backendtest.Refuses(t, at(closed.Addr()+"/b"), backendtest.Permanent, "check user, password")
-	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()+"/b"), backendtest.Permanent, "check user, password")
-	backendtest.Refuses(t, reader, backendtest.Permanent, "KV.b.k.refused.*allow the user")
+	backendtest.Refuses(t, at(closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
+	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
+	backendtest.Refuses(t, reader, backendtest.Permanent, "KV.b.k.refused.*grant the user")
 	backendtest.Refuses(t, at(without.Addr()+"/b"), backendtest.Temporary, "enable")
-	backendtest.Refuses(t, at(plain.Addr()+"/other"), backendtest.Permanent, "no such bucket; run lockrun init")
+	backendtest.Refuses(t, at(plain.Addr()+"/other"), backendtest.Permanent, "bucket does not exist; run lockrun init")
 	testServerFaults(t, plain)
 	testOldServer(t, without)
 }
@@ -91,7 +91,7 @@ func testServerFaults(t *testing.T, server *testserver.NATS) {
 	send("$JS.API.STREAM.CREATE.KV_cache", `{"name": "KV_cache", "subjects": ["$KV.cache.>"], "max_age": 3600000000000}`)
 	backendtest.Refuses(t, at("cache"), backendtest.Permanent, "older than 1h0m0s")
 	send("$JS.API.STREAM.CREATE.KV_full", `{"name": "KV_full", "subjects": ["$KV.full.>"], "max_bytes": 100, "discard": "new"}`)
-	backendtest.Refuses(t, at("full"), backendtest.Temporary, "maximum bytes.*limits of JetStream")
+	backendtest.Refuses(t, at("full"), backendtest.Temporary, "maximum bytes.*JetStream's resource limits")
 	send("$KV.b.k.foreign", "42")
 	backendtest.Foreign(t, at("b"))
 	backendtest.Frozen(t, func() backends.Store { return at("b") }, server)
@@ -169,5 +169,5 @@ func awaitAdviceOfDeadServer(t *testing.T, s *Store) {
 
 func TestWrongURLs(t *testing.T) {
 	backendtest.WrongURLs(t, Open, map[string]string{"nats://h": "a host and a bucket", "nats://h/b?domain=a.b": "domain=hub",
-		"nats://h/b?handshake_first=1": "neither true nor false", "nats://h/b?credentials=/none": "credentials cannot be used"})
+		"nats://h/b?handshake_first=1": "must be true or false", "nats://h/b?credentials=/none": "credentials cannot be used"})
 }

@@ -31,7 +31,7 @@ const (
 	codeWriteInFlight = 10164
 )
 
-var errNoBucket = backends.Permanent("there is no such bucket", "run lockrun init")
+var errNoBucket = backends.Permanent("the bucket does not exist", "run lockrun init")
 
 // refusal is an error of JetStream that any server would give, such as a limit.
 type refusal struct{ error }
@@ -100,7 +100,7 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 		if r.Error.Code < 500 || r.Error.ErrorCode == codeNotStored {
 			cause = refusal{cause}
 		}
-		err = &backends.Error{Err: cause, Remedy: "check the servers, and the limits of JetStream"}
+		err = &backends.Error{Err: cause, Remedy: "check the servers and JetStream's resource limits"}
 	}
 
 	return r, err
@@ -126,7 +126,7 @@ func (l link) info() (reply, error) {
 	case r.Config.MaxAge > 0:
 		err = backends.Permanent(fmt.Sprintf("the bucket drops entries older than %v", r.Config.MaxAge), "use a bucket without a TTL")
 	case r.Config.Retention == nats.InterestPolicy:
-		err = backends.Permanent("the stream drops entries that nobody consumes", "use a bucket that lockrun init has created")
+		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "use a bucket that lockrun init has created")
 	}
 
 	return r, err

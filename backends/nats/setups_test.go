@@ -118,7 +118,7 @@ func testForgetfulBuckets(t *testing.T, server *testserver.NATS) {
 		return s
 	}
 
-	backendtest.Refuses(t, bucket("interest", `"retention": "interest"`), backendtest.Permanent, "nobody consumes")
+	backendtest.Refuses(t, bucket("interest", `"retention": "interest"`), backendtest.Permanent, "have no consumer")
 
 	ring := bucket("ring", `"max_msgs": 100`)
 	backendtest.Findings(t, ring, "^failed size: .*--discard=new$")

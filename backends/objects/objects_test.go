@@ -17,9 +17,9 @@ func TestEachVendorsDriverTakesOnlyItsOwnURLs(t *testing.T) {
 	drivers := map[string]backends.OpenFunc{"s3://b?region=eu-west-1": s3.Open, "gs://b": gcs.Open, "azblob://a/b": azblob.Open}
 
 	for own, open := range drivers {
-		words := map[string]string{"redis://h": "another store"}
+		words := map[string]string{"redis://h": "does not support this URL scheme"}
 		for url := range drivers {
-			words[url] = "another store"
+			words[url] = "does not support this URL scheme"
 		}
 		words[own] = ""
 

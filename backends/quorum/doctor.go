@@ -54,7 +54,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
 			_, other, _ := strings.Cut(string(is.Data), " ")
 			found[i] = backends.Checked(q, "servers", "", backends.Permanent(
-				fmt.Sprintf("%s and %s are the same server", other, q.of[i].Name()), "name three different servers or more"))
+				fmt.Sprintf("%s and %s are the same server", other, q.of[i].Name()), "specify at least three different servers"))
 		}
 		return nil
 	})
@@ -72,7 +72,7 @@ func (q *Store) checkClocks(ctx context.Context) backends.Check {
 		return err
 	})
 	if err != nil {
-		return backends.Checked(q, "clocks", "not checked, since a server does not answer", nil)
+		return backends.Checked(q, "clocks", "not checked, because a server is not responding", nil)
 	}
 
 	ahead, behind := slices.Index(offsets, slices.Max(offsets)), slices.Index(offsets, slices.Min(offsets))
@@ -81,7 +81,7 @@ func (q *Store) checkClocks(ctx context.Context) backends.Check {
 	check := backends.Checked(q, "clocks", "the servers' clocks agree", nil)
 	if skew > time.Second {
 		check.Cause = fmt.Sprintf("%s is %v ahead of %s", q.of[ahead].Name(), skew.Round(time.Second), q.of[behind].Name())
-		check.Remedy = fmt.Sprintf("run NTP on all servers: beyond %v, jobs may stop when one server fails", maxSkew)
+		check.Remedy = fmt.Sprintf("run NTP on all servers: if clock skew exceeds %v, jobs may stop when one server fails", maxSkew)
 	}
 
 	return check

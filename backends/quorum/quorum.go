@@ -51,7 +51,7 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 		hosts := slices.Clone(u.Hosts)
 		slices.Sort(hosts)
 		if len(slices.Compact(hosts)) < max(3, len(q.of)) {
-			return nil, u.Wrong("it does not name three different servers or more", u.Scheme+"://h1,h2,h3")
+			return nil, u.Wrong("the URL must name at least three different servers", u.Scheme+"://h1,h2,h3")
 		}
 		return q, nil
 	}
@@ -142,7 +142,7 @@ func (q *Store) noMajority(answered int, errs []error) error {
 	errors.As(errs[0], &first)
 
 	return &backends.Error{
-		Err:       fmt.Errorf("only %d of %d servers answer; %w", answered, len(q.of), first.Err),
+		Err:       fmt.Errorf("only %d of %d servers responded; %w", answered, len(q.of), first.Err),
 		Remedy:    first.Remedy,
 		Permanent: !slices.ContainsFunc(errs, func(err error) bool { return !backends.IsPermanent(err) }),
 	}

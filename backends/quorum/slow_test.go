@@ -65,7 +65,7 @@ func TestWrongClockBesideASlowStore(t *testing.T) {
 			backendtest.Findings(t, open(), "^advice clocks: .* ahead of")
 
 			c.lag(time.Hour)
-			backendtest.Refuses(t, open(), backendtest.Temporary, "2 of 3 servers answer, and their clocks differ.*NTP")
+			backendtest.Refuses(t, open(), backendtest.Temporary, "2 of 3 servers responded, and their clocks differ.*NTP")
 		})
 	}
 }

@@ -53,7 +53,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 func (s *Store) unreachable(err error) []backends.Check {
 	return []backends.Check{
 		backends.Checked(s, "reach", "", err),
-		{Backend: s.name, Check: "server", Cause: "not checked", Remedy: "run lockrun doctor again when it answers"},
+		{Backend: s.name, Check: "server", Cause: "not checked", Remedy: "run lockrun doctor again when the server is available"},
 	}
 }
 
@@ -99,14 +99,14 @@ func (e *exam) checkRights(ctx context.Context) error {
 		return err
 	}
 
-	cause := "the server denies no command that a run needs"
+	cause := "the server allows every command that a run needs"
 	switch {
 	case needed != nil:
-		cause = "the user may not run jobs"
+		cause = "the user lacks permission to run jobs"
 	case slices.Contains(useful, "+asking"):
-		cause = "jobs may be stopped while their slot moves to another node"
+		cause = "jobs may be stopped while their hash slot migrates to another node"
 	case useful != nil:
-		cause = "waiting runs are not woken, and start later"
+		cause = "waiting runs are not notified when a lock is released, so they start later"
 	}
 
 	missing := slices.Concat(needed, useful)
@@ -152,7 +152,7 @@ func (e *exam) checkScheme(ctx context.Context) {
 	answers, _ := e.store.servers.send(ctx, e.addr, commands...)
 	for _, answer := range answers {
 		if names, _ := answer.([]any); len(names) > 0 {
-			e.add("scheme", true, false, "it also has locks made through "+e.store.otherScheme()+", which are separate",
+			e.add("scheme", true, false, "the server also has locks created through "+e.store.otherScheme()+", which are separate",
 				"use the same scheme on all hosts")
 			return
 		}
@@ -164,7 +164,7 @@ func (e *exam) readInfo(ctx context.Context) bool {
 	got, err := e.store.servers.ask(ctx, e.addr, []any{"INFO"})
 	if err != nil {
 		e.add("server", true, false, "version, memory, persistence and replicas were not checked, since INFO failed",
-			"give the user +info")
+			"grant the user +info")
 		return false
 	}
 
@@ -180,7 +180,7 @@ func (e *exam) readInfo(ctx context.Context) bool {
 // shows reports whether INFO has a field, and says so if not. Managed services hide some.
 func (e *exam) shows(check, field string) bool {
 	if e.info[field] == "" {
-		e.add(check, true, true, "not checked, since the server does not show "+field, "")
+		e.add(check, true, true, "not checked, because the server does not report "+field, "")
 	}
 
 	return e.info[field] != ""
@@ -206,7 +206,7 @@ func (e *exam) checkVersion() {
 func (e *exam) checkRole() {
 	if e.shows("role", "role") {
 		isMaster := e.info["role"] != "slave"
-		e.add("role", isMaster, isMaster, "its role is "+e.info["role"], "name the master in the URL, or use redis+sentinel://")
+		e.add("role", isMaster, isMaster, "the server's role is "+e.info["role"], "point the URL at the master, or use redis+sentinel://")
 	}
 }
 
@@ -215,7 +215,7 @@ func (e *exam) checkMemory() {
 		policy := e.info["maxmemory_policy"]
 		keeps := e.info["maxmemory"] == "0" || !strings.HasPrefix(policy, "allkeys-")
 		e.add("eviction", keeps, keeps, "maxmemory-policy is "+policy,
-			"set maxmemory-policy noeviction: a full server drops leases while jobs run")
+			"set maxmemory-policy noeviction; otherwise a full server can evict the leases of running jobs")
 	}
 
 	limit := "maxmemory"
@@ -226,7 +226,7 @@ func (e *exam) checkMemory() {
 	if e.shows("memory", limit) {
 		used, most := float64(e.number("used_memory"))/(1<<20), float64(e.number(limit))/(1<<20)
 		e.add("memory", true, used < 0.8*most, fmt.Sprintf("%.1f of %.1f MB are used (%s)", used, most, limit),
-			"give it more memory, or run lockrun prune: a full server refuses leases")
+			"give the server more memory, or run lockrun prune: a full server cannot grant leases")
 	}
 }
 
@@ -239,7 +239,7 @@ func (e *exam) checkPersistence() {
 	saved := lastSave != "err" && e.info["aof_last_write_status"] != "err"
 
 	e.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
-		"set appendonly yes, and check the disk if a save failed: a server that loses its data forgets leases and which runs succeeded")
+		"set appendonly yes, and check the disk if a save failed; otherwise a restart can lose leases and records of successful runs")
 }
 
 func (e *exam) checkReplicas() {
@@ -248,10 +248,10 @@ func (e *exam) checkReplicas() {
 	}
 
 	connected, wanted := int(e.number("connected_slaves")), e.store.replicas
-	cause := fmt.Sprintf("%d are connected, and wait_replicas is %d", connected, wanted)
+	cause := fmt.Sprintf("%d connected, and wait_replicas is %d", connected, wanted)
 
 	if wanted == 0 {
-		e.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL: a failover forgets what no replica has yet")
+		e.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL; otherwise a failover loses writes that have not been replicated")
 		return
 	}
 

@@ -49,7 +49,7 @@ func TestUserWithoutChannels(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	s := driver.Open(t, addUser(server, "u", "~* resetchannels +@all"))
-	backendtest.Findings(t, s, "^advice rights: .*not woken.*&lockrun.*\nadvice persistence.*$")
+	backendtest.Findings(t, s, "^advice rights: .*not notified.*&lockrun.*\nadvice persistence.*$")
 
 	woken := make(chan error)
 	go func() { woken <- s.(backends.Watcher).Watch(t.Context(), "k/k", "") }()

@@ -12,9 +12,9 @@ import (
 )
 
 var (
-	errNotRedis       = backends.Permanent("it is not a Redis server", "check host and port")
-	errSplit    error = &backends.Error{Err: errors.New("the Sentinels name different masters"), Remedy: "wait until the failover is over"}
-	errNoMaster       = backends.Permanent("the Sentinels know no such master", "check the master's name in the path of the URL")
+	errNotRedis       = backends.Permanent("not a Redis server", "check host and port")
+	errSplit    error = &backends.Error{Err: errors.New("the Sentinels report different masters"), Remedy: "wait until the failover is over"}
+	errNoMaster       = backends.Permanent("the Sentinels have no master with this name", "check the master's name in the path of the URL")
 )
 
 const isFull = "max number of clients"
@@ -24,23 +24,23 @@ var advice = []struct {
 	says, remedy string
 	permanent    bool
 }{
-	{"WRONGPASS", "check user and password", true},
-	{"NOAUTH", "give the password in the URL or with password_file", true},
-	{"protected mode", "set a password, or bind the server to addresses that may reach it", true},
-	{noPasswordNeeded, "check host and port; if this is the right server, leave the password out", true},
+	{"WRONGPASS", "check the user name and password", true},
+	{"NOAUTH", "set the password in the URL or with password_file", true},
+	{"protected mode", "set a password, or configure the server's bind addresses", true},
+	{noPasswordNeeded, "check host and port; if this is the right server, remove the password", true},
 	{"CROSSSLOT", "use redis+cluster:// on all hosts (with TLS, rediss+cluster://), since this is a cluster", true},
 	{"not allowed in cluster mode", "use redis+cluster:// without a database number, since this is a cluster", true},
-	{slotIsMoving, "wait until the slot has moved, or finish that with redis-cli --cluster fix", false},
+	{slotIsMoving, "wait until the slot migration has finished, or complete it with redis-cli --cluster fix", false},
 	{"DB index", "correct the database number in the URL", true},
-	{"WRONGTYPE", "another program uses this name: choose another key, or another prefix in the URL", true},
-	{"MOVED", "use redis+cluster://, since it is a node of a cluster", true},
-	{"unknown command", "check host and port, and that it is Redis 6.2 or later", true},
-	{"READONLY", "name the master, since this server is a replica, or use redis+sentinel://", false},
+	{"WRONGTYPE", "another program uses this Redis key: choose another lock key, or another prefix in the URL", true},
+	{"MOVED", "use redis+cluster://, because the server is a cluster node", true},
+	{"unknown command", "check host and port, and that the server is Redis 6.2 or later", true},
+	{"READONLY", "this server is a replica: point the URL at the master, or use redis+sentinel://", false},
 	{"CLUSTERDOWN", "check CLUSTER INFO: the cluster has no majority, or no server for this key", false},
 	{"LOADING", "wait until the server has loaded its data", false},
-	{"MISCONF", "check the server's log and disk: it cannot save, and refuses writes", false},
+	{"MISCONF", "check the server's log and disk: the server rejects writes because it cannot save its data", false},
 	{"OOM", "raise maxmemory, since the server is full", false},
-	{"NOREPLICAS", "check the replicas: the master has too few", false},
+	{"NOREPLICAS", "check the replicas: too few are connected to the master", false},
 	{isFull, "raise maxclients", false},
 }
 

@@ -39,10 +39,10 @@ func TestErrors(t *testing.T) {
 	backendtest.Refuses(t, at(secured.Addr()), backendtest.Temporary, "TLS")
 	backendtest.Refuses(t, driver.Open(t, "rediss://"+secured.Addr()), backendtest.Permanent, "ca=FILE")
 	backendtest.Refuses(t, at(locked.Addr()), backendtest.Permanent, "NOAUTH.*password_file")
-	backendtest.Refuses(t, at(":wr0ng@"+locked.Addr()), backendtest.Permanent, "WRONGPASS.*check user and password")
+	backendtest.Refuses(t, at(":wr0ng@"+locked.Addr()), backendtest.Permanent, "WRONGPASS.*check the user name and password")
 	backendtest.Refuses(t, at(plain.Addr()+"/99"), backendtest.Permanent, "DB index is out of range; correct the")
 	backendtest.Refuses(t, at("weak:pw@"+plain.Addr()), backendtest.Permanent, "docs/backends/redis.md")
-	backendtest.Refuses(t, at(replica.Addr()), backendtest.Temporary, "READONLY.*name the master")
+	backendtest.Refuses(t, at(replica.Addr()), backendtest.Temporary, "READONLY.*point the URL at the master")
 	backendtest.Refuses(t, driver.Open(t, "redis+sentinel://"+plain.Addr()+"/lk"), backendtest.Permanent, "unknown command.*check host and port")
 	backendtest.Refuses(t, at(plain.Addr()+"?wait_replicas=1"), backendtest.Temporary, "only 0 of 1 replicas.*wait_replicas")
 	backendtest.Findings(t, at(plain.Addr()+"?wait_replicas=1"), "advice persistence: .*appendonly yes.*\nfailed replicas: ")
@@ -72,7 +72,7 @@ func TestRareAnswers(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	backendtest.WrongURLs(t, redis.Open, map[string]string{"redis://a,b": "one server", "redis+sentinel://a": "name the master", "redis://a/x": "number of a database",
+	backendtest.WrongURLs(t, redis.Open, map[string]string{"redis://a,b": "one server", "redis+sentinel://a": "name the master", "redis://a/x": "valid database number",
 		"redis://a?wait_replicas=x": "not a number", "redis+sentinel://a/m?sentinel_password_file=/none": "cannot be read"})
 }
 
@@ -241,7 +241,7 @@ func TestQuorum(t *testing.T) {
 	for _, r := range q.Servers {
 		r.Must("SET", "lockrun:k/refused", "42")
 	}
-	backendtest.Refuses(t, s, backendtest.Permanent, "not written through a quorum")
+	backendtest.Refuses(t, s, backendtest.Permanent, "not written in quorum mode")
 	l := backendtest.Acquire(t, s, "k")
 	reachAll := func() { // one heartbeat may leave the slowest server out
 		backendtest.Await(t, "all servers to have the lease", func() bool { backendtest.Renew(t, l); return agree(q.Servers) })
@@ -255,7 +255,7 @@ func TestQuorum(t *testing.T) {
 	backendtest.Release(t, backendtest.Acquire(t, openQuorum(t, hosts...), "k2"))
 	q.Servers[0].Kill()
 	q.Servers[1].Kill()
-	backendtest.Fails(t, l.Renew(t.Context(), time.Minute), backendtest.Temporary, "only 1 of 3 servers answer")
+	backendtest.Fails(t, l.Renew(t.Context(), time.Minute), backendtest.Temporary, "only 1 of 3 servers responded")
 }
 
 // The rights that the documentation lists are enough, and a reader needs no right to write.

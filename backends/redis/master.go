@@ -130,9 +130,9 @@ func (s *Store) askSentinel(ctx context.Context, addr string) (string, error) {
 
 	switch {
 	case refused(err, "NOAUTH"), refused(err, "WRONGPASS"):
-		return "", backends.Permanent(addr+": "+err.Error(), "give the Sentinels' login with sentinel_password_file and sentinel_user")
+		return "", backends.Permanent(addr+": "+err.Error(), "set the Sentinel credentials with sentinel_password_file and sentinel_user")
 	case denied(err):
-		return "", backends.Permanent(addr+": "+err.Error(), "give the Sentinels' user +sentinel|get-master-addr-by-name")
+		return "", backends.Permanent(addr+": "+err.Error(), "grant the Sentinel user +sentinel|get-master-addr-by-name")
 	case err != nil:
 		return "", err
 	}

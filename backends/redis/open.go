@@ -111,7 +111,7 @@ func (s *Store) readHosts(u *backends.URL) error {
 
 	switch {
 	case len(s.guides) == 0, s.kind == "" && len(s.guides) > 1:
-		return u.Wrong("it does not name one server", example)
+		return u.Wrong("the URL must name exactly one server", example)
 	case s.kind == "":
 		s.masters[""] = master{addr: s.guides[0]}
 	case s.kind == "cluster":
@@ -127,13 +127,13 @@ func (s *Store) readPath(u *backends.URL) error {
 	if s.kind == "sentinel" {
 		s.service, path = path[0], path[1:]
 		if s.service == "" {
-			return u.Wrong("it does not name the master", example)
+			return u.Wrong("the URL must name the master", example)
 		}
 	}
 
 	db, err := strconv.Atoi(cmp.Or(u.Param("db"), path[0], "0"))
 	if err != nil || db < 0 || db > 0 && s.kind == "cluster" {
-		return u.Wrong("its path or db is not the number of a database", example)
+		return u.Wrong("the path or db parameter is not a valid database number", example)
 	}
 
 	s.login.db = db
@@ -142,7 +142,7 @@ func (s *Store) readPath(u *backends.URL) error {
 
 func (s *Store) readSettings(u *backends.URL) error {
 	if strings.ContainsFunc(s.login.name, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return u.Wrong("Redis takes no spaces or special characters in client_name", "client_name=lockrun-web-1")
+		return u.Wrong("Redis does not allow spaces or special characters in client_name", "client_name=lockrun-web-1")
 	}
 
 	replicas, err := strconv.Atoi(cmp.Or(u.Param("wait_replicas"), "0"))

@@ -78,7 +78,7 @@ func (s *Store) rightsRemedy(ctx context.Context, addr string, refusal error) st
 // grant says how to add ACL rules.
 func (s *Store) grant(rules []string) string {
 	if len(rules) == 0 {
-		return "give the user the permissions that docs/backends/redis.md lists"
+		return "grant the user the permissions listed in docs/backends/redis.md"
 	}
 
 	user := s.login.url.User
@@ -89,5 +89,5 @@ func (s *Store) grant(rules []string) string {
 		user = "USER"
 	}
 
-	return "add the missing rights (see docs/backends/redis.md): ACL SETUSER " + user + " " + strings.Join(rules, " ")
+	return "grant the missing permissions (see docs/backends/redis.md): ACL SETUSER " + user + " " + strings.Join(rules, " ")
 }

@@ -15,5 +15,5 @@ func (firstOnly) close()                                          {}
 
 func TestProxyThatDropsStatements(t *testing.T) {
 	s := &Store{dialect: mysqlDialect, pool: newPool(func(context.Context) (conn, error) { return firstOnly{}, nil }, 0)}
-	backendtest.Refuses(t, s, backendtest.Permanent, "several statements")
+	backendtest.Refuses(t, s, backendtest.Permanent, "multi-statement requests")
 }

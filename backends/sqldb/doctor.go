@@ -13,7 +13,7 @@ import (
 type setting struct{ check, query, remedy string }
 
 const (
-	notDurable  = "change that setting: if the server crashes it may forget a lease, and then two jobs may run"
+	notDurable  = "change this setting; otherwise a server crash can lose a lease and let two runs overlap"
 	diskUnknown = `'; the free disk space was not checked'`
 	mysqlTable  = " FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = '{table}'"
 )
@@ -28,7 +28,7 @@ var mysqlSettings = []setting{{
 }, {
 	check:  "engine",
 	query:  "SELECT engine, IF(engine = 'InnoDB', 't', '')" + mysqlTable,
-	remedy: "convert the table to InnoDB: other engines may lose leases in a crash, or keep them on one node",
+	remedy: "convert the table to InnoDB: other engines may lose leases in a crash, or fail to replicate them",
 }, {
 	check: "size",
 	query: "SELECT CONCAT('about ', CEIL((data_length + index_length) / 1048576), ' MB', " + diskUnknown + "), 't'" + mysqlTable,
@@ -53,7 +53,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	if err != nil {
 		return []backends.Check{
 			backends.Checked(s, "connection", "", err),
-			{Backend: s.name, Check: "table", Cause: "not checked", Remedy: "run lockrun doctor again when it answers"},
+			{Backend: s.name, Check: "table", Cause: "not checked", Remedy: "run lockrun doctor again when the server is available"},
 		}
 	}
 
@@ -73,7 +73,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}
 
 	if s.portHint != "" {
-		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "it differs from PGPORT", Remedy: s.portHint})
+		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "the port in use differs from PGPORT", Remedy: s.portHint})
 	}
 
 	return found
@@ -92,7 +92,7 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 	check := backends.Checked(s, "schema", used, nil)
 	if len(others) > 0 {
 		check.Cause += "; other users may have separate locks in " + strings.Join(others, ", ")
-		check.Remedy = "name the schema on all hosts, with table=SCHEMA." + s.tableName
+		check.Remedy = "specify the schema on all hosts, with table=SCHEMA." + s.tableName
 	}
 
 	return check

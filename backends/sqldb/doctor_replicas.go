@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-const lagging = ": a replica that is promoted without the last write forgets a lease or a success, and then a job may run twice"
+const lagging = ": promoting a lagging replica can lose a lease or the record of a success, so a job may run twice"
 
 // postgresReplicas needs no special right. A logical subscriber is left out, because it cannot be promoted.
 var postgresReplicas = setting{
@@ -51,7 +51,7 @@ func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 
 		count = string(threads[0][0])
 		if count == "0" {
-			return backends.Checked(s, "replicas", "none is visible, but only a user with the right PROCESS would see one", nil)
+			return backends.Checked(s, "replicas", "no replicas are visible, but listing them requires the PROCESS privilege", nil)
 		}
 	}
 
@@ -60,7 +60,7 @@ func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 		return backends.Checked(s, "replicas", fmt.Sprintf("%d connected, and commits wait for a replica", connected), nil)
 	}
 
-	check := backends.Checked(s, "replicas", fmt.Sprintf("%d connected, and commits wait for none", connected), nil)
+	check := backends.Checked(s, "replicas", fmt.Sprintf("%d connected, and commits do not wait for a replica", connected), nil)
 	if connected > 0 {
 		check.Remedy = "turn on semi-synchronous replication" + lagging
 	}

@@ -70,7 +70,7 @@ func TestDoctorSeesAReplicaOfMySQL(t *testing.T) {
 	primary := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--server-id=1"}})
 
 	s := driver.Open(t, made(t, primary.URL()))
-	awaitReplicas(t, s, "the right PROCESS", false)
+	awaitReplicas(t, s, "the PROCESS privilege", false)
 
 	replica := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--server-id=2"}})
 	_, port, _ := net.SplitHostPort(primary.Addr())

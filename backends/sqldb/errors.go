@@ -92,20 +92,21 @@ var remedies = []struct {
 	permanent     bool
 }{
 	{"1146 42P01", "run lockrun init", true},
-	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; lockrun init needs CREATE, or run what lockrun init --print shows", true},
-	{wrongLogin, "check user and password; if the user requires TLS, add tls=true", true},
-	{"1130 28000 3159", "allow the user to connect from this host; if the server asks for TLS, add tls=true", true},
-	{string(noTLS), "enable TLS on the server, or stop asking for it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
+	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; " +
+		"for lockrun init, also grant CREATE or run the SQL from lockrun init --print", true},
+	{wrongLogin, "check the user name and password; if the account requires TLS, add tls=true", true},
+	{"1130 28000 3159", "allow the user to connect from this host; if the server requires TLS, add tls=true", true},
+	{string(noTLS), "enable TLS on the server, or disable it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
 	{string(weakLogin), "use TLS and a SCRAM password, or change channel_binding or require_auth", true},
-	{string(clearPassword), "add tls=true, and ca=FILE if the server has its own authority", true},
-	{string(poolerDenies), "check user and password; some poolers need the project in the user's name", true},
+	{string(clearPassword), "add tls=true, and ca=FILE if the server's certificate is from a private CA", true},
+	{string(poolerDenies), "check the user name and password; some connection poolers require the project ID in the user name", true},
 	{string(poolerRefuses), "check the log and the limits of the connection pooler", false},
 	{"3F000", "create the schema, or correct its name in the URL", true},
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
 	{"1820 1862 3118 3955 4150 4151", "unlock the account, or change its password", true},
-	{isReadOnly, "point the URL at the primary server, or end its read-only mode", false},
-	{"1047 08S01", "bring back the nodes of the cluster that are missing", false},
-	{"1040 1203 1226 53300", "allow more connections at the server", false},
+	{isReadOnly, "point the URL at the primary server, or turn off read-only mode", false},
+	{"1047 08S01", "restore the missing cluster nodes", false},
+	{"1040 1203 1226 53300", "allow more connections on the server", false},
 	{"1021 1030 1114 53100", "free some space on the server's disk", false},
 	{"1205 1213 55P03", "end the transaction that locks the table", false},
 	{"57P03", "wait until the server has started", false},
@@ -139,8 +140,8 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	if r.lacksFunction() {
 		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or another store", true
 	} else if r.code.in(notOurs) {
-		e.Err = backends.InWords("the table "+s.shownTable()+" is not lockrun's: "+err.Error(), err)
-		e.Remedy, e.Permanent = "it was left as it is; choose another name with ?table=NAME and run lockrun init", true
+		e.Err = backends.InWords("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
+		e.Remedy, e.Permanent = "the table was not modified; choose another name with ?table=NAME and run lockrun init", true
 	}
 	return e
 }

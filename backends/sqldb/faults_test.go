@@ -113,12 +113,12 @@ func (d *database) testErrors(t *testing.T) {
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, at(addr)) })
 	for raw, want := range map[string]string{
 		strings.Replace(table, "/lockrun?", "/absent?", 1):          "absent.*create the database",
-		strings.Replace(d.as(table, "clerk"), "secret", "wrong", 1): "check user and password",
-		d.as(table, "nobody"): "check user and password",
+		strings.Replace(d.as(table, "clerk"), "secret", "wrong", 1): "check the user name and password",
+		d.as(table, "nobody"): "check the user name and password",
 		d.as(table, "reader"): "grant the user",
 		newTable(d.url):       "run lockrun init",
-		foreign:               "the table " + name + " is not lockrun's.*left as it is",
-		other:                 "is not lockrun's",
+		foreign:               "the table " + name + " does not have lockrun's schema.*not modified",
+		other:                 "does not have lockrun's schema",
 		table + "&tls=true":   "does not offer TLS",
 	} {
 		backendtest.Refuses(t, driver.Open(t, raw), backendtest.Permanent, want)
@@ -328,5 +328,5 @@ func TestGalera(t *testing.T) {
 	g.Nodes[1].Kill()
 	backendtest.Renew(t, held)
 	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
-	backendtest.Refuses(t, all[2], backendtest.Temporary, "nodes of the cluster")
+	backendtest.Refuses(t, all[2], backendtest.Temporary, "missing cluster nodes")
 }

@@ -45,7 +45,7 @@ func (o *oldTables) ask(ctx context.Context, text string) ([][]string, error) {
 	var no *refusal
 	if errors.As(err, &no) && no.code.in("1044 1142 1143") {
 		return nil, &backends.Error{Err: no, Permanent: true,
-			Remedy: "run it as a user with SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER and DROP on the database"}
+			Remedy: "run the migration as a user with SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER and DROP on the database"}
 	}
 
 	all := make([][]string, len(rows))

@@ -90,7 +90,7 @@ func (c *mysqlConn) send(ctx context.Context, text string) (all [][][]byte, err 
 func readRows(rows driver.Rows, all [][][]byte) ([][][]byte, error) {
 	columns := rows.Columns()
 	if kind := rows.(driver.RowsColumnTypeDatabaseTypeName).ColumnTypeDatabaseTypeName(0); columns[0] == "name" && kind != "VARBINARY" {
-		return nil, &refusal{wrongTable, "its column name is " + kind + ", not VARBINARY"}
+		return nil, &refusal{wrongTable, "the column 'name' has type " + kind + ", not VARBINARY"}
 	}
 	values := make([]driver.Value, len(columns))
 	for {
@@ -117,7 +117,7 @@ func mysqlError(err error) error {
 	case errors.Is(err, mysql.ErrNoTLS):
 		return &refusal{noTLS, "the server does not offer TLS"}
 	case errors.Is(err, mysql.ErrCleartextPassword):
-		return &refusal{code: clearPassword, text: "the server asks for the password in clear text"}
+		return &refusal{code: clearPassword, text: "the server requires the password in clear text"}
 	case errors.Is(err, mysql.ErrInvalidConn), errors.Is(err, driver.ErrBadConn):
 		return io.ErrUnexpectedEOF
 	}

@@ -71,11 +71,11 @@ func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
 
 	switch info, err := os.Stat(c.Addr); {
 	case c.User == "" || c.DBName == "":
-		return nil, u.Wrong("it does not name a user and a database", example)
+		return nil, u.Wrong("the URL must name a user and a database", example)
 	case err == nil && info.IsDir():
-		return nil, u.Wrong("socket is a folder", "the socket's own path, like socket=/run/mysqld/mysqld.sock")
+		return nil, u.Wrong("socket is a directory", "the path of the socket file, like socket=/run/mysqld/mysqld.sock")
 	case c.Addr == "" && len(u.Hosts) != 1:
-		return nil, u.Wrong("it does not name one host", example+", with an address that leads to the primary server")
+		return nil, u.Wrong("the URL must name exactly one host", example+", with the address of the primary server")
 	case c.Addr == "":
 		c.Net, c.Addr = "tcp", u.Addrs(mysqlPort)[0]
 	}
@@ -132,7 +132,7 @@ func setMySQLTLS(c *mysql.Config, u *backends.URL) (err error) {
 		return nil
 	}
 	if c.Net == "unix" && !c.TLS.InsecureSkipVerify {
-		return u.Wrong("TLS over a socket has no name to check", "server_name=NAME, or leave TLS out")
+		return u.Wrong("TLS over a Unix socket has no host name to verify", "server_name=NAME, or disable TLS")
 	}
 
 	c.TLS.ServerName, _, _ = net.SplitHostPort(c.Addr)

@@ -67,7 +67,7 @@ func TestPgBouncer(t *testing.T) {
 	}
 
 	wrong := strings.Replace(bouncer.URL(), "secret", "wrong", 1)
-	backendtest.Refuses(t, driver.Open(t, wrong), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, driver.Open(t, wrong), backendtest.Permanent, "check the user name and password")
 }
 
 // Without a pooler, a watcher asks to be notified.

@@ -105,7 +105,7 @@ func (p *postgresURL) readHosts() error {
 		host, port, _ := net.SplitHostPort(addr)
 		host, err := url.PathUnescape(host)
 		if err != nil {
-			return p.Wrong("the folder of its socket is not encoded correctly", "postgres://user@/database?host=/run/postgresql")
+			return p.Wrong("the socket directory is not encoded correctly", "postgres://user@/database?host=/run/postgresql")
 		}
 
 		hosts, ports = append(hosts, host), append(ports, port)
@@ -136,7 +136,7 @@ func (p *postgresURL) readTLS() (err error) {
 	}
 
 	if p.Param("socket") != "" && p.Param("sslmode") == "" && p.own != nil {
-		return p.Wrong("PostgreSQL has no TLS on a socket", "socket or tls, not both")
+		return p.Wrong("PostgreSQL does not support TLS on a Unix socket", "socket or tls, not both")
 	}
 
 	if own := p.ownMode(); slices.Index(sslModes, own) > slices.Index(sslModes, mode) {
@@ -263,7 +263,7 @@ func (p *postgresURL) unusable(err error) error {
 	return &backends.UsageError{
 		What:   p.Scheme + " URL",
 		Why:    strings.Join(strings.Fields(strings.TrimPrefix(err.Error(), "cannot parse ``: ")), " "),
-		Remedy: "check its parameters, and variables like PGSERVICE, PGSSLMODE and PGSSLROOTCERT",
+		Remedy: "check the URL's parameters, and environment variables like PGSERVICE, PGSSLMODE and PGSSLROOTCERT",
 	}
 }
 
@@ -289,7 +289,7 @@ func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
 			return &backends.UsageError{
 				What:   p.Scheme + " URL",
 				Why:    "lockrun does not support " + name + " (" + variableOf(name) + ")",
-				Remedy: "leave it out, or set the variable only inside the job",
+				Remedy: "remove the parameter, or set the environment variable only inside the job",
 			}
 		}
 	}
@@ -352,5 +352,5 @@ func (p *postgresURL) portHint() string {
 		return ""
 	}
 
-	return "write the port in the URL: PGPORT does not apply to one with user, host and database"
+	return "specify the port in the URL: PGPORT is ignored if the URL includes user, host and database"
 }

@@ -138,8 +138,8 @@ func parseLook(rows [][][]byte, err error) (found []backends.Item, now time.Time
 		}
 	}
 	if err == nil && now.IsZero() {
-		err = &backends.Error{Err: errors.New("the answer is not complete"), Permanent: true,
-			Remedy: "if there is a proxy in front of the server, let it pass on several statements at once"}
+		err = &backends.Error{Err: errors.New("the response is incomplete"), Permanent: true,
+			Remedy: "if there is a proxy in front of the server, configure it to allow multi-statement requests"}
 	}
 	return found, now, err
 }

@@ -29,9 +29,9 @@ func (s *Store) readTable(u *backends.URL) error {
 
 	switch {
 	case !isPlainName(name), !isPlainName(strings.ReplaceAll(s.schemaName, "-", "_")):
-		return u.Wrong("table or schema is not a plain name", "up to 60 letters, digits and underscores")
+		return u.Wrong("the table or schema name is invalid", "up to 60 letters, digits and underscores")
 	case s.isPostgres() && name != strings.ToLower(name): // in psql, that would name another table
-		return u.Wrong("table has a capital letter", "it in lower case")
+		return u.Wrong("the table name contains a capital letter", "lower case")
 	}
 
 	s.setTable(name)
@@ -93,8 +93,8 @@ func (s *Store) schemas(ctx context.Context) (used string, others []string, err 
 // inOtherSchema is the error for a user who would get a table, and so locks, of their own.
 func (s *Store) inOtherSchema(schema string) error {
 	return backends.Permanent(
-		fmt.Sprintf("the table %s is in the schema %q, where this user does not look", s.tableName, schema),
-		fmt.Sprintf("to share its locks, add table=%s.%s to the URL and grant USAGE on that schema; for separate locks, name another schema",
+		fmt.Sprintf("the table %s is in the schema %q, which is not on this user's search path", s.tableName, schema),
+		fmt.Sprintf("to share that table's locks, add table=%s.%s to the URL and grant USAGE on its schema; for separate locks, specify another schema",
 			schema, s.tableName))
 }
 

@@ -20,7 +20,7 @@ const (
 	codeCorrupt, codeFull, codeCantOpen, codeProtocol, codeNotADB      = 11, 13, 14, 15, 26
 )
 
-const restore = "restore it, or move it and its -wal and -shm away while nothing runs"
+const restore = "restore the database from a backup, or move it and its -wal and -shm files away while no jobs are running"
 
 // temporary reports whether a retry may succeed: another process holds the lock, or has just created a -wal or -shm file and not yet
 // set its mode.
@@ -46,13 +46,13 @@ func (s *Store) explain(err error) error {
 	case limit != "":
 		e.Remedy, e.Permanent = limit, false
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
-		e.Err, e.Permanent = backends.InWords("another process keeps the database locked", err), false
-		e.Remedy = listUsers + s.path + " lists the processes that have it open"
+		e.Err, e.Permanent = backends.InWords("the database is locked by another process", err), false
+		e.Remedy = listUsers + s.path + " lists the processes that have the database open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
-		e.Remedy, e.Permanent = "free some space in "+dir+"; if there is enough, see the kernel's log for the disk", false
+		e.Remedy, e.Permanent = "free some space in "+dir+"; if the disk is not full, check the kernel log for disk errors", false
 	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // as after an error of the disk
 		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
-		e.Remedy = "mount it for writing, or name another file"
+		e.Remedy = "remount the file system read-write, or use another file"
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
 			if version, _ := oldVersion(s.c); version == unmigrated {
@@ -60,18 +60,18 @@ func (s *Store) explain(err error) error {
 			}
 			e.Err = whyNoTable(s.c)
 		}
-		e.Remedy = "name another file; if this one was lockrun's, " + restore
+		e.Remedy = "use another file; if this file was lockrun's database, " + restore
 		if errors.Is(e.Err, backends.ErrVersion) {
 			e.Remedy = "upgrade lockrun"
 		}
 	case errors.Is(err, fs.ErrNotExist):
-		e.Err = backends.InWords("the folder "+dir+" does not exist", err)
-		e.Remedy = "create it for its users, like: install -d -m 2770 -g GROUP " + dir
+		e.Err = backends.InWords("the directory "+dir+" does not exist", err)
+		e.Remedy = "create the directory, for example with: install -d -m 2770 -g GROUP " + dir
 	default:
 		if why := s.denied(); why != nil {
 			e.Err = why
 		}
-		e.Remedy = "give the file and its folder to the group of their users (chgrp GROUP, chmod 660 and 2770), or name another file"
+		e.Remedy = "make the file and its directory writable by the group that runs the jobs (chgrp GROUP, chmod 660 and 2770), or use another file"
 	}
 	return e
 }
@@ -81,10 +81,10 @@ func (s *Store) explain(err error) error {
 func (s *Store) adviceForLimit(err error) string {
 	c := code(err)
 	if errors.Is(err, unix.EMFILE) || (c == codeCantOpen || c == codeIOErr) && s.outOfDescriptors() {
-		return "this process may not open enough files; raise its limit (ulimit -n, or LimitNOFILE= in a systemd unit)"
+		return "the open file limit of this process is too low; raise it (ulimit -n, or LimitNOFILE= in a systemd unit)"
 	}
 	if errors.Is(err, unix.EFBIG) || (c == codeFull || c == codeIOErr) && s.nearSizeLimit() {
-		return "this process may not write files this large; raise its limit (ulimit -f, or LimitFSIZE= in a systemd unit)"
+		return "the file size limit of this process is too low; raise it (ulimit -f, or LimitFSIZE= in a systemd unit)"
 	}
 	return ""
 }
@@ -122,9 +122,9 @@ func whyNoTable(c *conn) error {
 	tables, err := c.query(`SELECT name, '', '' FROM sqlite_master WHERE type='table' ORDER BY name NOT LIKE 'lockrun%'`)
 	switch {
 	case err != nil || len(tables) == 0:
-		return errors.New("lockrun's table is gone from the database")
+		return errors.New("lockrun's table is missing from the database")
 	case strings.HasPrefix(tables[0].Name, "lockrun"):
-		return backends.InWords("the database was made by another version of lockrun", backends.ErrVersion)
+		return backends.InWords("the database was created by another version of lockrun", backends.ErrVersion)
 	}
 	return errors.New("the file is another program's database")
 }
@@ -140,7 +140,7 @@ func (s *Store) denied() error {
 		err := unix.Access(path, need)
 		var st unix.Stat_t
 		if err != nil && unix.Stat(path, &st) == nil {
-			return fmt.Errorf("%s: %w (owner %d, group %d, mode %04o; this is user %d)", path, err, st.Uid, st.Gid, st.Mode&0o7777, os.Geteuid())
+			return fmt.Errorf("%s: %w (owner %d, group %d, mode %04o; running as user %d)", path, err, st.Uid, st.Gid, st.Mode&0o7777, os.Geteuid())
 		}
 	}
 	return nil

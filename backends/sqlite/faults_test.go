@@ -184,7 +184,7 @@ func TestForeignFiles(t *testing.T) {
 		"not a database":             func(path string) { os.WriteFile(path, []byte(strings.Repeat("somebody's text ", 20)), 0o600) },
 		"another program's database": func(path string) { sql(t, path, "CREATE TABLE users (id)") },
 		"another version":            func(path string) { sql(t, path, "CREATE TABLE lockrun2 (id)") },
-		"is gone":                    func(path string) { acquire(t, backend(t, path), "k"); sql(t, path, "DROP TABLE "+table) },
+		"is missing":                 func(path string) { acquire(t, backend(t, path), "k"); sql(t, path, "DROP TABLE "+table) },
 		"no such column":             func(path string) { sql(t, path, "CREATE TABLE "+table+" (name)") },
 		"unable to open":             func(path string) { os.Mkdir(path, 0o700) },
 		"does not exist":             func(path string) { os.Remove(filepath.Dir(path)) },
@@ -253,7 +253,7 @@ func TestUsersOfAGroup(t *testing.T) {
 			t.Errorf("a stranger is told %s", line)
 		}
 		os.Chmod(path, 0o600)
-		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "group 61000, mode 2770; this is user 61003") {
+		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "group 61000, mode 2770; running as user 61003") {
 			t.Errorf("a stranger is told %s", line)
 		}
 	}
@@ -332,13 +332,13 @@ func TestHangingSystemCall(t *testing.T) {
 	}
 	s := opened(t, path, backends.Options{})
 	_, _, err = s.Load(backendtest.Within(t, 500*time.Millisecond), "k/x")
-	backendtest.Fails(t, err, backendtest.Temporary, "did not answer in time")
+	backendtest.Fails(t, err, backendtest.Temporary, "timed out")
 	dir.Close()
 	backendtest.Acquire(t, s, "k")
 }
 
 func TestWrongPaths(t *testing.T) {
-	backendtest.WrongURLs(t, Open, map[string]string{"sqlite://x.db": "with three slashes", "sqlite:///tmp/": "does not name a file"})
+	backendtest.WrongURLs(t, Open, map[string]string{"sqlite://x.db": "with three slashes", "sqlite:///tmp/": "must contain an absolute path"})
 	if _, err := DefaultPath(func(string) string { return "relative" }, 1000); err == nil || !strings.Contains(err.Error(), "neither XDG_STATE_HOME nor HOME") {
 		t.Errorf("DefaultPath = %v", err)
 	}

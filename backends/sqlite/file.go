@@ -29,10 +29,10 @@ func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	case dir == "" && home.StateDir(getenv) != "":
 		return "", &backends.UsageError{What: "default backend",
 			Why:    fmt.Sprintf("%s is in another user's home directory", home.StateDir(getenv)),
-			Remedy: "set HOME to a directory of this user, or name a database with --backend sqlite:///path"}
+			Remedy: "set HOME to a directory owned by this user, or specify a database with --backend sqlite:///path"}
 	case dir == "":
 		return "", &backends.UsageError{What: "default backend", Why: "neither XDG_STATE_HOME nor HOME is set to an absolute path",
-			Remedy: "set one of them, or name a database with --backend sqlite:///path"}
+			Remedy: "set XDG_STATE_HOME or HOME, or specify a database with --backend sqlite:///path"}
 	}
 	return filepath.Join(dir, home.DatabaseName), nil
 }
@@ -74,7 +74,7 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 	case err := <-done:
 		return a, err
 	case <-time.After(200 * time.Millisecond):
-		return answer{}, &backends.Error{Err: backends.InWords("the file did not answer in time", ctx.Err()),
+		return answer{}, &backends.Error{Err: backends.InWords("access to the database file timed out", ctx.Err()),
 			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path}
 	}
 }
@@ -160,11 +160,11 @@ func (s *Store) file() string {
 func checkLocation(path string) error {
 	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
-			Remedy: "name a file on a local disk with --backend sqlite:///PATH or XDG_STATE_HOME, or use a server", Permanent: true}
+			Remedy: "specify a file on a local disk with --backend sqlite:///PATH or XDG_STATE_HOME, or use a database server", Permanent: true}
 	}
 	if mountedAlone(path) {
-		return backends.Permanent("the file is mounted without its folder, where SQLite keeps a part of the database",
-			"mount its folder")
+		return backends.Permanent("the file is mounted without its directory, where SQLite keeps the write-ahead log",
+			"mount the whole directory")
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestFileMountedAlone(t *testing.T) {
 		return string(out)
 	}
 	in("true")
-	if out := in(`"$3" "$2" k ""`); !strings.Contains(out, "mount its folder") {
+	if out := in(`"$3" "$2" k ""`); !strings.Contains(out, "mount the whole directory") {
 		t.Errorf("a run says %q", out)
 	}
 	if out := in(`mount --bind "${1%/*}" "${2%/*}" && "$3" "${2%/*}/` + filepath.Base(path) + `" k ""`); !strings.HasSuffix(out, "ran\n") {

@@ -30,12 +30,12 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, schemaErr := s.value(ctx, `SELECT name, version, data FROM `+table+` LIMIT 0`)
 
 	return []backends.Check{
-		backends.Checked(s, "write", "this user may run jobs", write),
-		backends.Checked(s, "space", "there is enough", s.explain(s.checkSpace())),
+		backends.Checked(s, "write", "this user has permission to run jobs", write),
+		backends.Checked(s, "space", "there is enough free disk space", s.explain(s.checkSpace())),
 		backends.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
 		backends.Checked(s, "path", s.file(), s.explain(s.checkPath())),
-		backends.Checked(s, "file system", "it is not known to be shared with other hosts", checkLocation(s.file())),
-		backends.Checked(s, "write lock", "it can be taken", write),
+		backends.Checked(s, "file system", "no network file system was detected", checkLocation(s.file())),
+		backends.Checked(s, "write lock", "the write lock can be acquired", write),
 		backends.Checked(s, "schema", "table "+table, schemaErr),
 		s.checkJournal(ctx),
 		s.checkDeadHolders(),
@@ -94,16 +94,16 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 
 	check := backends.Checked(s, "journal", "WAL", err)
 	if len(a.items) > 0 && a.items[0].Name != "wal" {
-		check.Cause = "its mode is " + a.items[0].Name
+		check.Cause = "the journal mode is " + a.items[0].Name
 		check.Remedy = "run PRAGMA journal_mode=WAL on the database while no job runs"
 	}
 	return check
 }
 
 func (s *Store) checkDeadHolders() backends.Check {
-	check := backends.Checked(s, "dead holders", "the next run notices them at once", nil)
+	check := backends.Checked(s, "dead holders", "the next run detects a crashed lock holder immediately", nil)
 	if !s.hasProofs() {
-		check.Cause = "on this system their leases last until they expire"
+		check.Cause = "on this system, the lease of a crashed process is held until it expires"
 		check.Remedy = "keep --ttl short"
 	}
 	return check

@@ -69,7 +69,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 	if len(u.Hosts) > 0 || u.User != "" || !filepath.IsAbs(u.Path) || strings.HasSuffix(u.Path, "/") || strings.ContainsFunc(u.Path, unicode.IsControl) {
-		return nil, u.Wrong("it does not name a file by its absolute path", "sqlite:///var/lib/lockrun/lockrun.db, with three slashes")
+		return nil, u.Wrong("the URL must contain an absolute path to a file", "sqlite:///var/lib/lockrun/lockrun.db, with three slashes")
 	}
 	return &Store{path: filepath.Clean(u.Path), readOnly: o.ReadOnly, turn: make(chan struct{}, 1)}, nil
 }

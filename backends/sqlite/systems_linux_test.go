@@ -102,7 +102,7 @@ func TestWithoutProofs(t *testing.T) {
 	if !strings.HasPrefix(said, "<nil>") {
 		t.Errorf("a read waits for a writer: %s", said)
 	}
-	if !strings.Contains(said, "last until they expire") {
+	if !strings.Contains(said, "held until it expires") {
 		t.Errorf("doctor says %s", said)
 	}
 }

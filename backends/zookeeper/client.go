@@ -43,7 +43,7 @@ func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeo
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
 	c.turns.Limit = underWay
 	if config != nil {
-		c.hint = "have no TLS on this port (see its secureClientPort)"
+		c.hint = "not use TLS on this port (see its secureClientPort)"
 	}
 	return c
 }

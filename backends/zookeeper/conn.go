@@ -17,9 +17,9 @@ import (
 
 var (
 	errClosed    = errors.New("the store is closed")
-	errOutOfTurn = errors.New("the server has answered out of turn")
-	errNeedsSASL = backends.Permanent("the server requires SASL, or another login that is missing",
-		"lockrun has no SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
+	errOutOfTurn = errors.New("the server sent a response out of order")
+	errNeedsSASL = backends.Permanent("the server requires SASL or another authentication scheme that is not configured",
+		"lockrun does not support SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
 	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
 )
 

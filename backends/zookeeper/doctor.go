@@ -23,7 +23,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		err = s.refused(no)
 	}
 
-	checks := []backends.Check{backends.Checked(s, "write", "leases can be taken", err)}
+	checks := []backends.Check{backends.Checked(s, "write", "leases can be acquired", err)}
 	switch {
 	case no == codeNoNode:
 		checks = append(checks, backends.Checked(s, "chroot", "", err))

@@ -26,12 +26,12 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return at("zookeeper://" + addr) })
 	backendtest.Refuses(t, at("zookeeper://"+backendtest.Answering(t, "220 mail.example ESMTP")), backendtest.Temporary, "no ZooKeeper server")
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()), backendtest.Temporary, "tls=true")
-	backendtest.Refuses(t, at(strings.Replace(secure.URL("/x"), secure.Addr(), plain.Addr(), 1)), backendtest.Temporary, "no TLS on this port")
+	backendtest.Refuses(t, at(strings.Replace(secure.URL("/x"), secure.Addr(), plain.Addr(), 1)), backendtest.Temporary, "not use TLS on this port")
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+testserver.NewCerts(t).File), backendtest.Permanent, "ca=FILE")
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+certs.File), backendtest.Permanent, "check cert")
 	backendtest.Refuses(t, at(plain.URL("/nobody/made/this")), backendtest.Permanent, "run lockrun init")
-	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without a login")
-	backendtest.Refuses(t, at(withLogin(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without authentication")
+	backendtest.Refuses(t, at(withLogin(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check the user name and password")
 
 	s := driver.Init(t, plain.URL("/shared"))
 	if _, err := s.ask(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {
@@ -48,7 +48,7 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	backendtest.WrongURLs(t, Open, map[string]string{"zookeeper:///x": "names no host", "zookeeper://h/a/../b": "its path", "zookeeper://me@h": "password_file"})
+	backendtest.WrongURLs(t, Open, map[string]string{"zookeeper:///x": "has no host", "zookeeper://h/a/../b": "the path", "zookeeper://me@h": "password_file"})
 }
 
 func TestInitPlanWithLogin(t *testing.T) {

@@ -12,21 +12,21 @@ import (
 
 // refused returns the error for a server's error code.
 func (s *Store) refused(c code) error {
-	e := &backends.Error{Err: fmt.Errorf("the server answers with error %d", c), Remedy: "check the path in the URL, and the server's log", Permanent: true}
+	e := &backends.Error{Err: fmt.Errorf("the server returned error %d", c), Remedy: "check the path in the URL, and the server's log", Permanent: true}
 	switch {
 	case c.isTemporary():
 		e.Remedy, e.Permanent = "check the server's load and log", false
 	case c == codeOverQuota:
-		e.Err, e.Remedy = errors.New("its path has used up its quota"), "raise the quota with setquota, and run lockrun prune"
+		e.Err, e.Remedy = errors.New("the ZooKeeper path has exceeded its quota"), "raise the quota with setquota, and run lockrun prune"
 		e.Permanent = false
 	case c == codeNoNode:
-		e.Err, e.Remedy = errors.New("its path has not been set up"), "run lockrun init"
+		e.Err, e.Remedy = errors.New("the root znode does not exist"), "run lockrun init"
 	case c == codeNoAuth && s.login:
 		e.Err = backends.InWords("access is denied to this user", backends.ErrLogin)
-		e.Remedy = "check user and password: the nodes belong to whoever ran lockrun init"
+		e.Remedy = "check the user name and password: the znodes belong to the user who ran lockrun init"
 		return logins.NameFile(s.url, e)
 	case c == codeNoAuth:
-		e.Err, e.Remedy = errors.New("access is denied without a login"), "write zookeeper://user@... and name a password_file"
+		e.Err, e.Remedy = errors.New("access is denied without authentication"), "use zookeeper://user@... and set password_file"
 	}
 	return e
 }
@@ -45,14 +45,14 @@ func (s *Store) firstRefusal(answers []answer) error {
 // stuck is the error for a document whose transactions keep failing.
 func (s *Store) stuck(name string) error {
 	return &backends.Error{Err: fmt.Errorf("the node %s cannot be changed", s.path(name)),
-		Remedy: "check whether another program writes it, or keeps nodes below it"}
+		Remedy: "check whether another program writes to the node or has created child nodes"}
 }
 
 // unreachable is the error for a server that has not answered.
 func (c *client) unreachable(ctx context.Context, host string, err error) error {
 	if backends.IsHangUp(err) {
-		return &backends.Error{Err: fmt.Errorf("%s: it closed the connection", host),
-			Remedy: "it may have lost the other servers, be full (maxClientCnxns), require SASL, or " + c.hint}
+		return &backends.Error{Err: fmt.Errorf("%s: the server closed the connection", host),
+			Remedy: "the server may have lost quorum, be at its connection limit (maxClientCnxns), require SASL, or " + c.hint}
 	}
 	return backends.Unreachable(ctx, host, err)
 }

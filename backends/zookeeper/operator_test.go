@@ -17,14 +17,14 @@ func testSharedParent(t *testing.T, server *testserver.ZooKeeper) {
 	driver.Init(t, withLogin(server.URL("/apps/one"), "ann:secret"))
 	snapshottest.Lifecycle(t, driver.Init(t, withLogin(server.URL("/apps/two"), "bob:secret")), "live")
 
-	backendtest.Refuses(t, driver.Open(t, server.URL("/apps/one")), backendtest.Permanent, "without a login")
+	backendtest.Refuses(t, driver.Open(t, server.URL("/apps/one")), backendtest.Permanent, "without authentication")
 }
 
 func testRotatedPassword(t *testing.T, server *testserver.ZooKeeper) {
 	driver.Init(t, withLogin(server.URL("/rotated"), "me:new"))
 
 	s, rotate := driver.OpenWithPasswordFile(t, withLogin(server.URL("/rotated"), "me"), "old")
-	backendtest.Refuses(t, s, backendtest.Permanent, "check user and password")
+	backendtest.Refuses(t, s, backendtest.Permanent, "check the user name and password")
 	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
 		t.Errorf("before the file has changed: %v", err)
 	}

@@ -51,11 +51,11 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	root := cmp.Or(strings.TrimRight(u.Path, "/"), "/lockrun")
 	switch {
 	case len(u.Hosts) == 0:
-		return nil, u.Wrong("it names no host", example)
+		return nil, u.Wrong("the URL has no host", example)
 	case path.Clean(root) != root:
-		return nil, u.Wrong("its path has an empty, . or .. element", example)
+		return nil, u.Wrong("the path contains an empty, '.' or '..' element", example)
 	case (u.User == "") != (u.CurrentPassword() == ""), strings.Contains(u.User, ":"):
-		return nil, u.Wrong("a login needs a password, and a user name without ':'", "zookeeper://user@zk1:2181/lockrun and name a password_file")
+		return nil, u.Wrong("authentication requires a password, and a user name without ':'", "zookeeper://user@zk1:2181/lockrun and set password_file")
 	}
 	named := *u
 	named.Path = root

@@ -81,7 +81,7 @@ func Open(cfg *config.Config) (_ full.Backend, err error) {
 	open, ok := ByScheme[u.Scheme]
 	if !ok {
 		return nil, &backends.UsageError{
-			What: u.String(), Why: "there is no store called " + u.Scheme,
+			What: u.String(), Why: "unknown store type " + u.Scheme,
 			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(ByScheme)), ", "),
 		}
 	}

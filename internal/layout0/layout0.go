@@ -16,7 +16,7 @@ const Release = "0.1.0"
 
 // ErrUnmigrated is the answer of a store whose old data has not been migrated.
 var ErrUnmigrated error = &backends.Error{
-	Err:       backends.InWords("it has data of lockrun "+Release+", which keeps its locks apart", backends.ErrVersion),
+	Err:       backends.InWords("the store contains data from lockrun "+Release+", whose locks are incompatible with this release", backends.ErrVersion),
 	Remedy:    "run lockrun migrate",
 	Permanent: true,
 }
@@ -166,5 +166,5 @@ func Micros(n int64) time.Time {
 
 // Damaged is the error for something that the old release cannot have written.
 func Damaged(where string) error {
-	return backends.Permanent(where+" is not as lockrun "+Release+" wrote it", "repair or remove it, and try again")
+	return backends.Permanent(where+" is not in the format that lockrun "+Release+" writes", "repair or remove it, and try again")
 }

@@ -81,7 +81,7 @@ func (d *days) addOfWeek(entry string) error {
 	if name, turn, found := strings.Cut(entry, "#"); found {
 		nth, _ := strconv.Atoi(turn)
 		if nth < 1 || nth > len(d.nth) {
-			return advice{fmt.Errorf("%.60q needs 1 to 5 after the #; write it like FRI#2", entry)}
+			return advice{fmt.Errorf("%.60q needs a number from 1 to 5 after the #, as in FRI#2", entry)}
 		}
 
 		n, err := weekDays.value(name)
@@ -92,7 +92,7 @@ func (d *days) addOfWeek(entry string) error {
 	if name, found := strings.CutSuffix(strings.ToUpper(entry), "L"); found {
 		n, err := weekDays.value(name)
 		if err != nil {
-			return advice{fmt.Errorf("%.60q names no day; write FRIL for the last Friday of the month", entry)}
+			return advice{fmt.Errorf("%.60q does not name a day; for example, use FRIL for the last Friday of the month", entry)}
 		}
 
 		d.last |= 1 << (n % 7)

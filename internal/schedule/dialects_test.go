@@ -59,7 +59,7 @@ func TestRefusalsShowTheRightSpelling(t *testing.T) {
 		"@every 5m":            "'*/5 * * * *'",
 		"0 22-2 * * *":         "22-23,0-2",
 		`"0 1 * * 2"`:          "'0 1 * * 2'",
-		"CRON_TZ=UTC+8 @daily": "disagree on the sign",
+		"CRON_TZ=UTC+8 @daily": "sign of the UTC offset",
 
 		"CRON_TZ=Asia/Tokyo 0 15 10 ? * 6#3 *": "'CRON_TZ=Asia/Tokyo 0 15 10 ? * FRI#3'",
 		"TZ=Asia/Tokyo Mon 09:30":              "'TZ=Asia/Tokyo 30 9 * * Mon'",

@@ -24,10 +24,10 @@ func explain(err error, expr string) error {
 	inZone := func(same string) string { return strings.TrimSpace(zone + " " + same) }
 
 	if interval, found := strings.CutPrefix(text, "@every"); found {
-		return fmt.Errorf("uses @every, which ticks differently on each host; %s", forInterval(interval))
+		return fmt.Errorf("uses @every, which fires at different times on each host; %s", forInterval(interval))
 	}
 	if text == "@reboot" {
-		return errors.New("has no ticks; leave the schedule out for a job that starts at boot")
+		return errors.New("has no scheduled times; omit the schedule for a job that starts at boot")
 	}
 	if same := fromCalendar(text); valid(same) {
 		return fmt.Errorf("is in the syntax of systemd's OnCalendar; write '%s'", inZone(same))
@@ -42,7 +42,7 @@ func explain(err error, expr string) error {
 	if errors.As(err, new(advice)) {
 		return fmt.Errorf("is not a cron expression: %w", err)
 	}
-	return fmt.Errorf("is not a cron expression: %w; write it like '0 1 * * *' or @daily", err)
+	return fmt.Errorf("is not a cron expression: %w; use an expression like '0 1 * * *' or @daily", err)
 }
 
 func withoutQuotes(expr string) string {

@@ -59,7 +59,7 @@ func (f field) values(entry string) (set, error) {
 
 	step, err := strconv.ParseUint(every, 10, 30)
 	if err != nil || step == 0 {
-		return 0, fmt.Errorf("the step %.60q is not a number above 0", every)
+		return 0, fmt.Errorf("the step %.60q is not a positive number", every)
 	}
 	if !strings.Contains(text, "-") {
 		high = f.max
@@ -90,7 +90,7 @@ func (f field) bounds(text string) (low, high int, err error) {
 	}
 
 	// Some crons go around the end, and others never start the job.
-	return 0, 0, advice{fmt.Errorf("%.60q runs backwards; write %d-%d,%d-%d", text, low, f.max, f.min, high)}
+	return 0, 0, advice{fmt.Errorf("the range %.60q is reversed; write %d-%d,%d-%d", text, low, f.max, f.min, high)}
 }
 
 // value parses a number, or at least three letters of a name.

@@ -118,7 +118,7 @@ func parseCrontab(words []string) (*Schedule, error) {
 // Sunday to Sunday is the whole week.
 func parseSpring(words []string) (*Schedule, error) {
 	if strings.Contains(words[0]+words[1]+words[2]+words[4], "?") {
-		return nil, errors.New("of six fields the first is the second, and only the days can be ?")
+		return nil, errors.New("in a six-field expression, the first field is seconds, and ? is allowed only in the day fields")
 	}
 
 	words = slices.Clone(words)

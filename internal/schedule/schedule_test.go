@@ -112,7 +112,7 @@ func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 func TestScheduleRefuses(t *testing.T) {
 	for expr, why := range map[string]string{
 		"": "not a cron expression", "every day": "not a cron expression", "* * * *": "not a cron expression", "* * * * * * *": "not a cron expression",
-		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which ticks differently", "@reboot": "has no ticks",
+		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which fires at different times", "@reboot": "has no scheduled times",
 		"CRON_TZ=Mars/Base * * * * *": "Mars/Base", "TZ=": "not a cron expression", "TZ=0": "not a cron expression", "CRON_TZ= * * * * *": "not a cron expression",
 		"CRON_TZ=../../etc/passwd * * * * *": "not a cron expression", "0 0 31 2 *": "never matches; check the day", "H * * * *": "not a cron expression",
 		"*/0 * * * *": "not a cron expression", "5-1/0 * * * *": "not a cron expression", "* * * foo *": "not a cron expression",
@@ -125,20 +125,20 @@ func TestScheduleRefuses(t *testing.T) {
 
 func TestScheduleErrorsNameTheField(t *testing.T) {
 	for expr, why := range map[string]string{
-		"5-1 * * * *":                  `minute: "5-1" runs backwards`,
-		"* * * * fri-mon":              `day of the week: "fri-mon" runs backwards`,
+		"5-1 * * * *":                  `minute: the range "5-1" is reversed`,
+		"* * * * fri-mon":              `day of the week: the range "fri-mon" is reversed`,
 		"1,2,,3 * * * *":               `minute: "" is not between 0 and 59`,
 		"* 1, * * *":                   `hour: "" is not between 0 and 23`,
 		"* * +5 * *":                   `day of the month: "+5" is not between 1 and 31`,
 		"* * * 13 *":                   `month: "13" is not between 1 and 12`,
-		"*/x * * * *":                  `minute: the step "x" is not a number`,
+		"*/x * * * *":                  `minute: the step "x" is not a positive number`,
 		"1-2-3 * * * *":                `minute: "2-3" is not between 0 and 59`,
-		"1/2/3 * * * *":                `minute: the step "2/3" is not a number`,
+		"1/2/3 * * * *":                `minute: the step "2/3" is not a positive number`,
 		"99999999999999999999 * * * *": `minute: "99999999999999999999" is not between 0 and 59`,
 		"* * * *":                      "it has 4 fields instead of five",
 		"@nightly":                     `"@nightly" is not one of @annually`,
 		"CRON_TZ=Mars/Base 1 * * * *":  `the time zone "Mars/Base" is unknown`,
-		"ZONE=UTC 1 * * * *":           `"ZONE=UTC" is not CRON_TZ=ZONE`,
+		"ZONE=UTC 1 * * * *":           `"ZONE=UTC" does not have the form CRON_TZ=ZONE`,
 	} {
 		_, err := Parse(expr)
 		if err == nil || !strings.HasPrefix(err.Error(), "is not a cron expression: "+why) || !strings.Contains(err.Error(), "; ") {

@@ -48,12 +48,12 @@ func sameOffsets(a, b *time.Location) bool {
 func parseZone(prefix string) (*time.Location, error) {
 	name, zone, _ := strings.Cut(prefix, "=")
 	if name != "CRON_TZ" && name != "TZ" || zone == "" {
-		return nil, fmt.Errorf("%.60q is not CRON_TZ=ZONE", prefix)
+		return nil, fmt.Errorf("%.60q does not have the form CRON_TZ=ZONE", prefix)
 	}
 
 	// UTC+8 is east of Greenwich for Java, and west of it for the C library.
 	if regexp.MustCompile(`(?i)^(UTC|GMT)[-+]0*[1-9]`).MatchString(zone) {
-		return nil, advice{fmt.Errorf("programs disagree on the sign in %.60q; use a name like Asia/Shanghai", zone)}
+		return nil, advice{fmt.Errorf("the sign of the UTC offset in %.60q is ambiguous; use a name like Asia/Shanghai", zone)}
 	}
 	return loadZone(zone)
 }

@@ -62,7 +62,7 @@ func CheckSize(path string) error {
 }
 
 // ErrTooLarge is matched by the error for a file that exceeds its size limit.
-var ErrTooLarge = errors.New("it is larger")
+var ErrTooLarge = errors.New("the file is larger")
 
 func tooLarge(path string, limit int64) error {
 	return &os.PathError{Op: "read", Path: path, Err: fmt.Errorf("%w than %d MiB", ErrTooLarge, limit>>20)}

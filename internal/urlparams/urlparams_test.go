@@ -33,9 +33,9 @@ func TestTranslate(t *testing.T) {
 		"mode=REQUIRED&tls=true":    "tls=true",
 		"mode=full&tls=skip-verify": "tls=true",
 		"mode=full&mode=required":   "tls=true",
-		"mode=ful":                  `mode cannot be "ful"; write one of full, required`,
-		"poool=3":                   `unknown parameter "poool"; it takes tls, ca`,
-		"root=x&ca=y":               "parameter ca is given more than once; give it once",
+		"mode=ful":                  `mode cannot be "ful"; use one of full, required`,
+		"poool=3":                   `unknown parameter "poool"; supported parameters: tls, ca`,
+		"root=x&ca=y":               "parameter ca is given more than once; remove the duplicate",
 	} {
 		u, err := backends.ParseURL("x://h?" + query)
 		if err != nil {

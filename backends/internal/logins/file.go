@@ -25,7 +25,7 @@ func From(file string, refusal error) error {
 		return refusal
 	}
 
-	from := " (the login is from " + file + ")"
+	from := " (credentials from " + file + ")"
 
 	known, explained := errors.AsType[*backends.Error](refusal)
 	if !explained {

@@ -37,5 +37,5 @@ func Check(u *backends.URL, opener string) error {
 	if want == got {
 		return nil
 	}
-	return &backends.UsageError{What: u.Scheme + " URL", Why: fmt.Sprintf("%s is for another store", got), Remedy: "open it with " + want}
+	return &backends.UsageError{What: u.Scheme + " URL", Why: fmt.Sprintf("%s does not support this URL scheme", got), Remedy: "open it with " + want}
 }

@@ -230,7 +230,7 @@ func TestProblems(t *testing.T) {
 		{"serve --listen 9", "", exitUsage, []string{"--listen \"9\" is not an address"}},
 		{"--ttl 0 --slots 0 --wait x", "", exitUsage, []string{`--ttl "0" must be more than zero`, `--slots "0" is not a whole number from 1`, `--wait "x" is not a duration`}},
 		{"--key k -- x", "LOCKRUN_TTL=60", exitUsage, []string{`LOCKRUN_TTL "60" has no unit; write 60s`}},
-		{"--key k -- x", "LOCKRUN_HOLDER=a\tb", exitUsage, []string{`LOCKRUN_HOLDER "a\tb" cannot be used: it contains a control character; remove`}},
+		{"--key k -- x", "LOCKRUN_HOLDER=a\tb", exitUsage, []string{`LOCKRUN_HOLDER "a\tb" cannot be used: the value contains a control character; remove`}},
 		{"--key k --config " + conf + " -- x", "", exitConfig, []string{conf + `:1: ttl "x" is not a duration`}},
 		{"--key k --ttl 5s --backend c --config " + conf + " -- x", "", exitUsage, []string{`--backend: "c" is neither a URL nor the name of a [backends.NAME]; choose from a, b`}},
 		{"--key k --ttl 50ms -- x", "", exitUsage, []string{"--ttl 50ms is too short; use at least 100ms"}},

@@ -99,7 +99,7 @@ func (e *Exam) checkStore(role string, store *storeset.Member) {
 	}
 
 	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // which uses the host's clock
-		e.pass(b.Name(), role+"round trip", "the fastest of five took "+ui.Duration(2*margin), "")
+		e.pass(b.Name(), role+"round trip", "the fastest of five requests took "+ui.Duration(2*margin), "")
 		e.checkClock(b.Name(), role, offset, margin)
 	}
 	if err == nil {
@@ -124,7 +124,7 @@ func (e *Exam) checkOpen(store, role string, err error) {
 	case err != nil:
 		e.fail(store, role+"open", err.Error(), "")
 	default:
-		e.pass(store, role+"open", "it answers", "")
+		e.pass(store, role+"open", "the store is reachable", "")
 	}
 }
 
@@ -155,8 +155,8 @@ func (e *Exam) checkDrain(store, role string, rules backends.RulePauser) {
 
 	for _, rule := range inForce {
 		if rule.Scope == backends.HostScope(e.Cfg.Holder) {
-			e.pass(store, role+"drain", fmt.Sprintf("host %q starts no job, since %s has drained it", e.Cfg.Holder, rule.By),
-				"to end that, run lockrun resume --host "+ui.ShellWord(e.Cfg.Holder))
+			e.pass(store, role+"drain", fmt.Sprintf("host %q starts no jobs, because it was drained by %s", e.Cfg.Holder, rule.By),
+				"to let the host start jobs again, run lockrun resume --host "+ui.ShellWord(e.Cfg.Holder))
 		}
 	}
 }
@@ -166,6 +166,7 @@ func (e *Exam) checkClock(store, role string, offset, margin time.Duration) {
 	if offset < 0 {
 		direction = "behind"
 	}
-	e.pass(store, role+"clock", fmt.Sprintf("its clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
-		when(offset.Abs() > margin+time.Second, "run NTP on both; leases are safe, but --schedule and the history use the store's clock"))
+	e.pass(store, role+"clock", fmt.Sprintf("the store's clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
+		when(offset.Abs() > margin+time.Second,
+			"run NTP on this host and the store's server; locking is unaffected, but --schedule and the history use the store's clock"))
 }

@@ -33,11 +33,11 @@ func (e *Exam) checkSuspend(counted bool) {
 func (e *Exam) checkNTP(synced bool, maxError time.Duration, err error) {
 	switch {
 	case err != nil:
-		e.pass("host", "ntp", "cannot tell whether NTP sets this host's clock: "+err.Error(), "")
+		e.pass("host", "ntp", "cannot determine whether NTP synchronises this host's clock: "+err.Error(), "")
 	case synced:
 		e.pass("host", "ntp", "NTP keeps this host's clock within "+ui.Duration(maxError), "")
 	default:
 		e.pass("host", "ntp", "this host's clock is not synchronised",
-			"run chrony or systemd-timesyncd (for a container, on its host); logs and --schedule on the embedded store use this clock")
+			"run chrony or systemd-timesyncd (for a container, on its host); logs use this clock, as does --schedule with the local SQLite store")
 	}
 }

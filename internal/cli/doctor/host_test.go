@@ -15,7 +15,7 @@ func TestHostClockFindings(t *testing.T) {
 	e.checkSuspend(false)
 	e.checkSuspend(true)
 	for i, want := range []string{
-		"whether NTP sets this host's clock: EPERM []", "clock within 12ms []", "not synchronised [run chrony",
+		"whether NTP synchronises this host's clock: EPERM []", "clock within 12ms []", "not synchronised [run chrony",
 		"may stop during suspend [do not suspend", "keep running during suspend []",
 	} {
 		if c := e.checks[i]; !c.OK || !strings.Contains(c.Cause+" ["+c.Remedy+"]", want) {

@@ -38,7 +38,7 @@ func (e *Exam) checkJob() {
 		next := s.After(time.Now())
 		gap := s.After(next).Sub(next)
 		e.pass("job", "schedule", fmt.Sprintf("the next tick is %s, and another follows %s later", next.Format(time.RFC3339), ui.Duration(gap)),
-			when(longest > gap, "a run can take longer than that, and then the next one is skipped; run it less often, or use --wait"))
+			when(longest > gap, "a run can outlast the schedule's interval, which causes the next run to be skipped; run the job less often, or use --wait"))
 	}
 	e.checkRisks()
 }
@@ -52,7 +52,7 @@ func (e *Exam) runs(outcomes ...backends.Outcome) []backends.Record {
 func (e *Exam) longestRun() (longest time.Duration, phrase string) {
 	runs := e.runs(backends.Succeeded, backends.Failed)
 	if len(runs) == 0 {
-		return 0, "; there is no finished run to compare it with"
+		return 0, "; there are no finished runs for comparison"
 	}
 	for _, r := range runs {
 		if r.Duration != nil {
@@ -86,7 +86,7 @@ func roundUp(d time.Duration) time.Duration {
 
 // checkHeartbeat fails if the store is too slow to renew the lease in time.
 func (e *Exam) checkHeartbeat(t Timing) {
-	cause := fmt.Sprintf("every %s; the store took up to %s to answer", ui.Duration(t.Every), ui.Duration(max(e.slowest, time.Millisecond)))
+	cause := fmt.Sprintf("every %s; the store took up to %s to respond", ui.Duration(t.Every), ui.Duration(max(e.slowest, time.Millisecond)))
 	if e.slowest < t.Term-t.Every {
 		e.pass("job", "heartbeat", cause, "")
 	} else {
@@ -102,8 +102,8 @@ func (e *Exam) checkGrace(grace time.Duration) {
 			killed++
 		}
 	}
-	e.pass("job", "grace", ui.Duration(grace)+" from TERM to KILL", when(killed > 0,
-		fmt.Sprintf("%d of %d stopped runs had to be killed; make the command exit on TERM, or use a longer --grace", killed, len(stopped))))
+	e.pass("job", "grace", ui.Duration(grace)+" from SIGTERM to SIGKILL", when(killed > 0,
+		fmt.Sprintf("%d of %d stopped runs had to be killed; make the command exit on SIGTERM, or use a longer --grace", killed, len(stopped))))
 }
 
 // checkPod compares lockrun's shutdown time with Kubernetes' default. The pod's own setting cannot be seen from inside.
@@ -116,7 +116,7 @@ func (e *Exam) checkPod(grace time.Duration) {
 		need += e.Cfg.HookTimeout
 	}
 	e.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" after the command has ended",
-		when(need >= 30*time.Second, fmt.Sprintf("the default of 30 is too short; set it to %d or more", int(need.Seconds())+10)))
+		when(need >= 30*time.Second, fmt.Sprintf("the default of 30 seconds is too short; set it to %d or more", int(need.Seconds())+10)))
 }
 
 // checkRisks points out options that give up a guarantee.
@@ -126,10 +126,12 @@ func (e *Exam) checkRisks() {
 	}
 	switch e.Cfg.OnUnavail {
 	case "run":
-		e.pass("job", "on-unavailable", "the command runs without a lock if the store is down", "every host may run it; use this only if that is safe")
+		e.pass("job", "on-unavailable", "the command runs without a lock if the store is down",
+			"every host may run the job during an outage; use this option only if that is safe")
 	case "fallback":
-		e.pass("job", "on-unavailable", "the fallback's lock is used if the store is down", "hosts that do not share the fallback may all run the job")
+		e.pass("job", "on-unavailable", "the lock is acquired in the fallback store if the primary store is down",
+			"hosts that do not share the fallback may all run the job")
 	case "skip":
-		e.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check, so that you notice")
+		e.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check to detect skipped runs")
 	}
 }

@@ -19,7 +19,7 @@ func (e *Exam) checkScope(b full.Backend, role string, store *storeset.Member) {
 	scope, err := ask(e, b.Scope)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-		e.pass(b.Name(), check, "all who use "+b.Name(), "")
+		e.pass(b.Name(), check, "all clients of "+b.Name(), "")
 	case err != nil:
 		e.pass(b.Name(), check, "not checked: "+err.Error(), "make sure that all hosts reach the same store")
 	default:

@@ -30,13 +30,13 @@ func AWS(u *backends.URL, service string) (s cloudauth.AWSService, err error) {
 	s.Endpoint = strings.TrimSuffix(cmp.Or(u.Param("endpoint"), settings.endpoint(service)), "/")
 	switch {
 	case s.Endpoint == "" && region == "":
-		return s, u.Wrong("no region is set in it, in AWS_REGION or in the profile", u.String()+"?region=eu-west-1")
+		return s, u.Wrong("no region is set in the URL, in AWS_REGION or in the AWS profile", u.String()+"?region=eu-west-1")
 	case s.Endpoint == "" && strings.Trim(region, "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
-		return s, u.Wrong(fmt.Sprintf("%.40q is not a region", region), "region=eu-west-1")
+		return s, u.Wrong(fmt.Sprintf("%.40q is not a valid region", region), "region=eu-west-1")
 	case s.Endpoint == "":
 		s.Endpoint = settings.defaultEndpoint(service, region)
 	case cloudauth.Host(s.Endpoint) == "":
-		return s, u.Wrong("endpoint is not a URL", "endpoint=http://host:port")
+		return s, u.Wrong("endpoint is not a valid URL", "endpoint=http://host:port")
 	}
 
 	s.Region = cmp.Or(region, "us-east-1")
@@ -63,7 +63,7 @@ type awsSettings struct {
 func readAWSSettings() (s awsSettings, err error) {
 	s.env, err = config.NewEnvConfig()
 	if err != nil {
-		return s, cloudauth.Mistake(err.Error(), "correct the variable")
+		return s, cloudauth.Mistake(err.Error(), "correct the environment variable")
 	}
 
 	// A variable that logs in needs no profile. The one that is named may be the job's.

@@ -111,7 +111,7 @@ func TestAWSCredentials(t *testing.T) {
 		"AWS_PROFILE=role":                 "Credential=keys-as-admin/",
 		"AWS_PROFILE=process":              "Credential=process/",
 		"AWS_PROFILE=chain":                "Credential=process-as-admin7/",
-		"AWS_PROFILE=broken":               "exit status 1: session expired; run it by hand",
+		"AWS_PROFILE=broken":               "exit status 1: session expired; test the program by running it manually",
 		"AWS_PROFILE=garbled":              "printed no credentials",
 		"AWS_PROFILE=orphan":               `"orphan" cannot be used.*gone`,
 		"AWS_PROFILE=sso":                  "aws sso login",

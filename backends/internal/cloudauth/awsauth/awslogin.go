@@ -101,7 +101,7 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 		provider := stscreds.NewWebIdentityRoleProvider(sts.NewFromConfig(base), s.env.RoleARN, cloudauth.TokenFile(file),
 			func(o *stscreds.WebIdentityRoleOptions) { o.RoleSessionName = cmp.Or(s.env.RoleSessionName, "lockrun") })
 
-		return retrieve(ctx, provider, "check AWS_WEB_IDENTITY_TOKEN_FILE, and that AWS_ROLE_ARN trusts its account")
+		return retrieve(ctx, provider, "check AWS_WEB_IDENTITY_TOKEN_FILE, and that the role in AWS_ROLE_ARN trusts the token's identity")
 	}
 
 	remedy := "run aws sts get-caller-identity as this user"
@@ -112,9 +112,9 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 	provider, err := s.defaultChain(ctx, base)
 	switch {
 	case err != nil:
-		return aws.Credentials{}, cloudauth.Mistake("the AWS login failed: "+err.Error(), remedy)
+		return aws.Credentials{}, cloudauth.Mistake("AWS authentication failed: "+err.Error(), remedy)
 	case aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil)):
-		remedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or give the machine a role"
+		remedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or attach an IAM role to the machine"
 	}
 
 	return retrieve(ctx, provider, remedy)
@@ -149,7 +149,7 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 
 	cause := strings.TrimPrefix(err.Error(), "failed to refresh cached credentials, ")
 	if errors.As(err, new(*os.PathError)) { // a token file
-		return keys, cloudauth.Mistake("the AWS login failed: "+cause, remedy)
+		return keys, cloudauth.Mistake("AWS authentication failed: "+cause, remedy)
 	}
 
 	refusal, refused := errors.AsType[smithy.APIError](err)
@@ -158,7 +158,7 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 	}
 	retried := errors.As(err, new(*retry.MaxAttemptsError))
 
-	return keys, cloudauth.Failure("the AWS login failed: "+cause, remedy, refused && !retried)
+	return keys, cloudauth.Failure("AWS authentication failed: "+cause, remedy, refused && !retried)
 }
 
 // processChain returns the provider of a profile whose roles begin with a credential_process, and nil for any other.
@@ -201,13 +201,13 @@ func (line credentialProcess) Retrieve(ctx context.Context) (aws.Credentials, er
 
 	out, err := cloudauth.RunProgram(ctx, nil, "sh", "-c", line.script())
 	if err != nil {
-		return aws.Credentials{}, cloudauth.ProgramFailure(what, err, "run it by hand")
+		return aws.Credentials{}, cloudauth.ProgramFailure(what, err, "test the program by running it manually")
 	}
 
 	var printed processcreds.CredentialProcessResponse
 	err = json.Unmarshal(out, &printed)
 	if err != nil || printed.AccessKeyID == "" {
-		return aws.Credentials{}, cloudauth.Failure(what+" printed no credentials", "run it by hand", true)
+		return aws.Credentials{}, cloudauth.Failure(what+" printed no credentials", "test the program by running it manually", true)
 	}
 
 	return aws.Credentials{

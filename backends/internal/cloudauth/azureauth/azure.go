@@ -32,7 +32,7 @@ const azureVersion = "2021-12-02"
 // Azure's own programs, it looks for a connection string, a key or a SAS token, and then for an identity.
 func Azure(account string) (l backends.Login, endpoint string) {
 	fetch, endpoint := sourceOf(account)
-	return cloudauth.NewLogin("the Azure login", fetch), endpoint
+	return cloudauth.NewLogin("Azure authentication", fetch), endpoint
 }
 
 func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
@@ -47,7 +47,7 @@ func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
 		key, err := base64.StdEncoding.DecodeString(settings["AccountKey"])
 		switch {
 		case err != nil:
-			return nil, time.Time{}, cloudauth.Mistake("the key of the account is not base64",
+			return nil, time.Time{}, cloudauth.Mistake("the storage account key is not valid base64",
 				"correct AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY")
 		case len(key) > 0:
 			return versioned(sharedKey(account, key)), time.Time{}, nil
@@ -161,9 +161,9 @@ func azureToken(ctx context.Context) (token string, expiry time.Time, err error)
 
 // azureFailure shortens the library's report, which has a paragraph for each link of the chain.
 func azureFailure(err error, skipped string) error {
-	remedy := "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, give the machine an identity, or run az login"
+	remedy := "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, assign a managed identity to the machine, or run az login"
 	if skipped != "" {
-		remedy += " (the storage variables here are for the account " + skipped + ")"
+		remedy += " (the AZURE_STORAGE environment variables are for the account " + skipped + ")"
 	}
 
 	failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err)
@@ -173,9 +173,9 @@ func azureFailure(err error, skipped string) error {
 			return slices.ContainsFunc(unused, func(words string) bool { return strings.Contains(link, words) })
 		})
 
-		cause := "the Azure login failed: " + cmp.Or(strings.Join(reasons, ", "), "there is none")
+		cause := "Azure authentication failed: " + cmp.Or(strings.Join(reasons, ", "), "no credentials found")
 		if name := unreadableFile(); name != "" {
-			return cloudauth.Mistake(cause, "name a readable file in "+name)
+			return cloudauth.Mistake(cause, "specify a readable file in "+name)
 		}
 		return cloudauth.Failure(cause, remedy, false)
 	}
@@ -187,9 +187,9 @@ func azureFailure(err error, skipped string) error {
 	body, _ := runtime.Payload(failed.RawResponse)
 	_ = json.Unmarshal(body, &said) // else the status is all that is known
 
-	cause := "the Azure login failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
+	cause := "Azure authentication failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
 	if file := cmp.Or(os.Getenv("AZURE_CLIENT_CERTIFICATE_PATH"), os.Getenv("AZURE_FEDERATED_TOKEN_FILE")); file != "" {
-		cause += " (the login is from " + file + ")"
+		cause += " (credentials from " + file + ")"
 	}
 
 	return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(failed.RawResponse.StatusCode))

@@ -50,7 +50,7 @@ func TestAzureCredentials(t *testing.T) {
 	for _, c := range []struct{ env, want, endpoint string }{
 		{env: connection + "AccountName=a;AccountKey=a2V5;EndpointSuffix=x", want: "SharedKey a:", endpoint: "https://a.blob.x"},
 		{env: "AZURE_STORAGE_KEY=a2V5", want: "02 Jan 2020 03:04:05 GMT"},
-		{env: "AZURE_STORAGE_KEY=%", want: "not base64"},
+		{env: "AZURE_STORAGE_KEY=%", want: "not valid base64"},
 		{env: "AZURE_STORAGE_SAS_TOKEN=?sv=1&sig=2", want: `/x\?sv=1&sig=2`},
 		{env: sas + "https://own.example", want: "sig=2", endpoint: "https://own.example"},
 

@@ -44,7 +44,7 @@ func Google(file, scope, quotaProject string) backends.Login {
 		return sign, cloudauth.ByServerClock(token.Expiry, now), nil
 	}
 
-	return cloudauth.WithFile(cloudauth.NewLogin("the Google login", fetch), func() string { return pathOf(file) })
+	return cloudauth.WithFile(cloudauth.NewLogin("Google authentication", fetch), func() string { return pathOf(file) })
 }
 
 // googleAccount is a credentials file. The zero value stands for the metadata server's account.
@@ -77,15 +77,15 @@ func findGoogle(named string) (a googleAccount, err error) {
 	}
 	if a.text, err = secret.ReadFile(path); err != nil {
 		return a, cloudauth.Mistake("the credentials cannot be read: "+err.Error(),
-			"name a readable file in GOOGLE_APPLICATION_CREDENTIALS")
+			"set GOOGLE_APPLICATION_CREDENTIALS to a readable file")
 	}
 	a.path = path
 	switch _ = json.Unmarshal(a.text, &a); google.CredentialsType(a.Type) {
 	case google.ServiceAccount, google.AuthorizedUser, google.ExternalAccount, google.ExternalAccountAuthorizedUser, google.ImpersonatedServiceAccount:
 		return a, nil
 	}
-	return a, cloudauth.Mistake(path+" holds no Google credentials",
-		"name the JSON file of a service account, or what gcloud auth application-default login wrote")
+	return a, cloudauth.Mistake(path+" contains no Google credentials",
+		"use a service account's JSON key file, or the file created by gcloud auth application-default login")
 }
 
 func (a *googleAccount) token(ctx context.Context, scope string) (*oauth2.Token, error) {
@@ -117,20 +117,20 @@ func (a *googleAccount) failed(err error) error {
 	case errors.As(err, &known):
 		return err
 	case a.path == "":
-		return &backends.Error{Err: err, Remedy: "name a file in GOOGLE_APPLICATION_CREDENTIALS, or run where Google gives an account to the machine or pod"}
+		return &backends.Error{Err: err, Remedy: "set GOOGLE_APPLICATION_CREDENTIALS to a credentials file, or attach a service account to the machine or pod"}
 	case errors.As(err, &refused):
 		var said struct {
 			Error string
 			Text  string `json:"error_description"`
 		}
 		_ = json.Unmarshal(refused.Body, &said)
-		remedy := "check that the account still exists, and this host's clock"
+		remedy := "check that the account still exists and that this host's clock is correct"
 		if a.Type == string(google.AuthorizedUser) {
 			remedy = "run gcloud auth application-default login"
 		}
 
 		status := refused.Response.StatusCode
-		cause := fmt.Sprintf("the credentials in %s were refused: %d %s %s", a.path, status, said.Error, said.Text)
+		cause := fmt.Sprintf("the credentials in %s were rejected: %d %s %s", a.path, status, said.Error, said.Text)
 		return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(status))
 	case strings.Contains(err.Error(), "private key"):
 		return cloudauth.Mistake("the key in "+a.path+" cannot be used", "get a new key")
@@ -141,12 +141,12 @@ func (a *googleAccount) failed(err error) error {
 	_, rest, _ := strings.Cut(err.Error(), "status code ")
 	_, _ = fmt.Sscanf(rest, "%d", &status)
 
-	cause := fmt.Sprintf("no token for the credentials in %s: %v", a.path, err)
+	cause := fmt.Sprintf("cannot obtain a token for the credentials in %s: %v", a.path, err)
 	if strings.Contains(err.Error(), "credential file") { // the token that a federation begins with
-		return cloudauth.Mistake(cause, "check the file that its credential_source names")
+		return cloudauth.Mistake(cause, "check the file named by credential_source in the credentials")
 	}
 	if cloudauth.IsRefusal(status) {
-		return cloudauth.Failure(cause, "check the rules of the identity pool, and who may act as the account", true)
+		return cloudauth.Failure(cause, "check the rules of the identity pool, and the permission to impersonate the service account", true)
 	}
 
 	return cloudauth.Failure(cause, "run gcloud auth application-default print-access-token as this user", false)
@@ -172,11 +172,11 @@ func machineToken(ctx context.Context) (*oauth2.Token, error) {
 	err = json.NewDecoder(io.LimitReader(answer.Body, 1<<20)).Decode(&token)
 	switch {
 	case answer.StatusCode != http.StatusOK:
-		return nil, errors.New("the metadata server answered " + answer.Status)
+		return nil, errors.New("the metadata server returned " + answer.Status)
 	case err != nil:
-		return nil, errors.New("cannot parse the answer of Google's metadata server")
+		return nil, errors.New("cannot parse the response from Google's metadata server")
 	case token.AccessToken == "":
-		return nil, errors.New("there is no account for this machine at Google's metadata server")
+		return nil, errors.New("Google's metadata server has no service account for this machine")
 	}
 
 	token.Expiry = time.Now().Add(time.Duration(token.ExpiresIn) * time.Second)

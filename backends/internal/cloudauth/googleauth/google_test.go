@@ -42,10 +42,10 @@ func TestGoogleMetadataServer(t *testing.T) {
 		text, want string
 	}{
 		{200, `{"access_token":"abc","expires_in":3599}`, ""},
-		{200, `{}`, "no account for this machine"},
-		{200, `<html>`, "cannot parse the answer of Google's metadata server"},
-		{404, "", "metadata server answered 404"},
-		{0, "", "the Google login did not finish in time"},
+		{200, `{}`, "no service account for this machine"},
+		{200, `<html>`, "cannot parse the response from Google's metadata server"},
+		{404, "", "metadata server returned 404"},
+		{0, "", "Google authentication did not finish in time"},
 	} {
 		t.Setenv("GCE_METADATA_HOST", strings.TrimPrefix(authtest.Answering(t, c.status, c.text).URL, "http://"))
 		r, err := authtest.Signed(t, Google("", "s", ""), c.status == 0)

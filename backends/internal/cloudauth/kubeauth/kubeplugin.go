@@ -39,12 +39,12 @@ func (p *kubePlugin) run(ctx context.Context, cluster kubeCluster) (kubeCredenti
 		if err == nil && printed.Status.Token+printed.Status.Cert != "" {
 			return printed.Status, nil
 		}
-		err = errors.New("it printed no token or certificate")
+		err = errors.New("the output contains no token or certificate")
 	}
 
-	remedy := "run it by hand, or use a token"
+	remedy := "test the plugin by running it manually, or use a token"
 	if errors.Is(err, exec.ErrNotFound) {
-		remedy = cmp.Or(strings.Join(strings.Fields(p.InstallHint), " "), "install it, or add its folder to PATH")
+		remedy = cmp.Or(strings.Join(strings.Fields(p.InstallHint), " "), "install the plugin, or add its directory to PATH")
 	}
 
 	return kubeCredentials{}, cloudauth.ProgramFailure("the credential plugin "+p.Command, err, remedy)

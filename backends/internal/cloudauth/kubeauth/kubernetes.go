@@ -48,11 +48,11 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		l.entry.Cluster.CAFile = podAccount + "ca.crt"
 		l.entry.User.TokenFile = podAccount + "token"
 
-		c.From = "the pod's account"
+		c.From = "the pod's service account"
 		remedy = "set automountServiceAccountToken: true for the pod, or add ?context=NAME to use a kubeconfig"
 		if os.Getenv("KUBECONFIG") != "" {
-			c.Warning = "KUBECONFIG is set, but the lock is in this pod's own cluster; " +
-				"add ?context=NAME to the URL to use the file, or set KUBECONFIG only for the command"
+			c.Warning = "KUBECONFIG is set, but the lock is stored in this pod's own cluster; " +
+				"add ?context=NAME to the URL to use the kubeconfig, or set KUBECONFIG only for the job's command"
 		}
 	} else {
 		home, _ := os.UserHomeDir()
@@ -76,7 +76,7 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 	}
 
 	c.TLS.GetClientCertificate = l.clientCertificate
-	c.Login = cloudauth.NewLogin("the login with "+cmp.Or(l.entry.User.Exec.Command, c.From), l.fetch)
+	c.Login = cloudauth.NewLogin("authentication with "+cmp.Or(l.entry.User.Exec.Command, c.From), l.fetch)
 	c.Login = cloudauth.WithFile(c.Login, func() string { return new(l.current().User).file() })
 
 	return c, nil
@@ -99,7 +99,7 @@ func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 		c.TLS.RootCAs = x509.NewCertPool()
 		found := c.TLS.RootCAs.AppendCertsFromPEM(ca)
 		if !found && strings.HasPrefix(c.Server, "https:") {
-			return nil, errors.New("certificate-authority holds no certificate")
+			return nil, errors.New("certificate-authority contains no certificate")
 		}
 	}
 	if block, _ := pem.Decode(ca); block != nil {
@@ -109,7 +109,7 @@ func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 	if from.Proxy != "" {
 		c.Proxy, err = url.Parse(from.Proxy)
 		if err != nil || c.Proxy.Host == "" {
-			return nil, errors.New("proxy-url is not a URL") // err would show its password
+			return nil, errors.New("proxy-url is not a valid URL") // err would show its password
 		}
 	}
 
@@ -163,7 +163,7 @@ func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time
 	if got.Cert != "" {
 		pair, err := tls.X509KeyPair([]byte(got.Cert), []byte(got.Key))
 		if err != nil {
-			return nil, time.Time{}, cloudauth.Mistake("the client certificate cannot be used: "+err.Error(), "get a new one")
+			return nil, time.Time{}, cloudauth.Mistake("the client certificate cannot be used: "+err.Error(), "get a new certificate")
 		}
 		l.certificate.Store(&pair)
 	}

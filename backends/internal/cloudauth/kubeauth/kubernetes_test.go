@@ -53,7 +53,7 @@ func TestPodAccount(t *testing.T) {
 	for kubeconfig, warns := range map[string]bool{"": false, "/other": true} {
 		t.Setenv("KUBECONFIG", kubeconfig)
 		c, err = Kubernetes(&backends.URL{})
-		if err != nil || c.From != "the pod's account" || strings.Contains(c.Warning, "?context=") != warns {
+		if err != nil || c.From != "the pod's service account" || strings.Contains(c.Warning, "?context=") != warns {
 			t.Errorf("with KUBECONFIG=%s: %+v, %v", kubeconfig, c, err)
 		}
 	}
@@ -144,7 +144,7 @@ func TestKubeconfigUsers(t *testing.T) {
 
 	for user, want := range map[string]string{
 		"{exec: {command: 'false'}}":                                    "plugin false failed: exit status 1",
-		"{exec: {command: 'true'}}":                                     "it printed no token or certificate; run it by hand",
+		"{exec: {command: 'true'}}":                                     "the output contains no token or certificate; test the plugin by running it manually",
 		"{exec: {command: no-such, installHint: get it}}":               "not found.*; get it",
 		"{exec: {provideClusterInfo: true, " + showInfo + "}}":          `"config":{"a":"b"}.*"server":"https://there"`,
 		"{client-certificate: /none, client-key: /none}":                "open /none",

@@ -29,7 +29,7 @@ func openAzure(s *Store, u *backends.URL, logins Logins) error {
 	s.account = s.bucket
 	s.bucket, s.prefix, _ = strings.Cut(s.prefix, "/")
 	if s.bucket == "" {
-		return u.Wrong("it names no container", azureExample)
+		return u.Wrong("the URL has no container", azureExample)
 	}
 
 	login, endpoint := logins.Azure(s.account)

@@ -47,8 +47,8 @@ type Logins struct {
 func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, error) {
 	has := map[string]bool{"s3": logins.AWS != nil, "gs": logins.Google != nil, "azblob": logins.Azure != nil}
 	if !has[u.Scheme] {
-		return nil, &backends.UsageError{What: u.Scheme + " URL", Why: "the driver is for another store",
-			Remedy: "use the Open of this store's package; objects.Open takes s3://, gs:// and azblob://"}
+		return nil, &backends.UsageError{What: u.Scheme + " URL", Why: "the driver does not support this URL scheme",
+			Remedy: "use the Open function of this store's package; objects.Open accepts s3://, gs:// and azblob://"}
 	}
 
 	d := dialects[u.Scheme]
@@ -66,9 +66,9 @@ func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, e
 	s.Plain = true
 	switch {
 	case len(u.Hosts) != 1 || u.User != "" || strings.Contains(u.Hosts[0], ":"):
-		return nil, u.Wrong("it does not name one bucket", d.example)
+		return nil, u.Wrong("the URL must name exactly one bucket", d.example)
 	case s.base != "" && cloudauth.Host(s.base) == "":
-		return nil, u.Wrong("endpoint is not a URL", "endpoint=https://host:port")
+		return nil, u.Wrong("endpoint is not a valid URL", "endpoint=https://host:port")
 	case len(s.prefix) > 150: // a name in it may have 850 bytes, and an object's 1024
 		return nil, u.Wrong("the prefix is longer than 150 bytes", d.example)
 	}
@@ -110,15 +110,15 @@ func (s *Store) Scope(context.Context) (string, error) {
 func (s *Store) help(status int, code string) string {
 	switch {
 	case strings.Contains(code, "Redirect") || strings.Contains(code, "AuthorizationHeaderMalformed"):
-		return "set region in the URL to that of the bucket"
+		return "set region in the URL to the bucket's region"
 	case code == "ExpiredToken":
 		return "log in again; session keys in the environment must outlast --wait and the job"
 	case status == 401 || status == 403:
-		return "check the credentials, and that they may " + s.rights
+		return "check the credentials, and that they have permission to " + s.rights
 	case status == 404:
-		return "check the URL, or run lockrun init to create it"
+		return "check the URL, or run lockrun init to create the bucket"
 	case status == 409 || status == 412:
-		return "use a bucket without an immutability policy, or another rule against creating and replacing objects"
+		return "use a bucket that has no immutability policy or other rule against creating and replacing objects"
 	case status == 429:
 		return "use fewer --slots, a longer --heartbeat, or --splay"
 	case status == 501:
@@ -137,7 +137,7 @@ func (s *Store) blameLength(name string, err error) error {
 	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
 
 	if known, ok := errors.AsType[*backends.Error](err); ok && known.Remedy == "" && long && !s.vendor {
-		known.Remedy = "use a shorter key: at most 255 bytes, of which all but a-z, A-Z, 0-9, - and _ count three times"
+		known.Remedy = "use a shorter key: the limit is 255 bytes, and each byte other than a-z, A-Z, 0-9, - and _ counts as three"
 	}
 
 	return err

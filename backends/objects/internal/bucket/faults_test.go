@@ -89,7 +89,7 @@ func TestServerThatIgnoresConditions(t *testing.T) {
 		for range 2 { // the first one must leave nothing behind that looks like a proof
 			s = driver.Open(t, s.Name()+"?endpoint="+p.URL)
 			_, _, err := s.Swap(t.Context(), "k/x", "", nil)
-			backendtest.Fails(t, err, backendtest.Permanent, "would grant one lease to many")
+			backendtest.Fails(t, err, backendtest.Permanent, "could grant the same lease to several hosts")
 		}
 		backendtest.Findings(t, s, "^failed .*$")
 		p.Close()
@@ -104,7 +104,7 @@ func TestWrongURLs(t *testing.T) {
 		"s3://bucket?endpoint=localhost:9000":     "endpoint=https://host:port",
 		"s3://bucket?region=x&sse=kms":            "sse=aws:kms",
 		"s3://bucket?region=x&sse_kms_key_id=k":   "sse=aws:kms as well",
-		"s3://bucket?region=x/y":                  "is not a region",
+		"s3://bucket?region=x/y":                  "is not a valid region",
 		"s3://a--use1-az4--x-s3?region=us-east-1": "S3 Express is not supported",
 		"gs://": "gs://bucket/prefix",
 		"gs://bucket/" + strings.Repeat("x", 200): "longer than 150 bytes",

@@ -111,7 +111,7 @@ func parseListing(body []byte) (objects []string, next string, err error) {
 		decode = json.Unmarshal
 	}
 	if err := decode(body, &answer); err != nil {
-		return nil, "", fmt.Errorf("cannot parse its listing: %w", err)
+		return nil, "", fmt.Errorf("cannot parse the bucket listing: %w", err)
 	}
 
 	objects = answer.Keys

@@ -82,7 +82,7 @@ func (s *Store) prove(ctx context.Context) error {
 		}
 		if a.Status < 300 {
 			_ = s.Delete(ctx, mark) // so that older releases look again too
-			return backends.Permanent("it ignores the condition of a write, and would grant one lease to many",
+			return backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
 				needConditions)
 		}
 	}
@@ -97,7 +97,7 @@ func (s *Store) prove(ctx context.Context) error {
 // Doctor implements backends.Doctor. It always repeats the proof.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.prove(ctx)
-	writes := backends.Checked(s, "conditional writes", "the server refuses a write whose condition does not hold", err)
+	writes := backends.Checked(s, "conditional writes", "the server enforces write conditions", err)
 	if err != nil {
 		return []backends.Check{writes}
 	}
@@ -124,12 +124,12 @@ func (s *Store) checkLostObject(ctx context.Context, name string) backends.Check
 
 	_, err := s.write(ctx, name, s.never, nil, s.bareETags.Load())
 	if errors.Is(err, backends.ErrConflict) {
-		return backends.Checked(s, what, "a heartbeat notices if its lease was deleted", nil)
+		return backends.Checked(s, what, "renewing a lease fails if the lease was deleted", nil)
 	}
 
 	check := backends.Checked(s, what, "the server ignores If-Match for a missing object", err)
 	if check.OK {
-		check.Remedy = "upgrade it, or a job goes on after its lease was deleted"
+		check.Remedy = "upgrade the server; otherwise a job keeps running after its lease is deleted"
 	}
 
 	return check

@@ -134,7 +134,7 @@ func testLaterVersioning(t *testing.T, with withQuirk) {
 
 	versioned.Store(true)
 	for _, key := range []string{"new", "old"} {
-		backendtest.Fails(t, backendtest.Try(t.Context(), open(), key), backendtest.Permanent, "one lease to many")
+		backendtest.Fails(t, backendtest.Try(t.Context(), open(), key), backendtest.Permanent, "the same lease to several hosts")
 	}
 
 	if names, err := open().List(t.Context(), ""); err != nil || !slices.Equal(names, []string{"k/old"}) {
@@ -241,7 +241,7 @@ func testRecreates(t *testing.T, with withQuirk) {
 		return 0, ""
 	}))
 
-	backendtest.Findings(t, s, "^advice lost data: .*upgrade it")
+	backendtest.Findings(t, s, "^advice lost data: .*upgrade the server")
 }
 
 // The emulator itself ignores the condition of a delete.

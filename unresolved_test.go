@@ -52,7 +52,7 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 		c.lockrun("metrics").says(t, 0, `lockrun_job_healthy{key="k"} 1`)
 
 		again := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, RunID: id, Attempts: 1}
-		if err := c.store.Open().Probe(t.Context(), full.Plain(again)); !strings.Contains(fmt.Sprint(err), "may be incomplete") {
+		if err := c.store.Open().Probe(t.Context(), full.Plain(again)); !strings.Contains(fmt.Sprint(err), "half done") {
 			t.Errorf("the refusal is: %v", err)
 		}
 

@@ -59,5 +59,5 @@ func (f fleet) wantsOutputOn(t *testing.T, reader *cronHost) {
 	}
 
 	await(logs+"pay", `\Acharged card 7\nlockrun: .* on `+payer+` and crashed; captured`)
-	await("lockrun check -b prod --prefix shop/pay", `Z: charged card 7\n`)
+	await("lockrun check -b prod --prefix shop/pay", `output as of \S+: charged card 7\n`)
 }

@@ -195,7 +195,7 @@ func TestCheck(t *testing.T) {
 		run + "-- a; b":                             `"b" runs outside`,
 		run + "-- a && b":                           `"b" runs outside`,
 		run + "-- a || b":                           `"b" runs outside`,
-		run + "-- a >file":                          `empties "file"`,
+		run + "-- a >file":                          `truncates "file"`,
 		run + "-- MODE=x a":                         "a shell builtin or a variable assignment",
 		run + "-- (a; b)":                           "cannot parse the shell command",
 		run + "-c 'date +%F'":                       `write \%`,

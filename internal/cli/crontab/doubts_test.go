@@ -106,7 +106,7 @@ func TestDoubts(t *testing.T) {
 			"0 1 * * * : >/var/log/shop.log", "@daily >/var/log/a", "@daily cat /dev/null >/var/log/a", "@daily cd /var/log && gzip -f a.log",
 			"@daily mv /var/log/a /var/log/a.$(date +\\%F)",
 		}},
-		{options, `1: other jobs that start in the same minute also need "db".*--wait 1h \(also lines? 2(, 3)?\)`, []string{
+		{options, `1: other jobs that start in the same minute also need the key "db".*--wait 1h \(also lines? 2(, 3)?\)`, []string{
 			"0 2 * * * a # lockrun: --with db\n0 * * * * b # lockrun: --with db", "@daily a # lockrun: -k db\n@daily b # lockrun: --with db",
 			"@daily a # lockrun: --with-slot db=2\n@daily b # lockrun: --with-slot db=2\n@daily c # lockrun: --with-slot db=2",
 			"@daily a # lockrun: --with-slot db=5\n@daily b # lockrun: --with db",
@@ -120,7 +120,7 @@ func TestDoubts(t *testing.T) {
 		{options, `1: the job uses the local host name`, []string{"@daily a >/backup/$(hostname).tar", `@daily [ "$HOSTNAME" != db ] || a`}},
 		{options, `1: the job tests for a local file`, []string{"@daily test -e /etc/standby || a", "@daily [[ -f /etc/primary ]] && a"}},
 
-		{options, `1: .* line 2 only on the same host.*\n2: .* line 1 `, []string{
+		{options, `1: .* line 2, .* only on the same host.*\n2: .* line 1, `, []string{
 			"0 1 * * * flock db.lock dump\n5 1 * * * flock -w 60 ./db.lock -c import",
 		}},
 		{options, `2: line 1 writes "/\S+", which this job uses`, []string{

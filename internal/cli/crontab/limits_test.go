@@ -65,7 +65,7 @@ func TestCommentsCannotPileUpFurtherKeys(t *testing.T) {
 			fmt.Fprintf(&text, comment, i)
 		}
 
-		if _, findings := Wrap(text.String(), options); !strings.Contains(fmt.Sprint(findings), "more than 16 further keys") {
+		if _, findings := Wrap(text.String(), options); !strings.Contains(fmt.Sprint(findings), "more than 16 additional keys") {
 			t.Errorf("%q: got %v", comment, findings)
 		}
 	}

@@ -123,7 +123,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 			out, findings := Wrap(line, on(Host{Cron: cron}))
 
 			doubts := strings.Join(doubtsIn(findings), " ")
-			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, " take")
+			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, " accept")
 			if out == "" || refused != among(want.refusers, name) || doubted != among(want.doubters, name) {
 				t.Errorf("%.40s under %s: got %v", line, name, findings)
 			}

@@ -48,7 +48,7 @@ func TestAnswersOfACollector(t *testing.T) {
 		"a rejected span":      {code: 200, body: partialSuccess(1, "too\nold"), requests: 1, says: "rejected the span (too"},
 		"mere advice":          {code: 200, body: partialSuccess(0, "upgrade"), requests: 1},
 		"a web page":           {code: 200, header: "Content-Type: text/html", requests: 1, says: "usually on port 4318"},
-		"a path that is short": {code: 404, path: "/hunter2", requests: 1, says: "add /v1/traces"},
+		"a path that is short": {code: 404, path: "/hunter2", requests: 1, says: "append /v1/traces"},
 		"no receiver":          {code: 404, requests: 1, says: "for /v1/traces"},
 
 		"a redirect":              {code: 308, header: "Location: /new", requests: 2},

@@ -84,7 +84,7 @@ func (r request) try(ctx context.Context, to *url.URL) (retry bool, err error) {
 	if answer.StatusCode/100 == 2 {
 		return false, nil
 	}
-	return answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, errors.New(server + " answered " + answer.Status)
+	return answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, errors.New(server + " responded with " + answer.Status)
 }
 
 func newClient() *http.Client {

@@ -65,7 +65,7 @@ func TestConvertedJobsCanBeRead(t *testing.T) {
 	wants(t, "a page in UTC", text(get(t, elsewhere, "/").Body.String()), "0 2 * * * America/Denver")
 
 	job := text(get(t, there, "/job?key=send_invoices").Body.String())
-	wants(t, "the job", job, "Schedule 15 * * * * .", "the job's output was redirected to /var/log/shop/cron.log on w")
+	wants(t, "the job", job, "Schedule 15 * * * * .", "output was redirected to /var/log/shop/cron.log on w")
 	if strings.Contains(job, "--keep-output") {
 		t.Error("the page advises an option that the job has")
 	}

@@ -87,7 +87,7 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 				t.Errorf("a viewer got %d updates", v.updates.Load())
 			}
 		}
-		wants(t, "the page", text(get(t, h, "/").Body.String()), "news needs a look")
+		wants(t, "the page", text(get(t, h, "/").Body.String()), "news needs attention")
 		cancel()
 		synctest.Wait()
 		m.polls.Store(0)
@@ -195,7 +195,7 @@ func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
 		run(t, b, "retired", backends.Failed)
 
 		h := New(t.Context(), optionsFor(b))
-		wants(t, "the page", get(t, h, "/").Body.String(), "retired needs a look")
+		wants(t, "the page", get(t, h, "/").Body.String(), "retired needs attention")
 
 		_ = s.Delete(t.Context(), lease.KeyName("retired"))
 		time.Sleep(time.Minute)

@@ -255,7 +255,7 @@ func (c *command) heldKeys() string {
 	}
 
 	var lines []string
-	for i, grant := range c.run.Lease.Further() {
+	for i, grant := range c.run.Lease.Additional() {
 		if c.run.Outage != nil {
 			grant.Token = 0
 		}

@@ -35,7 +35,7 @@ type scopeKey struct{}
 func newScope(ctx context.Context, r *run.Run) *scope {
 	s := &scope{id: r.Request.RunID, key: r.Spec.Key, holder: r.Spec.Holder, store: r.Store.Name(), outer: scopeOf(ctx)}
 
-	grants := append([]backends.Grant{r.Lease.Grant}, r.Lease.Further()...)
+	grants := append([]backends.Grant{r.Lease.Grant}, r.Lease.Additional()...)
 	for i, key := range r.Spec.Keys() {
 		s.held = append(s.held, heldKey{Key: key, token: grants[i].Token, slot: grants[i].Slot})
 	}

@@ -94,9 +94,9 @@ func (m *mark) readOne(comment string) error {
 // addUp returns the options of a comment over those of earlier ones. After an error, it returns only the comment's own.
 func addUp(flags, earlier config.Flags) (config.Flags, error) {
 	all := flags.Over(earlier)
-	if len(all["with"])+len(all["with-slot"]) > holder.MostKeys {
+	if len(all["with"])+len(all["with-slot"]) > holder.MaxKeys {
 		return flags, fmt.Errorf(`the "# lockrun:" comments specify more than %d additional keys in total; `+
-			`use one key for several resources`, holder.MostKeys)
+			`use one key for several resources`, holder.MaxKeys)
 	}
 	return all, nil
 }

@@ -118,7 +118,7 @@ func (n *Narrator) announceOutage() {
 
 func (n *Narrator) Renewal(s holder.State, cause error) {
 	switch {
-	case s == holder.Doubtful:
+	case s == holder.Unconfirmed:
 		n.UI.Info("a renewal failed, trying again: %v", cause)
 	case s == holder.Held:
 		n.UI.Info("renewals work again")

@@ -60,7 +60,7 @@ func TestAYearOfMinutesTakesNoMoreMemoryThanADay(t *testing.T) {
 		key := &backends.Entry{Ticks: []backends.Stretch{gap}}
 
 		return testing.AllocsPerRun(10, func() {
-			if got := newBook(gap.Schedule, gap.Zone, key).owedBetween(gap.First, now); got.Sub(gap.First) != time.Minute {
+			if got := newLedger(gap.Schedule, gap.Zone, key).owedBetween(gap.First, now); got.Sub(gap.First) != time.Minute {
 				t.Errorf("after %v comes %v", gap.First, got)
 			}
 		})

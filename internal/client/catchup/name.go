@@ -66,7 +66,7 @@ func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bo
 		return false
 	}
 
-	owed := s.oldestOwed(ctx, c, newBook(c.Request.Schedule, s.current.Zone, key), c.Tick.At)
+	owed := s.oldestOwed(ctx, c, newLedger(c.Request.Schedule, s.current.Zone, key), c.Tick.At)
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
@@ -105,7 +105,7 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 }
 
 // oldestOwed returns the oldest tick before another that the series has yet to make up for, or the zero time.
-func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b book, before time.Time) time.Time {
+func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledger, before time.Time) time.Time {
 	if s.tooOld() {
 		return time.Time{}
 	}
@@ -158,7 +158,7 @@ func windowStart(tick time.Time, window time.Duration) time.Time {
 func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.window }
 
 // nameCurrent makes the request that of a usual run, unless its tick is not to be made up for.
-func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b book) error {
+func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b ledger) error {
 	c.Tick, c.Request.RunID, c.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
 	// After a change of the schedule, the job may have done this tick's work at its old time. Only a start at the tick
@@ -189,7 +189,7 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 		return nil
 	case isHeld && held.Paused && held.Final: // a drained host leaves no record
 		return answer
-	case answer != nil && !isHeld && !c.Options.GoesOn: // with GoesOn, an outage would start the job
+	case answer != nil && !isHeld && !c.Options.Continues: // with Continues, an outage would start the job
 		return answer
 	}
 
@@ -203,7 +203,7 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 
 // read reads the key in the main store, which alone knows what is owed. The first reading also tells the time, so a start
 // that owes nothing sends no more requests than any scheduled run.
-func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ book, err error) {
+func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
 
@@ -215,15 +215,15 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		s.current, key, err = holder.FindTickWith(ctx, reader(c), timeOf, c.Request.Schedule, ago, c.Options)
 	case c.Outage == nil:
 		key, err = holder.Read(ctx, c.Options, reader(c))
-		if c.Options.GoesOn { // then without the owed ticks, but with the name of the current one
+		if c.Options.Continues { // then without the owed ticks, but with the name of the current one
 			err = nil
 		}
 	}
 	if err != nil {
-		return book{}, err
+		return ledger{}, err
 	}
 
-	b := newBook(c.Request.Schedule, s.current.Zone, key)
+	b := newLedger(c.Request.Schedule, s.current.Zone, key)
 	if first {
 		s.open, s.unseen = key != nil && !s.hasFailed(ctx, c, b), b.neverRan()
 	}
@@ -232,7 +232,7 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 
 // hasFailed reports whether the current tick has ended without success. Only its mark knows that for sure: the stretches do
 // not have a tick from before the schedule's first run, nor one that runs a second time.
-func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b book) bool {
+func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false
 	}

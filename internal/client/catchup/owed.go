@@ -12,15 +12,15 @@ import (
 )
 
 // book is what a store has said about the ticks of one schedule. Its methods are the rules for what is owed.
-type book struct {
+type ledger struct {
 	expr, zone string
 	cron       *schedule.Schedule
 	key        *backends.Entry // nil if the store is down
 	stretches  []backends.Stretch
 }
 
-func newBook(expr, zone string, key *backends.Entry) book {
-	b := book{expr: expr, zone: zone, cron: schedule.Recorded(expr, zone), key: key}
+func newLedger(expr, zone string, key *backends.Entry) ledger {
+	b := ledger{expr: expr, zone: zone, cron: schedule.Recorded(expr, zone), key: key}
 	if key != nil && b.cron != nil {
 		other := func(s backends.Stretch) bool { return !schedule.SameTicks(s.Schedule, s.Zone, expr, zone) }
 		b.stretches = slices.DeleteFunc(slices.Clone(key.Ticks), other)
@@ -31,7 +31,7 @@ func newBook(expr, zone string, key *backends.Entry) book {
 
 // owedBetween returns the oldest tick between two times that has never started or was interrupted, or the zero time.
 // A tick that another host is making up for counts too, so that nobody passes it.
-func (b book) owedBetween(after, before time.Time) time.Time {
+func (b ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range b.stretches {
 		if s.Fate == backends.TickPaused || !s.Last.After(after) {
 			continue
@@ -54,14 +54,14 @@ func (b book) owedBetween(after, before time.Time) time.Time {
 }
 
 // runsOnTime reports whether a run of the tick has begun before the next one. With several slots, that is in nobody's way.
-func (b book) runsOnTime(tick time.Time) bool {
+func (b ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(b.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(b.cron.After(tick))
 	})
 }
 
 // fateOf returns "" for a tick that has run to its end, or of which the store knows nothing.
-func (b book) fateOf(tick time.Time) backends.Fate {
+func (b ledger) fateOf(tick time.Time) backends.Fate {
 	if i := slices.IndexFunc(b.stretches, func(s backends.Stretch) bool { return s.Has(tick) }); i >= 0 {
 		return b.stretches[i].Fate
 	}
@@ -69,7 +69,7 @@ func (b book) fateOf(tick time.Time) backends.Fate {
 }
 
 // mayHaveFailed reports whether a tick may have ended without success. If not, that spares a request.
-func (b book) mayHaveFailed(tick time.Time) bool {
+func (b ledger) mayHaveFailed(tick time.Time) bool {
 	open := b.fateOf(tick) != "" || tick.After(b.key.At) || b.neverRan()
 
 	last := b.key.LastSuccess()
@@ -79,13 +79,13 @@ func (b book) mayHaveFailed(tick time.Time) bool {
 }
 
 // neverRan reports whether no job has started under the key, since it was new or forgotten.
-func (b book) neverRan() bool {
+func (b ledger) neverRan() bool {
 	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
 }
 
 // predates reports whether a tick is known to have come before the store first saw its schedule.
-func (b book) predates(tick time.Time) bool {
+func (b ledger) predates(tick time.Time) bool {
 	if b.key == nil {
 		return false
 	}
@@ -102,7 +102,7 @@ func (b book) predates(tick time.Time) bool {
 
 // excused reports whether a tick came during a pause that was over at a later start. One that meets the pause itself may
 // wait for its end, like any run.
-func (b book) excused(tick, start time.Time) bool {
+func (b ledger) excused(tick, start time.Time) bool {
 	if b.fateOf(tick) != backends.TickPaused || health.PauseOf(b.key) != nil {
 		return false
 	}

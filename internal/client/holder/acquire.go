@@ -41,8 +41,8 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	req.Standby = req.Standby || o.Standby > 0
 	req.With = strings.Join(Names(o.With), "\n")
 
-	a := &asker{waiter: newWaiter(req, o), store: withKeys(store, o.With), req: req}
-	a.seen = waiting.Arriving(a.run, req.Waited, o.Now()-o.Spent)
+	a := &acquirer{waiter: newWaiter(req, o), store: withKeys(store, o.With), req: req}
+	a.seen = waiting.Acquiring(a.run, req.Waited, o.Now()-o.Spent)
 
 	answer, err := detached(ctx, AbandonTime+200*time.Millisecond, a.acquire)
 	if ctx.Err() != nil && errors.Is(err, ErrNoAnswer) {
@@ -53,7 +53,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 }
 
 // asker is the errand of Acquire. It sends the requests for a lease, and decides nothing about waiting.
-type asker struct {
+type acquirer struct {
 	*waiter
 	store full.Backend
 	req   backends.Request
@@ -63,7 +63,7 @@ type asker struct {
 	inReserve atomic.Bool // reportWait reads it too
 }
 
-func (a *asker) acquire(ctx context.Context) (Answer, error) {
+func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
 	ctx, stopReports := context.WithCancel(ctx)
 	defer stopReports()
 
@@ -76,7 +76,7 @@ func (a *asker) acquire(ctx context.Context) (Answer, error) {
 
 // ask repeats a request until it is answered or ctx ends. The owner stays the same, so a repetition finds the lease that an
 // unanswered request has taken.
-func (a *asker) ask(ctx context.Context, step waiting.Step) waiting.Answer {
+func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Last, a.req.Waited = step.Last, max(a.req.Waited, step.Waited)
 	a.req.Caution = a.caution() // also for an answer that a veto gives in the store's place
 
@@ -93,10 +93,10 @@ func (a *asker) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 }
 
 // try sends one request. It rejects a lease that expired before the answer arrived.
-func (a *asker) try(ctx context.Context) error {
+func (a *acquirer) try(ctx context.Context) error {
 	a.req.Caution = a.caution()
 	if a.req.Caution.Unordered { // the ticket follows from it
-		a.req.Waited = a.Now() - a.run.Began
+		a.req.Waited = a.Now() - a.run.KeyWaitStart
 	}
 
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
@@ -125,13 +125,13 @@ func (a *asker) try(ctx context.Context) error {
 }
 
 // queue waits until it is worth asking again, or ctx ends. Its answer has an error only if the store has failed.
-func (a *asker) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
+func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
 	req := a.request(a.req)
 	req.Caution, req.Waited = step.Caution, step.Waited
 	if step.MayReserve {
 		req.OnReserve = func() {
 			answer.Reserve = true
-			a.pauseInReserve()
+			a.enterReserve()
 		}
 	}
 
@@ -145,16 +145,16 @@ func (a *asker) queue(ctx context.Context, step waiting.Step) (answer waiting.An
 	return answer
 }
 
-// pauseInReserve is called before each pause of a standby in reserve, which looks at the key only now and then. The store
+// enterReserve is called before each pause of a standby in reserve, which looks at the key only now and then. The store
 // may go down and come back unnoticed during it, so the time for which it has answered begins anew.
-func (a *asker) pauseInReserve() {
-	a.contact.update((*waiting.Contact).LookedAway)
+func (a *acquirer) enterReserve() {
+	a.contact.update((*waiting.Contact).StopObserving)
 	a.inReserve.Store(true)
-	a.hangUp()
+	a.disconnectInReserve()
 }
 
-// hangUp gives the servers their connections back while the run is in reserve.
-func (a *asker) hangUp() {
+// disconnectInReserve gives the servers their connections back while the run is in reserve.
+func (a *acquirer) disconnectInReserve() {
 	if !a.inReserve.Load() {
 		return
 	}
@@ -166,7 +166,7 @@ func (a *asker) hangUp() {
 }
 
 // keyBusy calls OnWait when the wait begins, and then every minute until ctx ends.
-func (a *asker) keyBusy(ctx context.Context, refusal *backends.HeldError) {
+func (a *acquirer) keyBusy(ctx context.Context, refusal *backends.HeldError) {
 	if !a.busy && a.OnWait != nil {
 		a.OnWait(refusal)
 		go a.reportWait(ctx, a.req)
@@ -174,22 +174,22 @@ func (a *asker) keyBusy(ctx context.Context, refusal *backends.HeldError) {
 	a.busy = true
 }
 
-func (a *asker) reportWait(ctx context.Context, req backends.Request) {
+func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {
 	for backends.Sleep(ctx, time.Minute) {
 		if refusal, held := errors.AsType[*backends.HeldError](Probe(ctx, a.store, req, a.Options)); held {
 			a.OnWait(refusal)
 		}
-		a.hangUp()
+		a.disconnectInReserve()
 	}
 }
 
-func (a *asker) lastSeen() *backends.HeldError { return a.store.LastSeen(a.req) }
+func (a *acquirer) lastSeen() *backends.HeldError { return a.store.LastSeen(a.req) }
 
 // leave gives up the run's place and its leases. If that fails, they expire.
-func (a *asker) leave() { _ = abandon(a.store, a.req, quickAbandon) }
+func (a *acquirer) leave() { _ = abandon(a.store, a.req, quickAbandon) }
 
 // giveUp ends the wait with an outage, or with a refusal that the store has not recorded by itself.
-func (a *asker) giveUp(why error) {
+func (a *acquirer) giveUp(why error) {
 	if isUnanswered(why) {
 		_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
 		return
@@ -206,7 +206,7 @@ func (a *asker) giveUp(why error) {
 }
 
 // withdraw leaves the queue, and frees whatever was granted. A run that had been waiting goes into the history.
-func (a *asker) withdraw() error {
+func (a *acquirer) withdraw() error {
 	ctx, cancel := context.WithTimeout(context.Background(), AbandonTime)
 	defer cancel()
 
@@ -215,7 +215,7 @@ func (a *asker) withdraw() error {
 		return err
 	}
 
-	a.req.Waited = a.Now() - a.run.Began
+	a.req.Waited = a.Now() - a.run.KeyWaitStart
 	record := a.req.Refused(a.seen.Refusal, time.Time{})
 	record.Reason = reason.Interrupted(record.Reason)
 	_ = a.store.Record(ctx, record) // nothing depends on it

@@ -56,9 +56,9 @@ type Options struct {
 	OnFront, OnFree func()
 	OnCrash         func(backends.Record)
 
-	// GoesOn says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
+	// Continues says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
 	// or pause that was in the way must be over. If the wait is over first, the answer is waiting.ErrLastSeen.
-	GoesOn bool
+	Continues bool
 
 	// Others are the job's stores besides the first. Each has a [Veto] before every request for the lease.
 	Others []full.Backend
@@ -117,7 +117,7 @@ func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Conte
 
 // persist is Retry for a request about a lease that the store has granted. Then no error is a typing mistake, and any may
 // be over in a moment. So it also repeats those that Retry takes for permanent, once a second.
-func persist[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
+func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, why error) {
 		for {
 			err := backends.UntilAnswered(ctx, func() (err error) {

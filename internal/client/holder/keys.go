@@ -32,18 +32,18 @@ type keys struct {
 }
 
 // withKeys returns a backend whose leases include the further keys, which may be none.
-func withKeys(store full.Backend, further []Key) full.Backend {
-	if len(further) == 0 {
+func withKeys(store full.Backend, additional []Key) full.Backend {
+	if len(additional) == 0 {
 		return store
 	}
 
-	k := &keys{several: several{Backend: store, parts: []full.Backend{store}, atOnce: true}}
-	for _, key := range further {
+	k := &keys{several: several{Backend: store, parts: []full.Backend{store}, concurrent: true}}
+	for _, key := range additional {
 		own := store
 		if combined, ok := store.(*stores); ok { // it remembers where the run waits
 			own = Combine(combined.parts...)
 		}
-		k.parts = append(k.parts, furtherKey{Backend: own, key: key})
+		k.parts = append(k.parts, additionalKey{Backend: own, key: key})
 	}
 	return k
 }
@@ -53,17 +53,17 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	r.Ticket = k.ticket.Load()
 
 	part := r
-	part.Provisional = timeToAsk(ctx)
+	part.Provisional = provisionalTTL(ctx)
 
 	// A run that has met others looks before it takes. Two that each took what they could get would keep refusing each other.
 	if k.askedBefore.Swap(true) {
-		if i, answers := k.lookFirst(ctx, part); answers[i] != nil {
+		if i, answers := k.probeFirst(ctx, part); answers[i] != nil {
 			return nil, k.refusedAt(ctx, r.Request, i, answers)
 		}
 	}
 
 	granted := make([]full.Lease, len(k.parts))
-	errs := sideBySide(len(k.parts), func(i int) error {
+	errs := concurrently(len(k.parts), func(i int) error {
 		lease, err := k.parts[i].Acquire(ctx, part)
 		if err == nil {
 			granted[i] = full.LeaseOf(lease)
@@ -80,9 +80,9 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// lookFirst looks at all keys, and asks for the one that seems to be in the way. Unlike a look, that keeps the run's place,
+// probeFirst looks at all keys, and asks for the one that seems to be in the way. Unlike a look, that keeps the run's place,
 // and records the end of the run. It returns that key's index, and the answers of all. That of the key is nil if all seem free.
-func (k *keys) lookFirst(ctx context.Context, r full.Request) (int, []error) {
+func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
 	i, err := obstacle(r.Request, answers)
@@ -122,8 +122,8 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 // markLeaving makes a refusal transient if an earlier run of this very job has the further key. That run has given back the
 // job's own key already, or this run is about to replace it. So the further key follows in a moment.
 func markLeaving(r backends.Request, answers []error) {
-	ownKeyGivenBack := answers[0] == nil && r.Slots == 1
-	if !ownKeyGivenBack && !r.Replace {
+	ownKeyReleased := answers[0] == nil && r.Slots == 1
+	if !ownKeyReleased && !r.Replace {
 		return
 	}
 
@@ -168,7 +168,7 @@ func (k *keys) Probe(ctx context.Context, r full.Request) error {
 }
 
 func (k *keys) probe(ctx context.Context, r full.Request) []error {
-	return sideBySide(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
+	return concurrently(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 
 // Attach finds a script's lease by its token, with those of its further keys.
@@ -188,10 +188,10 @@ func Attach(ctx context.Context, store full.Backend, key string, token int64) (f
 		return own, nil
 	}
 
-	held := &leases{all: []heldIn{{Lease: own}}, atOnce: true}
+	held := &leases{all: []heldIn{{Lease: own}}, concurrent: true}
 	for name := range strings.SplitSeq(r.With, "\n") {
-		lease, err := attachLike(ctx, store, backends.State{Key: name, Owner: FurtherOwner(r.Owner, name), Host: r.Host, PID: r.PID})
-		if err := held.attach(heldIn{Lease: furtherLease{lease}}, nameLoss(name, err)); err != nil {
+		lease, err := attachLike(ctx, store, backends.State{Key: name, Owner: AdditionalOwner(r.Owner, name), Host: r.Host, PID: r.PID})
+		if err := held.attach(heldIn{Lease: additionalLease{lease}}, nameLoss(name, err)); err != nil {
 			return nil, err
 		}
 	}

@@ -93,7 +93,7 @@ func TestOfRunsThatComeTogetherWithoutAWaitOneRuns(t *testing.T) {
 		s := newServer()
 		s.latency = time.Millisecond
 
-		answers := sideBySide(16, func(i int) error {
+		answers := concurrently(16, func(i int) error {
 			_, err := runWith(s, 0, everyOrder[i%len(everyOrder)]...).Acquire(t.Context())
 			return err
 		})
@@ -156,7 +156,7 @@ func TestAFurtherKeyIsOnlyHeld(t *testing.T) {
 	s := newServer()
 	lease := runWith(s, 0, "k", "database").must(t)
 
-	if state := s.state(t, "database"); state.Job != "k" || state.Token != lease.Further()[0].Token {
+	if state := s.state(t, "database"); state.Job != "k" || state.Token != lease.Additional()[0].Token {
 		t.Errorf("the further key is %+v", state)
 	}
 

@@ -25,10 +25,10 @@ type State int
 
 // The states of a lease.
 const (
-	Held     State = iota // the last renewal was answered, and the lease is ours until its expiry
-	Doubtful              // renewals go unanswered; still ours until the expiry of the last good one
-	Lost                  // definitely gone, or expired
-	Done                  // released, or about to be
+	Held        State = iota // the last renewal was answered, and the lease is ours until its expiry
+	Unconfirmed              // renewals go unanswered; still ours until the expiry of the last good one
+	Lost                     // definitely gone, or expired
+	Done                     // released, or about to be
 )
 
 var errExpired = errors.New("no renewal was answered in time")

@@ -117,7 +117,7 @@ func TestRenewals(t *testing.T) {
 		sent, deadlines, lost int
 	}{
 		"every third of the TTL, for days": {[]error{nil}, 0, 72*time.Hour + time.Minute, nil, 72 * 4, 72 * 4, 0},
-		"no answer is only a doubt":        {[]error{ErrNoAnswer, ErrNoAnswer, nil}, 0, 16 * time.Minute, []State{Doubtful, Held}, 3, 1, 0},
+		"no answer is only a doubt":        {[]error{ErrNoAnswer, ErrNoAnswer, nil}, 0, 16 * time.Minute, []State{Unconfirmed, Held}, 3, 1, 0},
 		"a loss counts at once":            {[]error{backends.ErrLost}, 0, 15*time.Minute + 1, []State{Lost}, 1, 0, 1},
 		"a loss is final":                  {[]error{backends.ErrLost, nil}, 0, time.Hour, []State{Lost}, 1, 0, 1},
 		"none after a long suspend":        {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []State{Lost}, 0, 0, 1},
@@ -158,9 +158,9 @@ func TestSilenceIsLostOnlyAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := keep(t, longLease(), func(context.Context, int) error { return ErrNoAnswer })
 		pass(45*time.Minute - time.Millisecond)
-		b.wantStates(t, Doubtful)
+		b.wantStates(t, Unconfirmed)
 		pass(16 * time.Minute)
-		b.wantStates(t, Doubtful, Lost)
+		b.wantStates(t, Unconfirmed, Lost)
 		b.wantReported(t, 0, 1)
 		if n := b.lease.n; n < 10 {
 			t.Errorf("only %d renewals were tried in half an hour", n)
@@ -179,7 +179,7 @@ func TestRenewalThatHangsLeavesTimeForAnother(t *testing.T) {
 			return nil
 		})
 		pass(8 * time.Second)
-		b.wantStates(t, Doubtful, Held)
+		b.wantStates(t, Unconfirmed, Held)
 	})
 }
 

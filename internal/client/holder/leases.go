@@ -18,9 +18,9 @@ import (
 
 // leases are the parts of a lease that several has taken, in order. Losing one loses all.
 type leases struct {
-	all    []heldIn
-	atOnce bool  // see several
-	gone   error // why a part is not among them: it was lost before a script's lease was attached
+	all        []heldIn
+	concurrent bool  // see several
+	gone       error // why a part is not among them: it was lost before a script's lease was attached
 
 	// checked says that a renewal has looked for parts that are gone. A repetition would take those that were released for gone.
 	checked   atomic.Bool
@@ -92,7 +92,7 @@ func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	return lossOrSilence(sideBySide(len(l.all), func(i int) error {
+	return lossOrFailure(concurrently(len(l.all), func(i int) error {
 		err := l.all[i].on(l.all[i].Renew(ctx, ttl))
 		if errors.Is(err, backends.ErrLost) {
 			cancel()
@@ -101,8 +101,8 @@ func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	}))
 }
 
-// lossOrSilence returns the answer of all parts together. That one is lost counts for more than that another is silent.
-func lossOrSilence(answers []error) error {
+// lossOrFailure returns the answer of all parts together. That one is lost counts for more than that another is silent.
+func lossOrFailure(answers []error) error {
 	if i := slices.IndexFunc(answers, func(err error) bool { return errors.Is(err, backends.ErrLost) }); i >= 0 {
 		return answers[i]
 	}
@@ -124,21 +124,21 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 
 	noteLoss(l.gone)
 
-	hasFurtherKeys := l.atOnce && end.Outcome != backends.Lost
-	if (setsDoneMark(l.Request(), end) || hasFurtherKeys) && !l.checked.Swap(true) {
+	hasAdditionalKeys := l.concurrent && end.Outcome != backends.Lost
+	if (setsDoneMark(l.Request(), end) || hasAdditionalKeys) && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
 		noteLoss(l.Renew(ctx, l.Grant().TTL))
 		cancel()
 	}
 
-	answers := givingBack(ctx, len(l.all), l.atOnce, func(ctx context.Context, i int) error {
+	answers := releaseEach(ctx, len(l.all), l.concurrent, func(ctx context.Context, i int) error {
 		err := l.all[i].on(backends.UntilAnswered(ctx, func() error { return l.all[i].Release(ctx, end) }))
-		if !l.atOnce { // the stores that are still to come record the loss
+		if !l.concurrent { // the stores that are still to come record the loss
 			noteLoss(err)
 		}
 		return err
 	})
-	return cmp.Or(lost, lossOrSilence(answers))
+	return cmp.Or(lost, lossOrFailure(answers))
 }
 
 // Report tells all parts how the job has ended.
@@ -155,7 +155,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	for n, parts := range steps {
 		ctx, cancel := share(ctx, len(steps)-n)
 
-		errs := sideBySide(len(parts), func(j int) error {
+		errs := concurrently(len(parts), func(j int) error {
 			i, own := parts[j], end
 			if i > 0 { // the run's record has the first store's time
 				own.At = nil
@@ -169,7 +169,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 		})
 		cancel()
 
-		switch err := lossOrSilence(errs); {
+		switch err := lossOrFailure(errs); {
 		case panics.Is(err):
 			return receipt, err
 		case errors.Is(err, backends.ErrLost):
@@ -181,16 +181,16 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	for _, r := range receipts {
 		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
 	}
-	return receipt, lossOrSilence(answers)
+	return receipt, lossOrFailure(answers)
 }
 
 // findGone returns the parts that were gone before any heard of the end, the last one first. A renewal shows that.
 func (l *leases) findGone(ctx context.Context, end backends.End) []int {
-	if parts := l.partsInDoubt(end); len(parts) > 0 && !l.checked.Swap(true) {
+	if parts := l.partsToVerify(end); len(parts) > 0 && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
 		defer cancel()
 
-		answers := sideBySide(len(parts), func(j int) error { return l.all[parts[j]].Renew(ctx, l.Grant().TTL) })
+		answers := concurrently(len(parts), func(j int) error { return l.all[parts[j]].Renew(ctx, l.Grant().TTL) })
 
 		var gone []int
 		for j, err := range answers {
@@ -207,13 +207,13 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsInDoubt returns the parts whose loss their own report would show too late, or not at all.
-func (l *leases) partsInDoubt(end backends.End) []int {
+// partsToVerify returns the parts whose loss their own report would show too late, or not at all.
+func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
 
 	switch {
-	case l.atOnce && endedByItself: // the report of a further key shows no loss
+	case l.concurrent && endedByItself: // the report of a further key shows no loss
 		return parts[:len(parts)-1]
 	case setsDoneMark(l.Request(), end): // each store sets a mark of its own
 		return parts
@@ -225,7 +225,7 @@ func (l *leases) partsInDoubt(end backends.End) []int {
 // those whose part is gone come first, since only such a part can have been broken.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
-	if l.atOnce {
+	if l.concurrent {
 		return [][]int{order[:len(order)-1], {0}}
 	}
 

@@ -48,8 +48,8 @@ func (o Options) AwaitsStore() bool { return o.onDown != nil }
 
 func (o Options) policy() waiting.Policy {
 	switch {
-	case o.GoesOn:
-		return waiting.GoesOn
+	case o.Continues:
+		return waiting.Continues
 	case o.AwaitsStore():
 		return waiting.Awaits
 	}
@@ -60,11 +60,11 @@ func (o Options) policy() waiting.Policy {
 // waited, which is 0 unless the store was down.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
 	w := newWaiter(backends.Request{}, o)
-	w.seen = waiting.Naming()
+	w.seen = waiting.ResolvingTick()
 
 	err = w.loop(ctx, reading(ask))
-	if w.toldOutage || w.contact.hasFailed() {
-		waited = w.Now() - w.run.Began
+	if w.outageReported || w.contact.hasFailed() {
+		waited = w.Now() - w.run.KeyWaitStart
 	}
 	return waited, err
 }

@@ -61,16 +61,16 @@ func (l *Lease) StopRequested(ctx context.Context) bool {
 	return asked
 }
 
-// longestRenewalPause limits the pause after a failed renewal. A long lease is chosen to outlast an outage, so its holder must
+// maxRenewalDelay limits the pause after a failed renewal. A long lease is chosen to outlast an outage, so its holder must
 // notice soon that the store is back.
-const longestRenewalPause = 5 * time.Second
+const maxRenewalDelay = 5 * time.Second
 
 // renewLoop renews when it is time, until the state is final or ctx ends.
 func (l *Lease) renewLoop(ctx context.Context) {
 	every := l.Timing.Heartbeat
 
 	// Retries start early, so that several fit in before the work must stop.
-	firstDelays := backends.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, longestRenewalPause)}
+	firstDelays := backends.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
 	delays := firstDelays
 
 	due := l.lastSent() + every
@@ -133,9 +133,9 @@ func (l *Lease) renew(ctx context.Context) error {
 	switch {
 	case errors.Is(err, backends.ErrLost):
 		l.enter(Lost, err)
-	case cutShort && l.State() == Doubtful:
+	case cutShort && l.State() == Unconfirmed:
 	case err != nil:
-		l.enter(Doubtful, err)
+		l.enter(Unconfirmed, err)
 	case l.extend(sentAt):
 		l.publishDeadlines()
 		l.enter(Held, nil)

@@ -112,7 +112,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 
 // try repeats the request until it is answered, within the limit.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
-	result, err := persist(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
+	result, err := retryAnyError(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
 		end.At = new(time.Time)
 

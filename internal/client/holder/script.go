@@ -44,14 +44,14 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 		return 0, err
 	}
 
-	now, err := persist(ctx, limit, store.Now)
+	now, err := retryAnyError(ctx, limit, store.Now)
 	if err != nil {
 		return 0, err
 	}
 
 	end.Duration = max(now.Sub(granted.Grant().AcquiredAt), 0)
 	ctx = backoff.WithDeadline(ctx, limit)
-	_, err = persist(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
+	_, err = retryAnyError(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
 
 	return end.Duration, err
 }
@@ -67,5 +67,5 @@ func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f 
 	if !backends.IsPermanent(err) || o.OnTerminal || errors.Is(err, backends.ErrVersion) {
 		return value, err
 	}
-	return persist(ctx, limit, f)
+	return retryAnyError(ctx, limit, f)
 }

@@ -26,7 +26,7 @@ import (
 type several struct {
 	full.Backend // the first part
 	parts        []full.Backend
-	atOnce       bool         // the parts may be asked side by side, in any order
+	concurrent   bool         // the parts may be asked side by side, in any order
 	refuser      atomic.Int32 // the index of the part that has refused last
 }
 
@@ -39,8 +39,8 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return dial.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// timeToAsk returns how long the other parts can take to answer.
-func timeToAsk(ctx context.Context) time.Duration {
+// provisionalTTL returns how long the other parts can take to answer.
+func provisionalTTL(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return backends.DefaultTimeout
@@ -48,8 +48,8 @@ func timeToAsk(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), 0) + time.Second
 }
 
-// sideBySide calls do for n parts at once, and returns their errors.
-func sideBySide(n int, do func(i int) error) []error {
+// concurrently calls do for n parts at once, and returns their errors.
+func concurrently(n int, do func(i int) error) []error {
 	errs := make([]error, n)
 	_ = backends.Each(n, func(i int) error {
 		defer panics.Catch(func(bug error) { errs[i] = bug })
@@ -61,11 +61,11 @@ func sideBySide(n int, do func(i int) error) []error {
 	return errs
 }
 
-// givingBack calls do for n parts, and returns their errors. Unless they may be asked at once, it goes in reverse order, so
+// releaseEach calls do for n parts, and returns their errors. Unless they may be asked at once, it goes in reverse order, so
 // that whoever gets the first part finds the others free.
-func givingBack(ctx context.Context, n int, atOnce bool, do func(ctx context.Context, i int) error) []error {
-	if atOnce {
-		return sideBySide(n, func(i int) error { return do(ctx, i) })
+func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx context.Context, i int) error) []error {
+	if concurrent {
+		return concurrently(n, func(i int) error { return do(ctx, i) })
 	}
 
 	errs := make([]error, n)
@@ -80,10 +80,10 @@ func givingBack(ctx context.Context, n int, atOnce bool, do func(ctx context.Con
 // confirm makes one lease of the parts that were granted. The first few of them are provisional, and are renewed. If one is
 // gone already, the request has to be repeated.
 func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
-	held := &leases{atOnce: s.atOnce}
+	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
 		part := heldIn{Lease: lease}
-		if !s.atOnce {
+		if !s.concurrent {
 			part.store = s.parts[i].Name()
 		}
 		held.all = append(held.all, part)
@@ -99,7 +99,7 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 		defer cancel()
 	}
 
-	errs := sideBySide(provisional, func(i int) error {
+	errs := concurrently(provisional, func(i int) error {
 		err := granted[i].Renew(ctx, r.TTL)
 		if errors.Is(err, backends.ErrLost) {
 			return &backends.Error{Op: "take the lease", Backend: s.parts[i].Name(), Err: errors.New("it ended before all of its parts were granted")}
@@ -117,7 +117,7 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 
-	others := &several{parts: slices.Delete(slices.Clone(s.parts), i, i+1), atOnce: s.atOnce}
+	others := &several{parts: slices.Delete(slices.Clone(s.parts), i, i+1), concurrent: s.concurrent}
 	_ = abandon(others, r, quickAbandon) // if this fails, they expire
 
 	// The history has the refusal that ends a run, unless the host is drained or the request itself was wrong.
@@ -147,7 +147,7 @@ func (s *several) LastSeen(r backends.Request) *backends.HeldError { return s.wa
 
 // Abandon gives all parts back.
 func (s *several) Abandon(ctx context.Context, r backends.Request) error {
-	return errors.Join(givingBack(ctx, len(s.parts), s.atOnce, func(ctx context.Context, i int) error {
+	return errors.Join(releaseEach(ctx, len(s.parts), s.concurrent, func(ctx context.Context, i int) error {
 		return s.parts[i].Abandon(ctx, r)
 	})...)
 }

@@ -48,7 +48,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 			part.PauseAfter, part.OnCrash = 0, nil // only the first store sees all runs of the job
 		}
 		if i < last || r.Provisional > 0 {
-			part.Provisional = max(r.Provisional, timeToAsk(ctx)+extra)
+			part.Provisional = max(r.Provisional, provisionalTTL(ctx)+extra)
 		}
 
 		lease, err := acquireInTime(ctx, store, part)

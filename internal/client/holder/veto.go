@@ -64,7 +64,7 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 
 // consult returns the veto of the other stores. If the run's own store refuses too, that counts instead: it may know that the
 // run id is done, and it has the queue.
-func (a *asker) consult(ctx context.Context) (onlyOthers bool, _ error) {
+func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil
 	}

@@ -18,12 +18,12 @@ type waiter struct {
 	run  waiting.Run
 	seen waiting.Seen
 
-	delays     backends.Backoff
-	toldOutage bool
+	delays         backends.Backoff
+	outageReported bool
 }
 
 // errand is what a waiter is sent for: a tick or a lease. It has the steps that reach a store.
-type errand interface {
+type operation interface {
 	ask(ctx context.Context, step waiting.Step) waiting.Answer
 	queue(ctx context.Context, step waiting.Step) waiting.Answer
 
@@ -49,47 +49,47 @@ func newWaiter(req backends.Request, o Options) *waiter {
 		Key: req.Key, HasRunID: req.RunID != "", Replace: req.Replace, StandsBy: req.Standby,
 		Wait: o.Wait, Standby: o.Standby, CatchUp: o.CatchUp, Timeout: o.timeout(),
 		IfDown: o.policy(), OnTerminal: o.OnTerminal, SeveralKeys: len(o.With) > 0, SeveralStores: len(o.Others) > 0,
-		Began: o.Now() - req.Waited, Started: o.started, NextTick: o.nextTick,
+		KeyWaitStart: o.Now() - req.Waited, StoreWaitStart: o.started, NextTick: o.nextTick,
 	}
 
 	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
 // loop returns nil if the errand has succeeded. Otherwise it returns the latest answer.
-func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
+func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	var answer waiting.Answer
 	retryCtx := ctx // after a failure, it has the deadline at which the run gives up
 
 	for {
-		step := w.next(answer, e)
-		w.tell(ctx, step, e)
+		step := w.next(answer, op)
+		w.notify(ctx, step, op)
 
 		switch step.Do {
 		case waiting.End:
 			return step.Err
 
 		case waiting.GiveUp:
-			e.giveUp(step.Err)
+			op.giveUp(step.Err)
 			return step.Err
 
 		case waiting.Ask:
 			if latest != nil && ctx.Err() != nil {
-				return withdrawn(e, latest)
+				return withdrawn(op, latest)
 			}
 
-			answer = w.within(retryCtx, step, e.ask)
+			answer = w.within(retryCtx, step, op.ask)
 			latest, retryCtx = answer.Err, ctx
 
 			if mayHoldLease := latest == nil || isUnanswered(latest); mayHoldLease && ctx.Err() != nil {
-				return withdrawn(e, latest, ctx.Err())
+				return withdrawn(op, latest, ctx.Err())
 			}
 
 		case waiting.Queue:
-			answer = w.within(ctx, step, e.queue)
+			answer = w.within(ctx, step, op.queue)
 
 		case waiting.Sleep:
 			if step.Leave {
-				e.leave()
+				op.leave()
 			}
 			if step.Err != nil && step.Until != Forever {
 				retryCtx = backoff.WithDeadline(ctx, step.Until-w.Now())
@@ -101,13 +101,13 @@ func (w *waiter) loop(ctx context.Context, e errand) (latest error) {
 }
 
 // withdrawn ends an errand whose context has ended, and returns the first error that there is.
-func withdrawn(e errand, errs ...error) error {
-	return cmp.Or(e.withdraw(), cmp.Or(errs...))
+func withdrawn(op operation, errs ...error) error {
+	return cmp.Or(op.withdraw(), cmp.Or(errs...))
 }
 
-func (w *waiter) next(answer waiting.Answer, e errand) (step waiting.Step) {
-	if w.GoesOn {
-		answer.LastSeen = e.lastSeen()
+func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
+	if w.Continues {
+		answer.LastSeen = op.lastSeen()
 	}
 
 	w.contact.update(func(store *waiting.Contact) {
@@ -125,20 +125,20 @@ func (w *waiter) caution() backends.Caution {
 }
 
 // tell passes on the news of a step.
-func (w *waiter) tell(ctx context.Context, step waiting.Step, e errand) {
-	switch step.Tell {
+func (w *waiter) notify(ctx context.Context, step waiting.Step, op operation) {
+	switch step.Notice {
 	case waiting.KeyBusy:
-		e.keyBusy(ctx, w.seen.Refusal)
+		op.keyBusy(ctx, w.seen.Refusal)
 
 	case waiting.StoreDown:
 		w.onDown(step.Err)
-		w.toldOutage = true
+		w.outageReported = true
 
 	case waiting.StoreLost:
-		if !w.toldOutage && w.OnOutage != nil {
+		if !w.outageReported && w.OnOutage != nil {
 			w.OnOutage(step.Err)
 		}
-		w.toldOutage = true
+		w.outageReported = true
 	}
 }
 

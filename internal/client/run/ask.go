@@ -53,7 +53,7 @@ func (r *Run) Ask(job Preparer) error {
 		job.Prepare() // the last store may have been a fallback that is down
 	}
 	r.Listener.Granted()
-	r.tellOutage()
+	r.emitOutage()
 	return nil
 }
 
@@ -104,7 +104,7 @@ func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition
 	o.Clock = r.clock
 	o.OnFront, o.OnFree, o.OnOutage = job.Expect, job.Prepare, r.Listener.StoreLost
 	if !r.Spec.Script { // that has no hooks, and leaves a crash to the next run
-		o.OnCrash = r.tellCrash
+		o.OnCrash = r.emitCrash
 	}
 	if r.Listener.FollowsWait() {
 		o.OnWait = r.Listener.Waiting

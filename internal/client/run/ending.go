@@ -56,7 +56,7 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 // The job's own account decides. If it was stopped for the lease's sake, it is lost, even with exit code 0. If it reached its
 // end in any other way, that counts, whatever has become of the lease meanwhile: to call it lost would have it run again.
 // A job that was never started costs no attempt, whatever has kept it from starting.
-func (r *Run) judge(job Result) Ending {
+func (r *Run) classify(job Result) Ending {
 	if job.RanOn {
 		job.Cause, job.Detail = NotStopped, ""
 	}
@@ -134,8 +134,8 @@ func (r *Run) unlocked(e Ending, broken *full.BrokenError) Ending {
 		what = fmt.Sprintf("%s was stopped, because the lease was lost: %v (%s)", r.Spec.Noun, e.ReleaseErr, broken.By)
 	}
 
-	_, ofFurtherKey := errors.AsType[*holder.LostKeyError](e.ReleaseErr)
-	e.unlocked = !ofFurtherKey // the job's own key has recorded a loss
+	_, ofAdditionalKey := errors.AsType[*holder.LostKeyError](e.ReleaseErr)
+	e.unlocked = !ofAdditionalKey // the job's own key has recorded a loss
 	return r.lost(e, what)
 }
 

@@ -40,8 +40,8 @@ type Observer interface {
 
 func (r *Run) started() { r.Observer.Event(EventStarted, r.SoFar()) }
 
-// tellOutage fires the event of a job that starts although a backend is down.
-func (r *Run) tellOutage() {
+// emitOutage fires the event of a job that starts although a backend is down.
+func (r *Run) emitOutage() {
 	switch {
 	case r.Outage == nil:
 	case r.Stores.One(storeset.Fallback) != nil:
@@ -51,9 +51,9 @@ func (r *Run) tellOutage() {
 	}
 }
 
-// tellCrash hears of the crashes that this run finds. Each store of a job has its own record of a crash, so only those of
+// emitCrash hears of the crashes that this run finds. Each store of a job has its own record of a crash, so only those of
 // the main store count.
-func (r *Run) tellCrash(crash backends.Record) {
+func (r *Run) emitCrash(crash backends.Record) {
 	if crash.Backend == r.Stores.Name() {
 		r.foundCrash.Store(true)
 		r.Observer.Crash(crash)
@@ -77,14 +77,14 @@ func (r *Run) conclude(e Ending) Ending {
 	if r.recovered(e) {
 		r.Observer.Event(EventRecovered, r.Record(e))
 	}
-	r.tellOutcome(e)
+	r.emitOutcome(e)
 
 	return e
 }
 
-func (r *Run) tellOutcome(e Ending) {
-	events := slices.DeleteFunc(eventsOf(e), func(event Event) bool { return slices.Contains(r.told, event) })
-	r.told = append(r.told, events...)
+func (r *Run) emitOutcome(e Ending) {
+	events := slices.DeleteFunc(eventsOf(e), func(event Event) bool { return slices.Contains(r.emitted, event) })
+	r.emitted = append(r.emitted, events...)
 
 	r.Observer.Outcome(e, r.Record(e), events)
 }

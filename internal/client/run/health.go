@@ -15,9 +15,9 @@ import (
 
 // This file finds out what a run has changed about its job's health: a recovery, or a pause by --pause-after.
 
-// lookAtHealth reads, while the job starts, whether it counts as failed, if somebody wants to hear of a recovery. The release
+// startHealthCheck reads, while the job starts, whether it counts as failed, if somebody wants to hear of a recovery. The release
 // may drop the record that says so. So wasFailed has to return before a success is released.
-func (r *Run) lookAtHealth() {
+func (r *Run) startHealthCheck() {
 	if r.Lease == nil || !r.Observer.Hears(EventRecovered) {
 		return
 	}
@@ -49,7 +49,7 @@ func (r *Run) recovered(e Ending) bool {
 		return false
 	}
 
-	key, err := askAfterwards(r, r.readKey)
+	key, err := queryAfterRun(r, r.readKey)
 	return err != nil || health.Judge(key).Health != health.Failed // if in doubt, an alert must not stay open
 }
 
@@ -82,7 +82,7 @@ func (r *Run) pausedItself(e Ending) (why string) {
 		return ""
 	}
 
-	key, err := askAfterwards(r, r.readKey)
+	key, err := queryAfterRun(r, r.readKey)
 	if err != nil || !health.Judge(key).PausedItself {
 		return ""
 	}
@@ -91,7 +91,7 @@ func (r *Run) pausedItself(e Ending) (why string) {
 
 // History asks the run's store after the run has ended.
 func (r *Run) History(q backends.Query) ([]backends.Record, error) {
-	return askAfterwards(r, func(ctx context.Context) ([]backends.Record, error) { return r.Store.History(ctx, q) })
+	return queryAfterRun(r, func(ctx context.Context) ([]backends.Record, error) { return r.Store.History(ctx, q) })
 }
 
 // FirstToWarn reports whether no other run of the key has warned of this subject, or is about to. Without an answer it reports
@@ -99,14 +99,14 @@ func (r *Run) History(q backends.Query) ([]backends.Record, error) {
 func (r *Run) FirstToWarn(subject string) bool { return r.firstToWarnOn(r.Spec.Key, subject) }
 
 func (r *Run) firstToWarnOn(key, subject string) bool {
-	first, err := askAfterwards(r, func(ctx context.Context) (bool, error) {
+	first, err := queryAfterRun(r, func(ctx context.Context) (bool, error) {
 		return r.Store.FirstToWarn(ctx, key, subject, r.Request.Owner)
 	})
 	return first || err != nil
 }
 
-// askAfterwards sends a request at the end of a run. Neither a silent store nor a shutdown has to wait long for it.
-func askAfterwards[T any](r *Run, ask func(context.Context) (T, error)) (answer T, _ error) {
+// queryAfterRun sends a request at the end of a run. Neither a silent store nor a shutdown has to wait long for it.
+func queryAfterRun[T any](r *Run, ask func(context.Context) (T, error)) (answer T, _ error) {
 	err := r.shutdown.Hurry(func(ctx context.Context) (err error) {
 		answer, err = holder.Call(ctx, r.Spec.Timeout(), ask)
 		return err

@@ -51,7 +51,7 @@ func (r *Run) release(e Ending) Ending {
 // other hosts from repeating the job too.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
-		r.tellOutcome(e)
+		r.emitOutcome(e)
 		if r.copiesRecord(e) {
 			_ = r.Stores.Copy(ctx, r.Record(e)) // it is copied again in the end
 		}

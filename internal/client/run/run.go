@@ -48,10 +48,10 @@ type Run struct {
 
 	panicked    bool    // a store has a bug, and must not be used again
 	unanswered  bool    // the run has given up on a store
-	told        []Event // of the outcome, so far
+	emitted     []Event // of the outcome, so far
 	foundCrash  atomic.Bool
 	stopRequest atomic.Pointer[string] // who has asked the job to stop
-	wasFailed   func() bool            // see lookAtHealth; nil if nobody hears of a recovery
+	wasFailed   func() bool            // see startHealthCheck; nil if nobody hears of a recovery
 	snapshots   *snapshot.Writer       // nil unless the job has started with LiveOutput
 }
 
@@ -81,7 +81,7 @@ func (r *Run) Do(job Job) (e Ending) {
 	hold := r.hold(job)
 	defer hold.cancel()
 
-	r.lookAtHealth()
+	r.startHealthCheck()
 
 	started := func() {
 		r.started()
@@ -90,7 +90,7 @@ func (r *Run) Do(job Job) (e Ending) {
 	ended := func(result Result) {
 		r.stopSnapshots()
 		hold.settle()
-		e = r.conclude(r.release(r.judge(result)))
+		e = r.conclude(r.release(r.classify(result)))
 	}
 
 	if cameLate || r.Overdue() {

@@ -43,7 +43,7 @@ func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record
 		StartedAt: held.Since, Reason: why, Backend: r.Store.Name()}
 
 	// Ignore the error: the alert must be sent even without the remaining fields.
-	entries, _ := askAfterwards(r, func(ctx context.Context) ([]*backends.Entry, error) {
+	entries, _ := queryAfterRun(r, func(ctx context.Context) ([]*backends.Entry, error) {
 		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}))
 	})
 

@@ -45,9 +45,9 @@ type Acquisition struct {
 	Lease  *holder.Lease // nil if there is none
 	Outage error         // why the run lacks the lease of a backend
 
-	began time.Duration
-	told  bool      // OnStoreDown was called
-	asked []*Member // for their leases
+	began          time.Duration
+	outageReported bool      // OnStoreDown was called
+	asked          []*Member // for their leases
 }
 
 // IsOutage reports whether --on-unavailable applies. It never gets past another version, which may be running the job,
@@ -66,8 +66,8 @@ func IsOutage(err error) bool {
 func (c *Acquisition) Take(ctx context.Context) error {
 	c.began = c.Options.Now() - c.Delay
 	fallback := c.Set.One(Fallback)
-	c.Options.GoesOn = c.Anyway || fallback != nil
-	if c.OnStoreDown != nil && !c.Options.GoesOn {
+	c.Options.Continues = c.Anyway || fallback != nil
+	if c.OnStoreDown != nil && !c.Options.Continues {
 		c.Options = c.Options.AwaitingStore(c.Request.Schedule, c.Delay, c.storeDown)
 	}
 	defer c.closeUnused()
@@ -79,9 +79,9 @@ func (c *Acquisition) Take(ctx context.Context) error {
 	for c.asked = c.Set.With(Leases); len(c.asked) > 0; {
 		down, err := c.ask(ctx)
 
-		goesOn := IsOutage(err) && c.Options.GoesOn && ctx.Err() == nil
+		continues := IsOutage(err) && c.Options.Continues && ctx.Err() == nil
 		switch {
-		case !goesOn:
+		case !continues:
 			return err
 		case down == fallback && c.Outage != nil:
 			return fmt.Errorf("%w; nor did the fallback answer: %w", c.Outage, err)
@@ -178,8 +178,8 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 }
 
 func (c *Acquisition) storeDown(err error) {
-	if !c.told {
-		c.told = true
+	if !c.outageReported {
+		c.outageReported = true
 		c.OnStoreDown(err)
 	}
 }

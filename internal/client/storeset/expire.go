@@ -18,10 +18,10 @@ const headStart = 300 * time.Millisecond
 // passed, and that lease then expires by itself.
 //
 // Like a release it goes in reverse order, so that whoever gets the first lease finds the others free.
-func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, further ...string) error {
+func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, additional ...string) error {
 	owners := map[string]string{key: owner}
-	for _, name := range further {
-		owners[name] = holder.FurtherOwner(owner, name)
+	for _, name := range additional {
+		owners[name] = holder.AdditionalOwner(owner, name)
 	}
 	keys := slices.Sorted(maps.Keys(owners))
 

@@ -182,14 +182,14 @@ func (s *Set) Await(ctx context.Context, of Keys, limit time.Duration, waiting f
 
 func (s *Set) await(ctx context.Context, of Keys, busy func(*backends.Entry) bool, limit time.Duration,
 	waiting func(running []string)) ([]string, error) {
-	patience, cancel := context.WithTimeout(ctx, limit)
+	waitCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	v := s.Visit(Backend)
 	delays, announced := pollDelays(), 0
 	for {
 		keys := v.find(ctx, Leases, of, busy)
-		if len(keys) == 0 || v.Err() != nil || patience.Err() != nil {
+		if len(keys) == 0 || v.Err() != nil || waitCtx.Err() != nil {
 			return keys, v.Err()
 		}
 
@@ -198,7 +198,7 @@ func (s *Set) await(ctx context.Context, of Keys, busy func(*backends.Entry) boo
 		}
 		announced, of = len(keys), Keys{Names: keys}
 
-		backends.Sleep(patience, delays.Next())
+		backends.Sleep(waitCtx, delays.Next())
 	}
 }
 
@@ -238,11 +238,11 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 
 // change calls do for each key and store. It returns the keys for which there was something to do, in order.
 func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, full.Backend, string) error) []string {
-	const atOnce = 8
+	const concurrency = 8
 
 	changed := map[string]bool{}
 	v.Each(Any, func(m *Member, b full.Backend) error {
-		for some := range slices.Chunk(keys, atOnce) {
+		for some := range slices.Chunk(keys, concurrency) {
 			errs := make([]error, len(some))
 			var all sync.WaitGroup
 			for i, key := range some {

@@ -56,7 +56,7 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 		return nil, backends.ErrNotHeld
 	}
 
-	patience, cancel := context.WithTimeout(ctx, r.Wait)
+	waitCtx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()
 
 	var all []Stopped
@@ -69,7 +69,7 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 		if r.Asked != nil {
 			r.Asked(h[0].State)
 		}
-		all = append(all, s.awaitStop(ctx, patience, h))
+		all = append(all, s.awaitStop(ctx, waitCtx, h))
 	}
 
 	return all, v.Err()
@@ -98,7 +98,7 @@ func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (aske
 
 // awaitStop waits for a record of the job. That its lease is gone proves nothing: if the store has lost it, the job runs
 // on until its next heartbeat. Then it writes a record, so none is to be expected after one more TTL.
-func (s *Set) awaitStop(ctx, patience context.Context, h runLeases) Stopped {
+func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	ttl := h[0].ExpiresAt.Sub(*h[0].RenewedAt)
 
 	var vanished time.Time
@@ -110,7 +110,7 @@ func (s *Set) awaitStop(ctx, patience context.Context, h runLeases) Stopped {
 
 		recordMayCome := now.Fate == Vanished && time.Since(vanished) < ttl
 		open := now.Fate == Running || recordMayCome
-		if !open || !backends.Sleep(patience, delays.Next()) {
+		if !open || !backends.Sleep(waitCtx, delays.Next()) {
 			return now
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 
 	// A further key has no records. The job's own key has that of the run.
 	isRun := func(r backends.Record) bool {
-		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.FurtherOwner(r.Owner, l.Key) == l.Owner)
+		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
 	}
 
 	records, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.Record, error) {

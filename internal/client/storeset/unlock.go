@@ -19,7 +19,7 @@ func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string
 		if len(ended) > 0 {
 			broken = append(broken, ended[0].State)
 			v.recordUnlock(ctx, ended, reason)
-			v.breakFurther(ctx, ended[0].State, reason)
+			v.breakAdditional(ctx, ended[0].State, reason)
 		}
 	}
 
@@ -47,11 +47,11 @@ func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (en
 	return ended
 }
 
-// breakFurther ends the leases that a run has on further keys. If its host is dead, nobody else would before they run out.
-func (v *Visit) breakFurther(ctx context.Context, run backends.State, reason string) {
+// breakAdditional ends the leases that a run has on further keys. If its host is dead, nobody else would before they run out.
+func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason string) {
 	for _, key := range run.With {
 		for _, h := range v.holders(ctx, key, 0) {
-			if h[0].Owner == holder.FurtherOwner(run.Owner, key) {
+			if h[0].Owner == holder.AdditionalOwner(run.Owner, key) {
 				v.breakLeases(ctx, h, reason)
 			}
 		}

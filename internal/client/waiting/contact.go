@@ -17,23 +17,23 @@ type Contact struct {
 
 	failure  error // of the latest try that has failed
 	failures int
-	worst    trouble
+	worst    severity
 
 	passwordRejected bool // by any try
 
 	downSince  time.Duration // the first of the latest requests that have failed in a row
-	erring     bool          // the latest of them had an error that is no outage, and the store has refused nothing since
+	inError    bool          // the latest of them had an error that is no outage, and the store has refused nothing since
 	errorSince time.Duration // when that began
 }
 
 // trouble says how sure it is that the store has been away.
-type trouble int
+type severity int
 
 const (
-	none        trouble = iota
-	stumbled            // a try has met an outage, but the store may only be slow or busy
-	failed              // a request has failed with all its tries, or the run has got no place in the queue
-	unreachable         // a connection was refused, so no request hangs
+	none        severity = iota
+	tryFailed            // a try has met an outage, but the store may only be slow or busy
+	failed               // a request has failed with all its tries, or the run has got no place in the queue
+	unreachable          // a connection was refused, so no request hangs
 )
 
 // Tried notes the result of one try.
@@ -51,7 +51,7 @@ func (c *Contact) Tried(err error, now time.Duration) {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		c.worst = unreachable
 	case isOutage(err):
-		c.worst = max(c.worst, stumbled)
+		c.worst = max(c.worst, tryFailed)
 	}
 }
 
@@ -62,8 +62,8 @@ func (c *Contact) answered(now time.Duration) {
 	c.latestUp = now
 }
 
-// LookedAway notes that the run stops asking for a while, and so cannot tell whether the store would answer.
-func (c *Contact) LookedAway() { c.answering = false }
+// StopObserving notes that the run stops asking for a while, and so cannot tell whether the store would answer.
+func (c *Contact) StopObserving() { c.answering = false }
 
 // HasFailed reports whether any try has failed.
 func (c *Contact) HasFailed() bool { return c.failures > 0 }
@@ -74,20 +74,20 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 		c.downSince = now
 	}
 
-	if !c.erring {
+	if !c.inError {
 		c.errorSince = now
 	}
-	c.erring = !isOutage(err)
+	c.inError = !isOutage(err)
 
-	c.wasAway()
+	c.noteOutage()
 }
 
-// wasAway notes that the run has had to wait for its store.
-func (c *Contact) wasAway() { c.worst = max(c.worst, failed) }
+// noteOutage notes that the run has had to wait for its store.
+func (c *Contact) noteOutage() { c.worst = max(c.worst, failed) }
 
 // refused notes that the store has said what is in the way, so an error is over. A doubt does not show that: it comes from a
 // read, and the error may be a missing right to write.
-func (c *Contact) refused() { c.erring = false }
+func (c *Contact) refused() { c.inError = false }
 
 // answeredFor returns for how long the store has answered without a failure.
 func (c *Contact) answeredFor() time.Duration {

@@ -17,8 +17,8 @@ var ErrLastSeen = errors.New("the lease or pause that was seen last may still la
 
 // lastSeen returns what was in the way before the store failed, and when that must be over.
 func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
-	if m.IfDown != GoesOn || m.Refusal == nil {
-		return nil, never
+	if m.IfDown != Continues || m.Refusal == nil {
+		return nil, noWait
 	}
 
 	seen := m.answer.LastSeen
@@ -28,17 +28,17 @@ func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
 
 	switch {
 	case seen == nil:
-		return nil, never
+		return nil, noWait
 	case seen.Until.IsZero():
 		return seen, Forever
 	}
 	return seen, m.Store.downSince + seen.Left
 }
 
-// lastSeenBy returns until when the run waits for that.
-func (m *moment) lastSeenBy() time.Duration {
+// lastSeenDeadline returns until when the run waits for that.
+func (m *moment) lastSeenDeadline() time.Duration {
 	_, over := m.lastSeen()
-	return min(over, m.keyBy())
+	return min(over, m.keyDeadline())
 }
 
 // withLastSeen adds ErrLastSeen to the error with which a run gives up, if it applies.

@@ -9,9 +9,9 @@ import (
 
 // Answer.LastSeen is nil here, because a backend does not remember the result of a probe.
 func TestAPauseSeenOnlyByAProbeIsRespectedDuringAnOutage(t *testing.T) {
-	run := Run{Key: "k", Wait: m, Timeout: 5 * s, IfDown: GoesOn, NextTick: Forever}
+	run := Run{Key: "k", Wait: m, Timeout: 5 * s, IfDown: Continues, NextTick: Forever}
 
-	seen, _ := Next(run, Arriving(run, 0, 0), Answer{}, 0)
+	seen, _ := Next(run, Acquiring(run, 0, 0), Answer{}, 0)
 	seen, step := Next(run, seen, Answer{Err: &backends.HeldError{Key: "k", Paused: true}, Vetoed: true}, 0)
 
 	for now := s; step.Do != GiveUp && now < h; now += s {

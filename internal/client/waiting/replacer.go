@@ -16,24 +16,24 @@ const (
 
 // replacer is what a run with --replace has learnt about the holders that it has asked to stop.
 type replacer struct {
-	obeying int64 // the token of a holder that is known to obey
+	stoppable int64 // the token of a holder that is known to obey
 
-	doubted      int64         // the token of a holder that may or may not obey
-	doubtedAfter time.Duration // how long the replacer had waited when it first saw that holder so
+	unconfirmed      int64         // the token of a holder that may or may not obey
+	unconfirmedAfter time.Duration // how long the replacer had waited when it first saw that holder so
 }
 
 // limitFor returns how long the replacer waits for this holder in all. One that obeys stops, or its lease expires.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {
-	obeys := !holder.Unstoppable || holder.Token == r.obeying
+	willStop := !holder.Unstoppable || holder.Token == r.stoppable
 
 	switch {
-	case obeys:
-		r.obeying = holder.Token
+	case willStop:
+		r.stoppable = holder.Token
 		return Forever
 	case !holder.MayObey:
 		return 0
-	case holder.Token != r.doubted:
-		r.doubted, r.doubtedAfter = holder.Token, waited
+	case holder.Token != r.unconfirmed:
+		r.unconfirmed, r.unconfirmedAfter = holder.Token, waited
 	}
-	return r.doubtedAfter + stopNotice
+	return r.unconfirmedAfter + stopNotice
 }

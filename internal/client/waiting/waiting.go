@@ -5,7 +5,7 @@
 //
 //	naming      it reads the store's clock to find its tick
 //	arriving    it asks for the lease, and has heard of nothing in its way that will last
-//	inLine      a run or a pause is in its way, and it has time to wait
+//	queued      a run or a pause is in its way, and it has time to wait
 //	closing     its time is up, so it asks a last time; the store records that refusal
 //	outwaiting  its time is up, but what is in its way will be gone in a moment
 //
@@ -65,11 +65,11 @@ import (
 type phase int
 
 const (
-	naming phase = iota
-	arriving
-	inLine
-	closing
-	outwaiting
+	resolvingTick phase = iota
+	acquiring
+	queued
+	finalRequest
+	extendedWait
 )
 
 const (
@@ -81,7 +81,7 @@ const (
 
 	// settling is how long a store that is back may still show the lease of a job that has ended during the outage. The
 	// holder's last request may have to time out before it sends the release again.
-	settling = backends.DefaultTimeout + time.Second
+	lateReleaseTime = backends.DefaultTimeout + time.Second
 
 	// lastRetry is the least time for a request to a store that has failed, however soon the wait for it ends.
 	lastRetry = time.Second
@@ -91,12 +91,12 @@ const (
 )
 
 // Naming returns what a run knows before it reads the store's clock.
-func Naming() Seen { return Seen{phase: naming} }
+func ResolvingTick() Seen { return Seen{phase: resolvingTick} }
 
 // Arriving returns what a run knows before it asks for its lease. It has waited so long for its store, and its requests
 // since then began at askedAt.
-func Arriving(run Run, waited, askedAt time.Duration) Seen {
-	return Seen{phase: arriving, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
+func Acquiring(run Run, waited, askedAt time.Duration) Seen {
+	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
 
 // Next returns the step that follows an answer, and what to remember. The first call needs no answer.
@@ -129,16 +129,16 @@ type moment struct {
 
 // The limits.
 
-// keyBy returns until when the run waits for its key.
-func (m *moment) keyBy() time.Duration { return later(m.Began, m.limit) }
+// keyDeadline returns until when the run waits for its key.
+func (m *moment) keyDeadline() time.Duration { return later(m.KeyWaitStart, m.limit) }
 
 // limitFor returns how long to wait for the key in all, now that it is known what is in the way.
 func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
-	furtherKey := m.SeveralKeys && refusal.Key != m.Key
+	additionalKey := m.SeveralKeys && refusal.Key != m.Key
 
 	switch {
-	case m.waitsOnlyForStop() && !refusal.Paused && !furtherKey:
-		return m.replacer.limitFor(refusal, m.now-m.Began)
+	case m.waitsOnlyForStop() && !refusal.Paused && !additionalKey:
+		return m.replacer.limitFor(refusal, m.now-m.KeyWaitStart)
 	case m.Replace:
 		return m.Wait
 	case refusal.SameRun:
@@ -147,74 +147,74 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 
 	// A standby waits for the store for as long as Standby, but for another tick's job only for the shorter Wait. That job may
 	// have ended during an outage, and its host could not say so. So after an outage the run gets its Wait anew.
-	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeBy())
+	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
-		return max(m.limit, min(m.Standby, m.now-m.Began+max(m.Wait, settling)))
+		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
 	}
 	return m.limit
 }
 
-// storeBy returns until when the run waits for a store that is down, whatever is in its way.
-func (m *moment) storeBy() time.Duration {
+// storeDeadline returns until when the run waits for a store that is down, whatever is in its way.
+func (m *moment) storeDeadline() time.Duration {
 	if m.IfDown != Awaits {
-		return never
+		return noWait
 	}
-	return min(later(m.Started, max(m.Wait, m.Standby)), m.NextTick)
+	return min(later(m.StoreWaitStart, max(m.Wait, m.Standby)), m.NextTick)
 }
 
-// outageBy returns until when the run waits for a store that is down, in its phase.
-func (m *moment) outageBy() time.Duration {
+// outageDeadline returns until when the run waits for a store that is down, in its phase.
+func (m *moment) outageDeadline() time.Duration {
 	// A standby waits whatever --on-unavailable says, because it knows that another host is doing its work.
-	standsBy := m.StandsBy && m.ownRunInTheWay()
-	waitsForKey := m.phase > arriving && !m.waitsOnlyForStop()
+	standsBy := m.StandsBy && m.blockedBySameRun()
+	waitsForKey := m.phase > acquiring && !m.waitsOnlyForStop()
 
-	if waitsForKey && (m.IfDown != GoesOn || standsBy) {
-		return max(m.keyBy(), m.storeBy())
+	if waitsForKey && (m.IfDown != Continues || standsBy) {
+		return max(m.keyDeadline(), m.storeDeadline())
 	}
-	return m.storeBy()
+	return m.storeDeadline()
 }
 
-// errorBy returns until when the run waits for a store with an error that is no outage.
-func (m *moment) errorBy(waitsAlready bool) time.Duration {
+// errorDeadline returns until when the run waits for a store with an error that is no outage.
+func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 	mustRun := m.IfDown == Awaits && max(m.Standby, m.CatchUp) > 0
 
-	limit := never
+	limit := noWait
 	switch {
 	case mustRun && (waitsAlready || !m.OnTerminal):
-		limit = max(m.outageBy(), m.NextTick)
+		limit = max(m.outageDeadline(), m.NextTick)
 	case waitsAlready:
-		limit = m.outageBy()
+		limit = m.outageDeadline()
 	}
 	return min(m.Store.errorSince+errorTime, limit)
 }
 
-// requestBy returns when the next request has to end.
-func (m *moment) requestBy() time.Duration {
-	by := Forever // to name a run, a catch-up may sleep until its tick; its requests have their own timeouts
-	if m.phase != naming {
-		by = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
+// requestDeadline returns when the next request has to end.
+func (m *moment) requestDeadline() time.Duration {
+	deadline := Forever // to name a run, a catch-up may sleep until its tick; its requests have their own timeouts
+	if m.phase != resolvingTick {
+		deadline = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
 	}
 
 	if m.latest == Unanswered { // the step before was a pause that could last until the run gives up
-		by = min(by, max(m.step.Until, m.now+lastRetry))
+		deadline = min(deadline, max(m.step.Until, m.now+lastRetry))
 	}
-	return by
+	return deadline
 }
 
 // waitsOnlyForStop reports whether the run is a replacer without --wait. It waits for a holder that obeys, and for nothing else.
 func (m *moment) waitsOnlyForStop() bool { return m.Replace && m.Wait == 0 }
 
-func (m *moment) ownRunInTheWay() bool { return m.Refusal != nil && m.Refusal.SameRun }
+func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.SameRun }
 
 // The steps.
 
 func (m *moment) ask() Step {
 	// For a standby or a replacer the limit depends on what is in the way, and that may have changed during the wait.
 	limitFixed := m.Standby == 0 && !m.Replace
-	step := Step{Do: Ask, Until: m.requestBy(), Last: m.phase == closing || (limitFixed && m.now >= m.keyBy())}
+	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
-	if m.waits || m.latest == Doubt {
-		step.Waited = m.now - m.Began
+	if m.waits || m.latest == Settling {
+		step.Waited = m.now - m.KeyWaitStart
 	}
 	return step
 }
@@ -227,10 +227,10 @@ func (m *moment) afterRequest() Step {
 	switch {
 	case kind == Unanswered:
 		return m.afterFailure(err)
-	case m.phase == naming, kind == Granted, kind == Final, recorded:
+	case m.phase == resolvingTick, kind == Granted, kind == Final, recorded:
 		return Step{Do: End, Err: err}
-	case kind == Doubt:
-		return m.afterDoubt()
+	case kind == Settling:
+		return m.afterSettlingRefusal()
 	}
 
 	refusal, _ := errors.AsType[*backends.HeldError](err)
@@ -242,45 +242,45 @@ func (m *moment) afterRequest() Step {
 // afterRefusal follows an answer that names what is in the way.
 func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	if m.step.Last {
-		return m.outwait(refusal)
+		return m.extendWait(refusal)
 	}
 
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
 	// A run that may still stand by sends no request as its last: the store would end it with whatever is in the way by then.
-	mayStandBy := !m.Replace && m.now-m.Began < m.Standby
+	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
-	case m.now < m.keyBy():
+	case m.now < m.keyDeadline():
 		return m.awaitTurn()
 	case mayStandBy && refusal.Transient:
-		return m.outwait(refusal)
+		return m.extendWait(refusal)
 	case mayStandBy:
 		return Step{Do: GiveUp, Err: m.answer.Err}
 	}
 
-	m.phase = closing
+	m.phase = finalRequest
 	return m.ask()
 }
 
 // awaitTurn follows a refusal while there is time.
 func (m *moment) awaitTurn() (step Step) {
 	// With several stores, a transient refusal may come from a run that waits for the one that is down.
-	if stillArriving := m.phase != inLine && m.Refusal.Transient && m.IfDown == Awaits; stillArriving {
-		m.phase = arriving
+	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
+		m.phase = acquiring
 	} else {
-		m.phase = inLine
+		m.phase = queued
 	}
 	m.waits = true
 
 	if m.answer.Vetoed { // its place would hold up those that can run
-		step = Step{Do: Sleep, Until: m.keyBy(), Leave: true}
+		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
-		step = m.queue(m.keyBy())
+		step = m.queue(m.keyDeadline())
 	}
 
-	step.Tell = KeyBusy
+	step.Notice = KeyBusy
 	return step
 }
 
@@ -297,27 +297,27 @@ func (m *moment) queue(until time.Duration) Step {
 	}
 
 	// A run that starts its job in an outage goes by what it has seen last, so it must keep watching the key.
-	mayGoOn := m.IfDown == GoesOn && !m.ownRunInTheWay()
+	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
-	m.queued = m.queued || !caution.Unordered
-	return Step{Do: Queue, Until: until, Waited: m.now - m.Began, Caution: caution, MayReserve: m.Standby > 0 && !mayGoOn}
+	m.hasQueued = m.hasQueued || !caution.Unordered
+	return Step{Do: Queue, Until: until, Waited: m.now - m.KeyWaitStart, Caution: caution, MayReserve: m.Standby > 0 && !mayContinue}
 }
 
 func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
-	m.queued = m.queued || m.answer.Reserve // a reserve gets no place, so it has no order to keep
+	m.hasQueued = m.hasQueued || m.answer.Reserve // a reserve gets no place, so it has no order to keep
 
 	// Nothing but the time to regroup keeps the order of runs that have got no place.
-	if _, noPlace := errors.AsType[*full.NoPlaceError](m.answer.Err); noPlace {
-		m.queued = false
-		m.Store.wasAway()
+	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
+		m.hasQueued = false
+		m.Store.noteOutage()
 	}
 
 	hasFailed := m.answer.Err != nil
 	switch {
-	case m.latest == Doubt && hasFailed:
+	case m.latest == Settling && hasFailed:
 		return m.afterFailure(m.answer.Err)
-	case m.latest == Doubt:
+	case m.latest == Settling:
 		return m.ask()
 	}
 
@@ -326,16 +326,16 @@ func (m *moment) afterQueue() Step {
 
 	pausedElsewhere := m.SeveralStores && m.Refusal.Paused // this store may not keep the run waiting
 	if hasFailed || pausedElsewhere {
-		return Step{Do: Sleep, Until: m.keyBy()}
+		return Step{Do: Sleep, Until: m.keyDeadline()}
 	}
 	return m.ask()
 }
 
 // outwait follows a transient refusal when the time is up. What comes next may be worth a longer wait.
-func (m *moment) outwait(refusal *backends.HeldError) Step {
-	m.Refusal, m.phase = refusal, outwaiting
+func (m *moment) extendWait(refusal *backends.HeldError) Step {
+	m.Refusal, m.phase = refusal, extendedWait
 
-	if m.now > later(m.keyBy(), longestTransient) {
+	if m.now > later(m.keyDeadline(), longestTransient) {
 		return Step{Do: GiveUp, Err: m.answer.Err}
 	}
 	return Step{Do: Sleep, Until: Forever}
@@ -343,10 +343,10 @@ func (m *moment) outwait(refusal *backends.HeldError) Step {
 
 func (m *moment) afterSleep() Step {
 	// A store that comes and goes would keep a run in doubt for ever. So those pauses bring no new timeout.
-	unsteady := m.latest == Doubt && m.Store.failure != nil
+	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
-	case !unsteady:
+	case !flapping:
 		m.wokeAt = m.now
 	case m.now >= m.wokeAt+m.Timeout:
 		return m.afterFailure(m.Store.failure)
@@ -356,17 +356,17 @@ func (m *moment) afterSleep() Step {
 
 // afterFailure is the one rule for a store that fails.
 func (m *moment) afterFailure(err error) Step {
-	waitsAlready := m.Refusal != nil || m.latest == Doubt || m.failedSince || m.Store.worst != none
+	waitsAlready := m.Refusal != nil || m.latest == Settling || m.failedSince || m.Store.worst != none
 	m.Store.requestFailed(err, m.now, m.latest == Unanswered)
 
 	var until time.Duration
 	switch {
 	case errors.Is(err, backends.ErrVersion), panics.Is(err):
-		until = never
+		until = noWait
 	case isOutage(err):
-		until = max(m.outageBy(), m.lastSeenBy())
+		until = max(m.outageDeadline(), m.lastSeenDeadline())
 	default:
-		until = max(m.errorBy(waitsAlready), m.lastSeenBy())
+		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
 	// A retry that hung until the limit says nothing about the last seconds, so one short request follows it. Ending the retry
@@ -380,10 +380,10 @@ func (m *moment) afterFailure(err error) Step {
 	}
 
 	m.waits = true
-	if waitsForKey := m.phase > arriving && m.now < m.keyBy(); waitsForKey {
-		return Step{Do: Sleep, Until: until, Tell: StoreLost, Err: err}
+	if waitsForKey := m.phase > acquiring && m.now < m.keyDeadline(); waitsForKey {
+		return Step{Do: Sleep, Until: until, Notice: StoreLost, Err: err}
 	}
-	return Step{Do: Sleep, Until: until, Tell: StoreDown, Err: err, Leave: m.SeveralStores} // others may need only those that are up
+	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores} // others may need only those that are up
 }
 
 // isOutage reports whether a store is down, as opposed to having an error that a person may have to mend.

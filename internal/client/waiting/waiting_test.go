@@ -17,11 +17,11 @@ const (
 
 // What a store can answer.
 var (
-	free      error
-	otherRun  = &backends.HeldError{Key: "k", Token: 1, Until: time.Unix(1, 0), Left: 10 * m}
-	ownTick   = &backends.HeldError{Key: "k", Token: 1, SameRun: true}
-	oldHolder = &backends.HeldError{Key: "k", Token: 1, Unstoppable: true}
-	deadPlace = &backends.HeldError{Key: "k", Transient: true}
+	free       error
+	otherRun   = &backends.HeldError{Key: "k", Token: 1, Until: time.Unix(1, 0), Left: 10 * m}
+	ownTick    = &backends.HeldError{Key: "k", Token: 1, SameRun: true}
+	oldHolder  = &backends.HeldError{Key: "k", Token: 1, Unstoppable: true}
+	deadWaiter = &backends.HeldError{Key: "k", Transient: true}
 
 	errDown     = errors.New("no answer")
 	errThrottle = fmt.Errorf("slow down: %w", backends.ErrThrottled)
@@ -52,7 +52,7 @@ func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
 // play carries out the steps of a run, for at most a day. An outage takes all the time that a request has. Other answers come
 // at once.
 func play(run Run, store timeline) (now time.Duration, result error) {
-	seen, answer := Arriving(run, 0, 0), Answer{}
+	seen, answer := Acquiring(run, 0, 0), Answer{}
 
 	for now < 24*h {
 		var step Step
@@ -101,7 +101,7 @@ func TestLimits(t *testing.T) {
 		{"--replace until the holder has stopped", Run{Replace: true}, timeline{{0, otherRun}, {h, free}}, h, free},
 		{"--replace not for a holder that cannot obey", Run{Replace: true}, timeline{{0, oldHolder}}, 0, oldHolder},
 		{"--replace with --wait", Run{Replace: true, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
-		{"a minute more for a dead waiter", Run{Wait: 30 * s}, timeline{{0, deadPlace}}, 90 * s, deadPlace},
+		{"a minute more for a dead waiter", Run{Wait: 30 * s}, timeline{{0, deadWaiter}}, 90 * s, deadWaiter},
 
 		{"a plain run has one timeout", Run{}, timeline{{0, errDown}}, timeout, errDown},
 		{"--wait for the store", Run{Wait: 30 * s}, timeline{{0, errDown}}, 30 * s, errDown},
@@ -114,10 +114,10 @@ func TestLimits(t *testing.T) {
 		{"--replace alone not for the store", Run{Replace: true}, timeline{{0, otherRun}, {m, errDown}}, m + timeout, errDown},
 		{"skip not at the start", Run{Wait: h, IfDown: GivesUp}, timeline{{0, errDown}}, timeout, errDown},
 		{"skip in line", Run{Wait: h, IfDown: GivesUp}, timeline{{0, otherRun}, {m, errDown}}, h, errDown},
-		{"run not at the start", Run{Wait: h, IfDown: GoesOn}, timeline{{0, errDown}}, timeout, errDown},
-		{"run once the seen lease is over", Run{Wait: h, IfDown: GoesOn}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
-		{"run not beside the seen lease", Run{Wait: 5 * m, IfDown: GoesOn}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
-		{"run not beside its own tick", Run{Standby: 2 * h, IfDown: GoesOn}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+		{"run not at the start", Run{Wait: h, IfDown: Continues}, timeline{{0, errDown}}, timeout, errDown},
+		{"run once the seen lease is over", Run{Wait: h, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
+		{"run not beside the seen lease", Run{Wait: 5 * m, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
+		{"run not beside its own tick", Run{Standby: 2 * h, IfDown: Continues}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
 
 		{"an error ends a plain run at once", Run{}, timeline{{0, errDenied}}, 0, errDenied},
 		{"and one that has yet to wait", Run{Wait: h}, timeline{{0, errDenied}}, 0, errDenied},
@@ -156,7 +156,7 @@ func TestTheFirstRequestGetsWhatNamingHasLeftOfTheTimeout(t *testing.T) {
 	run := Run{Timeout: 3 * s, IfDown: GivesUp}
 
 	for namedAt, ends := range map[time.Duration]time.Duration{0: 3 * s, 2 * s: 3 * s, 3 * s: 3*s + shortestRequest} {
-		if _, step := Next(run, Arriving(run, 0, 0), Answer{}, namedAt); step.Until != ends {
+		if _, step := Next(run, Acquiring(run, 0, 0), Answer{}, namedAt); step.Until != ends {
 			t.Errorf("named after %s, its request ends after %s, want %s", namedAt, step.Until, ends)
 		}
 	}

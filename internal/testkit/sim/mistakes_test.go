@@ -20,7 +20,7 @@ const (
 var mistakes = []mistake{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
 	{"a step of the clock goes unnoticed", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},
-	{"provisional leases are not confirmed", UndisturbedRun, inHolder, `sideBySide(«provisional»,`, `0`},
+	{"provisional leases are not confirmed", UndisturbedRun, inHolder, `concurrently(«provisional»,`, `0`},
 	{"a holder runs on although its lease is gone", NoOverlap, inLease, `return «d.Renew(l.slot.Owner, l.slot.Token, ttl, at)»`, `nil`},
 	{"a holder takes a loss for an outage", Notices, inHolder, "case «errors.Is(err, backends.ErrLost)»:\n\t\tl.enter(Lost", `false`},
 
@@ -43,7 +43,7 @@ var mistakes = []mistake{
 	{"a standby hurries to repeat", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
 	{"a report ends before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report never ends", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},
-	{"waiters for the store lose their order", InOrder, inWaiting, `answeredFor < regroup`, `false`},
+	{"waiters for the store lose their order", InOrder, inWaiting, `answeredFor < requeue`, `false`},
 	{"a success after data loss sets no done-mark", DoneOnce, inState, `if «isLastAttempt || rec.Outcome == backends.Succeeded» {`,
 		`live || r.Known != nil || d.running(l.RunID)`},
 	{"a report after data loss does not restore the attempt", FewAttempts, inState, `«forgotten > 0» {`, `false`},
@@ -51,7 +51,7 @@ var mistakes = []mistake{
 
 	{"a doubt ends as a skip", TrueRefusals, inWaiting, `case «cause.Of(refusal).Kind == cause.Doubt»:`, `cause.Of(refusal).Kind == cause.Doubt && false`},
 	{"a new password has to come within seconds", LosesNoRun, inWaiting, `errorSince+«errorTime»`, `10 * time.Second`},
-	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `max(m.outageBy(), «m.NextTick»)`, `never`},
+	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `max(m.outageDeadline(), «m.NextTick»)`, `noWait`},
 	{"a run that waits already gives up at a wrong answer", AwaitsStore, inWaiting, `case «waitsAlready»:`, `false`},
 	{"an error that lasts is waited out like an outage", AwaitsStore, inWaiting, "case «isOutage(err)»:\n\t\tuntil", `isOutage(err) || m.Standby >= time.Hour`},
 	{"only a refused login is worth a wait", LosesNoRun, inWaiting, `case «errors.Is(err, backends.ErrVersion)», panics`,
@@ -90,7 +90,7 @@ var mistakes = []mistake{
 	{"a stopped job exits with its own code", TrueAnswers, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
 	{"an outage is no problem", TrueEvents, inRun, `if «e.Outcome.Bad()» {`, `e.Outcome == backends.Failed`},
 	{"only a granted run tells of a crash", TrueEvents, inLease, `backends.Positive(err) && «len(a.crashes) > 0» {`, `false`},
-	{"hooks wait for a late report", TrueEvents, inRun, "func() {\n\t\t«r.tellOutcome(e)»", ``},
+	{"hooks wait for a late report", TrueEvents, inRun, "func() {\n\t\t«r.emitOutcome(e)»", ``},
 	{"a second start is silent", SaysWhatHappened, inLease, `interrupted: «d.InterruptedBefore(l, r, at)»`, `nil`},
 	{"a refusal hides that the job has begun", SaysWhatHappened, inState, `; «!failedByItself» {`, `failedByItself`},
 	{"an end without a lease is lost", Reports, inRun, `case «job.Cause == LeaseLost»:`, `job.Cause == LeaseLost || leaseLost`},

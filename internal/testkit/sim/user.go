@@ -135,7 +135,7 @@ func (u *user) Granted() {
 		}
 
 		r.grant, r.askedAt, r.grantedAt = lease.Grant, lease.AskedAt, now()
-		r.furtherGrants = lease.Further()
+		r.furtherGrants = lease.Additional()
 		if earlier := lease.Interrupted(); earlier != nil {
 			r.warnedOf = earlier.Holder
 		}

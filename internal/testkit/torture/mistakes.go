@@ -48,7 +48,7 @@ var mutants = []mutant{
 		{"internal/client/holder/stores.go", `i > 0 && slot != r.FirstSlot`, `false`},
 	}},
 	{name: "each job has further keys of its own", store: "redis", fault: "none", key: overlappingSets, rules: []string{ruleOverlap}, edits: []edit{
-		{"internal/client/holder/further.go", `Key: f.key.Name, Slots: f.key.Slots,`, `Key: f.key.Name + r.Key, Slots: f.key.Slots,`},
+		{"internal/client/holder/additional.go", `Key: f.key.Name, Slots: f.key.Slots,`, `Key: f.key.Name + r.Key, Slots: f.key.Slots,`},
 	}},
 	{name: "the fallback is not held too", store: "sqlite", fault: "none", key: withFallback, rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/client/storeset/acquisition.go", `stores = append(stores, holder.Advisory(store, BesideNote+c.Set.Name(), c.fallbackDown))`, ``},

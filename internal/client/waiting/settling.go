@@ -19,9 +19,9 @@ const (
 	// time, the host of a job that has ended during an outage can report it.
 	ReportTime = 4 * time.Second
 
-	// regroupTime is how long runs that have waited for the store give each other to take their places in the queue. The
+	// requeueTime is how long runs that have waited for the store give each other to take their places in the queue. The
 	// last request of each may have to time out first. If connections were refused, none hangs, and ReportTime is enough.
-	regroupTime = settling + time.Second
+	requeueTime = lateReleaseTime + time.Second
 )
 
 // Caution returns what a run has to doubt in a request that it sends now.
@@ -46,26 +46,26 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 		c.Unreported, settledAt = true, m.now+reportTime-answeredFor
 	}
 
-	regroup := regroupTime
+	requeue := requeueTime
 	if m.Store.worst == unreachable {
-		regroup = ReportTime
+		requeue = ReportTime
 	}
 
 	// To keep its order is not worth the run. So this doubt ends with the time to wait.
 	waitedForStore := m.Store.worst >= failed && max(m.Wait, m.Standby) > 0
-	if waitedForStore && !m.queued && !m.Replace && answeredFor < regroup && m.now < m.waitBy() {
-		c.Unordered, settledAt = true, min(settledAt, m.now+regroup-answeredFor, m.waitBy())
+	if waitedForStore && !m.hasQueued && !m.Replace && answeredFor < requeue && m.now < m.waitDeadline() {
+		c.Unordered, settledAt = true, min(settledAt, m.now+requeue-answeredFor, m.waitDeadline())
 	}
 
 	return c, settledAt
 }
 
-// waitBy returns until when the run may wait for anything: for what is in its way, or for its store.
-func (m *moment) waitBy() time.Duration {
-	if m.phase == arriving && m.IfDown == Awaits {
-		return m.storeBy()
+// waitDeadline returns until when the run may wait for anything: for what is in its way, or for its store.
+func (m *moment) waitDeadline() time.Duration {
+	if m.phase == acquiring && m.IfDown == Awaits {
+		return m.storeDeadline()
 	}
-	return max(m.keyBy(), m.storeBy())
+	return max(m.keyDeadline(), m.storeDeadline())
 }
 
 // cautionForQueue returns the doubts with which the run waits, and when it has to ask again without them. Doubts that are not
@@ -74,7 +74,7 @@ func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 
 	switch {
-	case m.latest != Doubt && !c.Unordered:
+	case m.latest != Settling && !c.Unordered:
 		return backends.Caution{}, Forever
 	case c != m.answer.Caution: // a doubt has ended since the request was sent
 		return c, m.now
@@ -82,17 +82,17 @@ func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	return c, settledAt
 }
 
-// afterDoubt follows a refusal for a doubt.
-func (m *moment) afterDoubt() Step {
-	failedMeanwhile := m.latest == Doubt && m.Store.failures > m.failuresAtDoubt
-	m.failuresAtDoubt = m.Store.failures
+// afterSettlingRefusal follows a refusal for a doubt.
+func (m *moment) afterSettlingRefusal() Step {
+	failedMeanwhile := m.latest == Settling && m.Store.failures > m.failuresAtSettling
+	m.failuresAtSettling = m.Store.failures
 	if failedMeanwhile {
 		return m.afterFailure(m.Store.failure)
 	}
 
-	m.latest = Doubt
-	if m.now < m.waitBy() {
-		return m.queue(m.waitBy())
+	m.latest = Settling
+	if m.now < m.waitDeadline() {
+		return m.queue(m.waitDeadline())
 	}
 
 	_, settledAt := m.cautionForQueue()

@@ -14,7 +14,7 @@ import (
 const Forever = time.Duration(1<<63 - 1)
 
 // never is the limit of a run that does not wait. It has always passed.
-const never = -Forever
+const noWait = -Forever
 
 // Run is what a run was started with. It does not change during a wait.
 type Run struct {
@@ -31,18 +31,18 @@ type Run struct {
 	SeveralKeys   bool
 	SeveralStores bool
 
-	Began    time.Duration // from when Wait and Standby count for the key
-	Started  time.Duration // from when they count for the store
-	NextTick time.Duration // Forever without a schedule
+	KeyWaitStart   time.Duration // from when Wait and Standby count for the key
+	StoreWaitStart time.Duration // from when they count for the store
+	NextTick       time.Duration // Forever without a schedule
 }
 
 // Policy is what a run is to do about a store that is down at its start. It follows from --on-unavailable.
 type Policy int
 
 const (
-	Awaits  Policy = iota // with fail, which is the default
-	GivesUp               // with skip, and if the run may not wait at all
-	GoesOn                // with run or fallback: the caller starts the job all the same
+	Awaits    Policy = iota // with fail, which is the default
+	GivesUp                 // with skip, and if the run may not wait at all
+	Continues               // with run or fallback: the caller starts the job all the same
 )
 
 // Seen is what a run remembers from one step to the next. [Naming] or [Arriving] makes the first.
@@ -57,10 +57,10 @@ type Seen struct {
 	wokeAt   time.Duration // the end of the latest pause; the requests since then share one timeout
 	replacer replacer
 
-	waits           bool // it has begun to wait, for the key or for the store
-	queued          bool // it has waited in the queue with the ticket of an ordinary arrival
-	failedSince     bool // the store has failed since Refusal
-	failuresAtDoubt int  // those of Store, at the latest doubt
+	waits              bool // it has begun to wait, for the key or for the store
+	hasQueued          bool // it has waited in the queue with the ticket of an ordinary arrival
+	failedSince        bool // the store has failed since Refusal
+	failuresAtSettling int  // those of Store, at the latest doubt
 }
 
 // Answer is what has come of a step.
@@ -83,7 +83,7 @@ const (
 	Final           // waiting cannot change it: done, no attempt left, overtaken, drained, or a mistake in the request
 	Taken           // another run has the key, or it is paused
 	Transient       // it ends soon, perhaps without anybody running: a dead waiter, or a provisional lease
-	Doubt           // the key is free, but the store has only just begun to answer
+	Settling        // the key is free, but the store has only just begun to answer
 	Unanswered      // nobody knows what the store has done
 )
 
@@ -99,7 +99,7 @@ func KindOf(err error) Kind {
 	case !held || refusal.Final:
 		return Final
 	case cause.Of(refusal).Kind == cause.Doubt:
-		return Doubt
+		return Settling
 	case refusal.Transient:
 		return Transient
 	}
@@ -108,9 +108,9 @@ func KindOf(err error) Kind {
 
 // Step is what a run does next.
 type Step struct {
-	Do    Action
-	Until time.Duration // the step ends by then
-	Tell  News          // before the step
+	Do     Action
+	Until  time.Duration // the step ends by then
+	Notice Notice        // before the step
 
 	Waited     time.Duration    // Ask, Queue: since Run.Began; 0 if the run has not waited
 	Last       bool             // Ask: the store records its refusal, since the run ends with it
@@ -132,12 +132,12 @@ const (
 )
 
 // News is something that a person may want to hear. Many steps have the same.
-type News int
+type Notice int
 
 const (
-	KeyBusy   News = iota + 1 // the run waits for Seen.Refusal
-	StoreDown                 // it waits for its store
-	StoreLost                 // it goes on waiting for its key, although the store fails
+	KeyBusy   Notice = iota + 1 // the run waits for Seen.Refusal
+	StoreDown                   // it waits for its store
+	StoreLost                   // it goes on waiting for its key, although the store fails
 )
 
 // later returns the time that is d after t.

@@ -82,7 +82,7 @@ func pastedIn(text string) string {
 // blamePasted adds to the error about a mark its likely cause, which one cannot see in an editor.
 func blamePasted(comment string, err error) error {
 	if pasted := pastedIn(comment); pasted != "" {
-		return fmt.Errorf(`the "# lockrun:" comment contains %s, so retype the comment; %w`, pasted, err)
+		return fmt.Errorf("the comment contains %s, so retype it; %w", pasted, err)
 	}
 	return err
 }

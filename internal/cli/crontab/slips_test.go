@@ -17,8 +17,8 @@ func TestMarksOfOneJobHaveToAgree(t *testing.T) {
 		"# lockrun: skip\n# lockrun: --key pay\n@daily pay":                          "has lock options but is also marked",
 		"# lockrun: skip\n#DISABLED 0 3 * * * tidy\n@daily pay # lockrun: ok -k pay": "has lock options but is also marked",
 		"# lockrun: skip --key pay\n@daily pay":                                      "has lock options but is also marked",
-		"# lockrun: --key tidy\n# lockrun: --key pay\n@daily pay":                    `only "pay" counts`,
-		"# lockrun: --key tidy --key pay\n@daily pay":                                `only "pay" counts`,
+		"# lockrun: --key tidy\n# lockrun: --key pay\n@daily pay":                    `only "pay" is used`,
+		"# lockrun: --key tidy --key pay\n@daily pay":                                `only "pay" is used`,
 
 		"# lockrun: --key pay\n@daily pay # lockrun: --key pay --attempts 1": "",
 		"# lockrun: ok\n# lockrun: skip - each host has logs\n@daily tidy":   "",
@@ -51,8 +51,8 @@ func TestAJobThatWouldLoseItsLockByAccident(t *testing.T) {
 
 func TestMarksThatOnlyLookRight(t *testing.T) {
 	for comment, want := range map[string]string{
-		"#\u00a0lockrun: skip":               "special space U+00A0",
-		"#\u3000lockrun: defaults -b a":      "special space U+3000",
+		"#\u00a0lockrun: skip":               "non-ASCII space U+00A0",
+		"#\u3000lockrun: defaults -b a":      "non-ASCII space U+3000",
 		"# lockrun\uff1a skip":               "U+FF1A",
 		"# lock\u200brun: skip":              "invisible character U+200B",
 		"# lockrun:\u00a0--attempts 1":       "U+00A0",

@@ -46,11 +46,11 @@ func TestDefaults(t *testing.T) {
 
 func TestBadDefaults(t *testing.T) {
 	for comment, want := range map[string]string{
-		"# lockrun: defaults":                 "empty",
+		"# lockrun: defaults":                 "has no options",
 		"# lockrun: defaults --key a":         "cannot share --key",
 		"# lockrun: defaults --ttl soon":      "not a duration",
-		"# lockrun: defaults --rerun":         "cannot have --rerun",
-		"# lockrun: default -b a":             "unknown",
+		"# lockrun: defaults --rerun":         "cannot contain --rerun",
+		"# lockrun: default -b a":             "unrecognised",
 		"# lockrun defaults -b a":             "malformed",
 		"@daily z # lockrun: defaults -b new": "on a line of its own",
 	} {
@@ -191,7 +191,7 @@ func TestChanges(t *testing.T) {
 	want := []string{
 		"changed b: command, --ttl", "changed c: times, now @hourly", "changed e: gets a lock", "new f: @hourly",
 		"gone up: @reboot, without a lock", "gone d: @daily", "gone by-hand: @weekly, without a lock",
-		"changed A: environment variable", "gone B: a variable",
+		"changed A: environment variable", "gone B: environment variable",
 	}
 	if !slices.Equal(got, want) || len(findings) > 0 {
 		t.Errorf("got %q, %v", got, findings)

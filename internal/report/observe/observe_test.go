@@ -114,7 +114,7 @@ func TestPanicIsAWarning(t *testing.T) {
 
 func TestPingRetries(t *testing.T) {
 	for want, answers := range map[string][]int{ // after these, the server hangs
-		"<nil>": {503, 429, 204}, "responded with 404 Not Found": {404, 200}, "answered 503 Service Unavailable": {503},
+		"<nil>": {503, 429, 204}, "responded with 404 Not Found": {404, 200}, "responded with 503 Service Unavailable": {503},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

@@ -44,11 +44,11 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	}
 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
-	err := a.askAndTell(ctx)
+	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil { // the write has granted nothing, and the next request is refused
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
-		err = a.askAndTell(ctx)
+		err = a.sendAndReportCrashes(ctx)
 	}
 
 	switch own := b.owners.get(r.Owner); {
@@ -66,10 +66,10 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	return nil, b.store.Explain("take the lease", err)
 }
 
-// askAndTell is ask, and tells the caller of the crashes that it has found.
-func (a *acquireCall) askAndTell(ctx context.Context) error {
+// sendAndReportCrashes is ask, and tells the caller of the crashes that it has found.
+func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	a.crashes = nil
-	err := a.ask(ctx)
+	err := a.send(ctx)
 
 	unconfirmed := a.memory.crashes
 	if err != nil && !backends.Positive(err) {
@@ -96,7 +96,7 @@ func (a *acquireCall) askAndTell(ctx context.Context) error {
 
 // ask sends the request. After a wait it begins with the document that ended the wait, so that the key passes from one
 // holder to the next with a single write.
-func (a *acquireCall) ask(ctx context.Context) error {
+func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
 	// A run with several keys takes its ticket along when it moves from one key's queue to another. So an earlier ticket may
@@ -137,7 +137,7 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	if a.r.OnCrash != nil && !a.wroteCrashes {
-		a.crashes = d.TellCrashes(r, at)
+		a.crashes = d.CollectCrashes(r, at)
 	}
 	if d.CountCrashes(r, b.store.Settings, at) || d.AbandonIfDone(r, at) {
 		return nil
@@ -160,7 +160,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.LiftOwnHold(r.Owner, at)
 	if !turn && d.LeaseOf(r.Owner, at) == nil {
-		if err := a.memory.see(d, r, a.waiter.ownPlace(), at); err != nil {
+		if err := a.memory.see(d, r, a.waiter.ownEntry(), at); err != nil {
 			return err
 		}
 		if err := b.queue.waiterAhead(ctx, d, r, a.waiter, at); err != nil {
@@ -190,7 +190,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	c.token.Store(l.Token)
 	l.Proof = b.owners.attend(r)
 	if a.waiter != nil {
-		d.Queue.Served = a.waiter.place.Ticket
+		d.Queue.Served = a.waiter.entry.Ticket
 	}
 	if r.Replace {
 		d.ServeReplacer(a.memory.ticket)
@@ -227,10 +227,10 @@ func (a *acquireCall) granted(ctx context.Context) {
 func (a *acquireCall) refused(ctx context.Context, err error) {
 	no, isHeld := errors.AsType[*backends.HeldError](err)
 	if isHeld && a.d != nil {
-		judgeHolder(a.d, no, a.at)
+		addHolderHealth(a.d, no, a.at)
 	}
 	if isHeld && no.Transient && a.d != nil && a.waiter != nil {
-		_ = a.b.queue.keepPlace(ctx, a.d, a.waiter, a.at) // the next request tries again
+		_ = a.b.queue.keepEntryAlive(ctx, a.d, a.waiter, a.at) // the next request tries again
 	}
 
 	givesUp := isHeld && a.r.Last && !no.Transient

@@ -106,7 +106,7 @@ func (c *reportCall) decideLive(report state.Report) {
 func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err error) {
 	d, at := c.d, c.at
 	if c.slot.Job != "" {
-		return c.decideGoneFurther(report)
+		return c.decideGoneAdditionalKey(report)
 	}
 
 	report.Known, err = archive.FindRecord(ctx, c.via.store, d, c.slot.Token, c.slot.At)
@@ -128,8 +128,8 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneFurther is for the lease of a further key. That has no record, so only its lock delay may be left to settle.
-func (c *reportCall) decideGoneFurther(report state.Report) error {
+// decideGoneAdditionalKey is for the lease of a further key. That has no record, so only its lock delay may be left to settle.
+func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}
 	}

@@ -19,5 +19,5 @@ func (j journal) RecordAct(ctx context.Context, r backends.Record) error {
 		return &backends.UsageError{What: "the outcome " + string(r.Outcome), Why: "it is not that of an operator's act"}
 	}
 
-	return j.client.Explain("write the history", j.client.AddAct(ctx, r))
+	return j.client.Explain("write the history", j.client.AddAuditEntry(ctx, r))
 }

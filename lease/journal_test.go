@@ -76,7 +76,7 @@ func TestActsAreBoundedAndPruned(t *testing.T) {
 		for n := range 10 {
 			acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: fmt.Sprint("build-", n), Reason: long})
 		}
-		if size := len(Stored(t, store, storage.JournalName)); size > 128<<10 {
+		if size := len(Stored(t, store, storage.AuditLogName)); size > 128<<10 {
 			t.Errorf("the journal has %d bytes", size)
 		}
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}}, "paused: paused:k")
@@ -88,7 +88,7 @@ func TestActsAreBoundedAndPruned(t *testing.T) {
 		time.Sleep(90 * Day)
 		wantRows(t, b, backends.Query{Notes: true}, "")
 		Pruned(t, b, backends.PruneOptions{})
-		if left := Stored(t, store, storage.JournalName); left != "\n" {
+		if left := Stored(t, store, storage.AuditLogName); left != "\n" {
 			t.Errorf("prune leaves %s", left)
 		}
 	})

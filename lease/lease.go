@@ -61,7 +61,7 @@ func newBackend(s backends.Store, o backends.Options) *backend {
 	b.journal = journal{client: store}
 	b.reports = history.New(store, b.legacy)
 	b.rosters = rosters{client: store, history: b.reports}
-	b.cleaner = cleanup.New(store, b.legacy, b.queue.inUse, b.rosters.sumUp)
+	b.cleaner = cleanup.New(store, b.legacy, b.queue.inUse, b.rosters.updateRoster)
 
 	store.BeforeRead = b.legacy.Upgrade
 	store.Owns = b.owners.has

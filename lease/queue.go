@@ -40,7 +40,7 @@ func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) e
 
 // refusal is why r would get no lease now, the queue included. w is nil for a newcomer.
 func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
-	if err := d.RefusalInQueue(r, w.ownPlace(), at); err != nil {
+	if err := d.RefusalInQueue(r, w.ownEntry(), at); err != nil {
 		return err
 	}
 	return q.waiterAhead(ctx, d, r, w, at)
@@ -54,11 +54,11 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	}
 
 	if w == nil && r.Ticket != 0 { // the run waits for another of its keys, and only earlier tickets count
-		w = &waiter{name: storage.Places.Folder(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
+		w = &waiter{name: storage.QueueEntries.Dir(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
 	}
 
 	o, err := q.obstacleTo(ctx, d, r, w, at)
-	if err != nil || o.Place == nil {
+	if err != nil || o.QueueEntry == nil {
 		return err
 	}
 	return o.HeldError(r, at)
@@ -103,7 +103,7 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 
 	turnIsNear := w != nil && (len(w.ahead) == 0 || path.Base(w.ahead[0]) <= d.Queue.Served)
 	if q.store.Can.Pager != nil && turnIsNear {
-		names, err := q.store.ListFrom(ctx, storage.Places.Folder(d.Key), "", front)
+		names, err := q.store.ListFrom(ctx, storage.QueueEntries.Dir(d.Key), "", front)
 
 		reachesWaiter := len(names) < front || names[len(names)-1] >= w.name
 		if err != nil || reachesWaiter {
@@ -111,12 +111,12 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 		}
 	}
 
-	return q.store.List(ctx, storage.Places.Folder(d.Key))
+	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
 // findObstacle reads no more places than it needs, and returns those too.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
-	at state.Moment) (o state.Obstacle, read []state.Place, err error) {
+	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {
 		n = min(n, len(ahead))
 		v, err := q.store.Load(ctx, ahead[:n]...)
@@ -125,7 +125,7 @@ func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.
 		}
 
 		ahead = ahead[n:]
-		read = append(read, state.ParsePlaces(v.Items)...)
+		read = append(read, state.ParseQueueEntries(v.Items)...)
 		o = d.ObstacleTo(r, read, asOf, at)
 	}
 	return o, read, nil
@@ -149,6 +149,6 @@ func (q *queue) position(ctx context.Context, d *state.Document, w *waiter, at s
 		return 0
 	}
 
-	waiting := slices.DeleteFunc(state.ParsePlaces(front.Items), func(p state.Place) bool { return !p.Live(at.Now) || d.Served(&p, at) })
+	waiting := slices.DeleteFunc(state.ParseQueueEntries(front.Items), func(p state.QueueEntry) bool { return !p.Live(at.Now) || d.Served(&p, at) })
 	return len(waiting) + unread + 1
 }

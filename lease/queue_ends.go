@@ -17,7 +17,7 @@ import (
 
 const (
 	shortQueue = 24 // is listed whole
-	mostProbes = 16 // for the back of a long one
+	maxProbes  = 16 // for the back of a long one
 )
 
 // listEnds returns at least the last r.Slots places of a queue, the nearest first. If the queue is short, these are all,
@@ -29,12 +29,12 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 	}
 
 	need := max(r.Slots, 1)
-	folder, limit := storage.Places.Folder(d.Key), shortQueue+need
+	directory, limit := storage.QueueEntries.Dir(d.Key), shortQueue+need
 
-	back, err = q.store.ListFrom(ctx, folder, "", limit)
+	back, err = q.store.ListFrom(ctx, directory, "", limit)
 	if err == nil && len(back) == limit {
 		front = back[:shortQueue]
-		back, err = q.listBack(ctx, folder, front[shortQueue-1], need, at)
+		back, err = q.listBack(ctx, directory, front[shortQueue-1], need, at)
 	}
 	if err == nil && front != nil && len(back) == 0 { // all of them have left meanwhile
 		back, err = q.listAhead(ctx, d, nil)
@@ -48,17 +48,17 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 // listBack returns the last places of a queue, in order. It is known that need places follow after.
 //
 // Stores list only forwards. But tickets follow the clock, so it halves the time in which the last ones can have come.
-func (q *queue) listBack(ctx context.Context, folder, after string, need int, at state.Moment) ([]string, error) {
+func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
 	page, tooLate := need+3, at.Now.UnixMicro()
 
-	for range mostProbes {
+	for range maxProbes {
 		middle := (state.TicketNumber(path.Base(after)) + tooLate) / 2
-		from := folder + state.Ticket(middle, "")
+		from := directory + state.Ticket(middle, "")
 		if from <= after {
 			break
 		}
 
-		names, err := q.store.ListFrom(ctx, folder, from, page)
+		names, err := q.store.ListFrom(ctx, directory, from, page)
 		switch {
 		case err != nil:
 			return nil, err
@@ -70,13 +70,13 @@ func (q *queue) listBack(ctx context.Context, folder, after string, need int, at
 			after = names[page-need-1]
 		}
 	}
-	return q.listBetween(ctx, folder, after, nil)
+	return q.listBetween(ctx, directory, after, nil)
 }
 
 // listBetween returns the places that follow after and are ahead of w, in order. w may be nil.
-func (q *queue) listBetween(ctx context.Context, folder, after string, w *waiter) (all []string, _ error) {
+func (q *queue) listBetween(ctx context.Context, directory, after string, w *waiter) (all []string, _ error) {
 	for n := 8; ; n *= 8 {
-		names, err := q.store.ListFrom(ctx, folder, after, n)
+		names, err := q.store.ListFrom(ctx, directory, after, n)
 		names = slices.DeleteFunc(names, w.isNotBehind)
 
 		all = append(all, names...)
@@ -92,7 +92,7 @@ func (q *queue) listBetween(ctx context.Context, folder, after string, w *waiter
 func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backends.Request, w *waiter, asOf time.Time,
 	at state.Moment) (state.Obstacle, error) {
 	farthest := w.ahead[len(w.ahead)-1]
-	names, err := q.listBetween(ctx, storage.Places.Folder(d.Key), farthest, w)
+	names, err := q.listBetween(ctx, storage.QueueEntries.Dir(d.Key), farthest, w)
 	if err != nil {
 		return state.Obstacle{}, err
 	}

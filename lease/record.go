@@ -74,7 +74,7 @@ func (b *backend) recordRefusal(ctx context.Context, r backends.Record) error {
 		d.AdoptRetention(b.store.Settings, at)
 
 		if r.Outcome == backends.Unavailable {
-			d.Log.Unanswered = &r
+			d.Log.LastUnavailable = &r
 		} else if !d.Gone() {
 			return storage.ErrUnchanged
 		}

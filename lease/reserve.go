@@ -25,24 +25,24 @@ const (
 
 	// A reserve's pauses double from the first to the longest, so that it does not outlast a short job by much. The longest
 	// leaves time for backends.Caution within the 30 seconds that the manual promises.
-	firstReservePause   = 4 * time.Second
-	longestReservePause = 25 * time.Second
+	firstReserveDelay = 4 * time.Second
+	maxReserveDelay   = 25 * time.Second
 )
 
 // reserve is what a standby in reserve remembers between its looks.
 type reserve struct {
 	ready []string      // the places of the ready standbys; nil unless the run is in reserve
-	pause time.Duration // the latest
+	delay time.Duration // the latest
 }
 
 // planWakeup chooses the next pause. That is short if the key is about to be taken, since the ready standbys may have died a moment ago.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
-	s.pause = min(max(2*s.pause, firstReservePause), longestReservePause)
+	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {
-		s.pause = firstReservePause
+		s.delay = firstReserveDelay
 	}
 
-	return &wakeup{inReserve: true, longest: s.pause/2 + jitter.N(s.pause/2)}
+	return &wakeup{inReserve: true, longest: s.delay/2 + jitter.N(s.delay/2)}
 }
 
 func mayBeReserve(r full.Request) bool {
@@ -56,7 +56,7 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 	}
 
 	s, at := &q.memoryOf(r.Owner).reserve, q.store.Moment(v)
-	s.ready = d.StandingBy(r.RunID, state.ParsePlaces(v.Extra), at)
+	s.ready = d.StandingBy(r.RunID, state.ParseQueueEntries(v.Extra), at)
 	if len(s.ready) < readyStandbys && d.MayHaveQueue(at) {
 		s.ready, err = q.findReady(ctx, d, r.Request, nil, at)
 	}
@@ -72,7 +72,7 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 // Standbys that come together all find the queue empty. So each looks again once it has written its place, and at its
 // first beats. By then the earlier ones have written theirs.
 func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
-	isNew := at.Now.Sub(w.place.Since) < w.pace.life
+	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2
 	if !mayBeReserve(r) || !isNew || !beatIsOver {
 		return false, nil
@@ -93,7 +93,7 @@ func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Req
 func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (ready []string, _ error) {
 	after := ""
 	for n := 2 * readyStandbys; len(ready) < readyStandbys; n *= 8 {
-		names, err := q.store.ListFrom(ctx, storage.Places.Folder(r.Key), after, n)
+		names, err := q.store.ListFrom(ctx, storage.QueueEntries.Dir(r.Key), after, n)
 		names = slices.DeleteFunc(names, w.isNotBehind)
 		if err != nil || len(ready)+len(names) < readyStandbys {
 			return nil, err
@@ -104,7 +104,7 @@ func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Req
 			return nil, err
 		}
 
-		ready = append(ready, d.StandingBy(r.RunID, state.ParsePlaces(v.Items), at)...)
+		ready = append(ready, d.StandingBy(r.RunID, state.ParseQueueEntries(v.Items), at)...)
 		if len(names) < n {
 			break
 		}

@@ -19,8 +19,8 @@ type rosters struct {
 
 var _ backends.Retirer = rosters{}
 
-// sumUp adds the newest records to the roster of a key.
-func (r rosters) sumUp(ctx context.Context, key string) error {
+// updateRoster adds the newest records to the roster of a key.
+func (r rosters) updateRoster(ctx context.Context, key string) error {
 	return r.change(ctx, key, func(*backends.Roster) error { return nil })
 }
 

@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// judgeHolder adds to a refusal whether the holder that it names is slow, or has missed a heartbeat. It needs only the document
+// addHolderHealth adds to a refusal whether the holder that it names is slow, or has missed a heartbeat. It needs only the document
 // that was read for the refusal.
-func judgeHolder(d *state.Document, no *backends.HeldError, at state.Moment) {
+func addHolderHealth(d *state.Document, no *backends.HeldError, at state.Moment) {
 	no.Slow = holderIsSlow(d, no, at)
 
 	why := cause.Of(no)

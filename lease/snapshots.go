@@ -36,7 +36,7 @@ func (b *backend) Snapshot(ctx context.Context, key string, token int64) (*snaps
 
 // SnapshotTokens implements snapshot.Reader.
 func (b *backend) SnapshotTokens(ctx context.Context, key string) (tokens []int64, _ error) {
-	names, err := b.store.Timed().AllPages(ctx, storage.Snapshots.Folder(key), "")
+	names, err := b.store.Timed().AllPages(ctx, storage.Snapshots.Dir(key), "")
 	if err != nil {
 		return nil, b.store.Explain("list the output snapshots", err)
 	}

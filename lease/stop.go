@@ -67,7 +67,7 @@ func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backend
 	if !b.owners.has(r.Owner) { // it has sent no write
 		return nil
 	}
-	token := d.UnheardToken(r.Owner, at)
+	token := d.UnreceivedToken(r.Owner, at)
 	if token == 0 {
 		return nil
 	}
@@ -86,7 +86,7 @@ const stopDelay = time.Second
 func (l *held) AwaitStop(ctx context.Context) (string, error) {
 	name := storage.StopName(l.key, l.slot.Token)
 
-	for pause := stopDelay; backends.Sleep(ctx, pause); pause = paceOf(l.b.store).stop {
+	for delay := stopDelay; backends.Sleep(ctx, delay); delay = paceOf(l.b.store).stop {
 		l.b.awaitCreation(ctx, name)
 
 		reason, found := l.b.readStop(ctx, name)

@@ -40,7 +40,7 @@ func TestUnknownFieldsAreKept(t *testing.T) {
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
-	if text := Stored(t, s, storage.MarkNames("k", "running", time.Now(), time.Now())[0]); !strings.Contains(text, field) {
+	if text := Stored(t, s, storage.RunStateNames("k", "running", time.Now(), time.Now())[0]); !strings.Contains(text, field) {
 		t.Errorf("the archived mark is %s", text)
 	}
 }

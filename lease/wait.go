@@ -41,7 +41,7 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
 	for {
-		o, err := b.queue.look(ctx, r)
+		o, err := b.queue.check(ctx, r)
 		switch {
 		case err != nil:
 		case o == nil:
@@ -69,7 +69,7 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 func (b *backend) waitFailed(owner string, err error) error {
 	err = b.store.Explain("wait", err)
 
-	if w := b.queue.waiterOf(owner); w != nil && w.place.Until.IsZero() {
+	if w := b.queue.waiterOf(owner); w != nil && w.entry.Until.IsZero() {
 		return &full.NoPlaceError{Err: err}
 	}
 	return err
@@ -85,19 +85,19 @@ func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64
 			}
 		}
 		if w.due(at) {
-			if err := b.queue.renewPlace(ctx, w, at); err != nil {
+			if err := b.queue.refreshEntry(ctx, w, at); err != nil {
 				return err
 			}
 		}
 
-		ticket = w.place.Number()
+		ticket = w.entry.Number()
 		return w.announceIn(d)
 	})
 	return ticket, b.store.Explain("wait", err)
 }
 
 // look keeps the run's place, and returns nil if the wait is over.
-func (q *queue) look(ctx context.Context, request full.Request) (*wakeup, error) {
+func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error) {
 	r := request.Request
 
 	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Request)
@@ -120,7 +120,7 @@ func (q *queue) look(ctx context.Context, request full.Request) (*wakeup, error)
 		return nil, err
 	}
 
-	refusal := memory.see(d, r, w.ownPlace(), at)
+	refusal := memory.see(d, r, w.ownEntry(), at)
 
 	// The wait is over if the run will never get the lease...
 	over := state.IsFinal(refusal) ||
@@ -151,12 +151,12 @@ func (q *queue) look(ctx context.Context, request full.Request) (*wakeup, error)
 		v.Extra = nil // they were read for the reserve, and need not be ahead of w
 	}
 
-	ahead, err := q.holdPlace(ctx, d, r, w, v, no)
+	ahead, err := q.maintainEntry(ctx, d, r, w, v, no)
 	if err != nil {
 		return nil, err
 	}
 
-	if no == nil && ahead.Place == nil {
+	if no == nil && ahead.QueueEntry == nil {
 		w.giveTurn(v)
 		return nil, nil
 	}
@@ -171,14 +171,14 @@ func (q *queue) look(ctx context.Context, request full.Request) (*wakeup, error)
 		request.OnFront()
 	}
 
-	if r.Replace && no != nil && d.Queue.Replacer == w.place.Ticket {
+	if r.Replace && no != nil && d.Queue.Replacer == w.entry.Ticket {
 		err = q.stopHolders(ctx, d, r, w, at)
 	}
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// holdPlace keeps the place alive and known, and returns who is ahead. The first waiter sends no request once the key is free.
-func (q *queue) holdPlace(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
+// maintainEntry keeps the place alive and known, and returns who is ahead. The first waiter sends no request once the key is free.
+func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
 		return state.Obstacle{}, err
@@ -186,17 +186,17 @@ func (q *queue) holdPlace(ctx context.Context, d *state.Document, r backends.Req
 
 	at := q.store.Moment(v)
 	asOf, due := w.asOf(at), w.due(at)
-	first := len(w.ahead) == 0 && w.place.Live(at.Now)
+	first := len(w.ahead) == 0 && w.entry.Live(at.Now)
 	if first && no == nil {
 		return state.Obstacle{}, nil
 	}
 
 	if due {
-		if err := q.renewPlace(ctx, w, at); err != nil {
+		if err := q.refreshEntry(ctx, w, at); err != nil {
 			return state.Obstacle{}, err
 		}
 	}
-	if d.Unannounced(&w.place) {
+	if d.Unannounced(&w.entry) {
 		if err := q.announce(ctx, d.Key, w, v); err != nil {
 			return state.Obstacle{}, err
 		}
@@ -207,7 +207,7 @@ func (q *queue) holdPlace(ctx context.Context, d *state.Document, r backends.Req
 		return state.Obstacle{}, nil
 	}
 
-	o := d.ObstacleTo(r, state.ParsePlaces(v.Extra), asOf, at)
+	o := d.ObstacleTo(r, state.ParseQueueEntries(v.Extra), asOf, at)
 	outOfDate := q.needsWholeQueue(d, w)
 	if (o.Sufficient && !outOfDate) || (first && !due) {
 		return o, nil
@@ -253,15 +253,15 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepPlace keeps the place alive and known during a transient refusal. A run keeps asking through such a refusal even
+// keepEntryAlive keeps the place alive and known during a transient refusal. A run keeps asking through such a refusal even
 // after its time to wait is up. It then no longer calls Wait, which would otherwise renew the place.
-func (q *queue) keepPlace(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
+func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
-		if err := q.renewPlace(ctx, w, at); err != nil {
+		if err := q.refreshEntry(ctx, w, at); err != nil {
 			return err
 		}
 	}
-	if !d.Unannounced(&w.place) {
+	if !d.Unannounced(&w.entry) {
 		return nil
 	}
 
@@ -279,24 +279,24 @@ func (q *queue) announce(ctx context.Context, key string, w *waiter, v storage.V
 
 // announceIn is the storage.Decision of announce.
 func (w *waiter) announceIn(d *state.Document) error {
-	if !d.Unannounced(&w.place) {
+	if !d.Unannounced(&w.entry) {
 		return storage.ErrUnchanged
 	}
 
-	d.Announce(&w.place, 2*w.pace.life)
+	d.Announce(&w.entry, 2*w.pace.life)
 	return nil
 }
 
 // planWakeup chooses what to watch, and for how long.
 func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
 	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, slices.Concat(w.ahead, w.front))}
-	o.enough = len(w.ahead) == 0 && (w.place.RunID == "" || !d.Archived)
+	o.enough = len(w.ahead) == 0 && (w.entry.RunID == "" || !d.Archived)
 
 	until := func(left time.Duration) { // with an uncertain clock a lease may outlast left, so never spin
 		o.longest = min(o.longest, max(left+time.Millisecond, 2*w.pace.fastest))
 	}
 
-	if ahead.Place != nil {
+	if ahead.QueueEntry != nil {
 		until(ahead.Until.Sub(at.Now))
 	}
 	if ahead.Sufficient {
@@ -304,7 +304,7 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.Held
 		return o
 	}
 
-	if ahead.Place == nil && (!no.SameRun || w.place.Replace) {
+	if ahead.QueueEntry == nil && (!no.SameRun || w.entry.Replace) {
 		o.poll = w.interval(d, nil) // the waiters ahead are dead or have free slots, so poll like the first
 	}
 
@@ -357,7 +357,7 @@ func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	}
 
 	mayBeDone := r.RunID != "" && d.Archived
-	if mayBeDone || q.memoryOf(r.Owner).see(d, r, o.w.ownPlace(), at) != nil {
+	if mayBeDone || q.memoryOf(r.Owner).see(d, r, o.w.ownEntry(), at) != nil {
 		return false
 	}
 

@@ -48,10 +48,10 @@ type waiter struct {
 	leaving atomic.Bool
 	left    chan struct{} // closed when the place is gone
 
-	place state.Place // as last written
-	ahead []string    // as last listed, the nearest first
-	front []string    // the first places, if the queue is long and ahead has only the nearest; see listEnds
-	asked []int64     // the tokens of the holders that it has asked to stop
+	entry state.QueueEntry // as last written
+	ahead []string         // as last listed, the nearest first
+	front []string         // the first places, if the queue is long and ahead has only the nearest; see listEnds
+	asked []int64          // the tokens of the holders that it has asked to stop
 
 	// unordered says that runs with earlier tickets may have joined since ahead was listed. That happens after an
 	// outage, when each run takes the ticket of its start.
@@ -80,12 +80,12 @@ func (q *queue) waiterOf(owner string) *waiter {
 	return w
 }
 
-// ownPlace returns nil for a newcomer, which has no waiter.
-func (w *waiter) ownPlace() *state.Place {
+// ownEntry returns nil for a newcomer, which has no waiter.
+func (w *waiter) ownEntry() *state.QueueEntry {
 	if w == nil {
 		return nil
 	}
-	return &w.place
+	return &w.entry
 }
 
 // isNotBehind reports whether w does not have to let this place go first. A newcomer, which is nil, is behind all.
@@ -98,10 +98,10 @@ func (w *waiter) snapshot(r backends.Request, at state.Moment) *waiter {
 	}
 
 	return &waiter{name: w.name, owner: w.owner, pace: w.pace, seen: at.Now,
-		place: state.Place{Replace: r.Replace, Ticket: path.Base(w.name)}}
+		entry: state.QueueEntry{Replace: r.Replace, Ticket: path.Base(w.name)}}
 }
 
-// join gives a run a ticket. Its place is written later, by renewPlace.
+// join gives a run a ticket. Its place is written later, by refreshEntry.
 func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (*waiter, error) {
 	ahead, front, err := q.listEnds(ctx, d, r, at)
 	if err != nil {
@@ -126,9 +126,9 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 		front = nil
 	}
 
-	w := &waiter{name: storage.Places.Folder(r.Key) + ticket, key: r.Key, owner: r.Owner, pace: paceOf(q.store), ahead: ahead,
+	w := &waiter{name: storage.QueueEntries.Dir(r.Key) + ticket, key: r.Key, owner: r.Owner, pace: paceOf(q.store), ahead: ahead,
 		front: front, seen: at.Now, moved: time.Now(), left: make(chan struct{})}
-	w.place = state.Place{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
+	w.entry = state.QueueEntry{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Attempts: r.Attempts, Replace: r.Replace, Since: at.Now, Ticket: ticket,
 		SeveralKeys: state.HasSeveralKeys(r)}
 
@@ -141,26 +141,26 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 
 // untilBeat is how long the place need not be written.
 func (w *waiter) untilBeat(at state.Moment) time.Duration {
-	left := max(0, w.place.Until.Sub(at.Now))
+	left := max(0, w.entry.Until.Sub(at.Now))
 	return min(left-w.pace.life, 0) + w.pace.beat
 }
 
 // due reports whether the place is to be written. A waiter that is awake anyway does so a little early.
 func (w *waiter) due(at state.Moment) bool { return w.untilBeat(at) < w.pace.beat/3 }
 
-// renewPlace writes the place. One that was removed during an outage comes back with its old ticket.
-func (q *queue) renewPlace(ctx context.Context, w *waiter, at state.Moment) error {
+// refreshEntry writes the place. One that was removed during an outage comes back with its old ticket.
+func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) error {
 	ctx, cancel := storage.Lingering(ctx)
 	defer cancel()
 
-	p := w.place
+	p := w.entry
 	p.Until = at.Now.Add(w.pace.life)
 
 	for {
 		v, err := q.store.Write(ctx, w.name, p.Item.Version, state.Marshal(p))
 		p.Item = v.Items[0]
 		if err == nil {
-			w.place = p
+			w.entry = p
 		}
 		if !errors.Is(err, backends.ErrConflict) {
 			return err
@@ -251,7 +251,7 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	if err := q.store.Raw.Delete(ctx, w.name); err != nil {
 		_ = q.store.Raw.Delete(ctx, w.name) // ending the wait may have broken the connection
 	}
-	if w.place.Replace && !w.served.Load() {
+	if w.entry.Replace && !w.served.Load() {
 		q.withdraw(ctx, w)
 	}
 

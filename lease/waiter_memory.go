@@ -28,28 +28,28 @@ type waiterMemory struct {
 // seenLease is a lease that was seen alive.
 type seenLease struct {
 	state.Slot
-	goneBy time.Duration // on the boot clock; 0 unless the lease has vanished
+	expiryDeadline time.Duration // on the boot clock; 0 unless the lease has vanished
 }
 
 // see notes a document, and returns why r would get no lease now, apart from the waiters ahead.
-func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Place, at state.Moment) error {
+func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
 	if r.Replace && m.ticket == "" {
 		m.ticket = d.ReplacerTicket(r, at)
 	}
 	if own == nil && r.Replace {
-		own = &state.Place{Replace: true, Ticket: m.ticket}
+		own = &state.QueueEntry{Replace: true, Ticket: m.ticket}
 	}
 
 	m.noteLeases(d, r, at)
 	m.pause = d.PauseRefusal(r, at)
 
 	err := d.RefusalInQueue(r, own, at)
-	i := slices.IndexFunc(m.leases, func(l seenLease) bool { return l.goneBy != 0 })
+	i := slices.IndexFunc(m.leases, func(l seenLease) bool { return l.expiryDeadline != 0 })
 	if err != nil || i < 0 {
 		return err
 	}
 
-	return m.leases[i].RememberedError(r, m.leases[i].goneBy-boottime.Now(), at)
+	return m.leases[i].RememberedError(r, m.leases[i].expiryDeadline-boottime.Now(), at)
 }
 
 // noteLeases keeps the leases that are alive, and those that have vanished and may still be in use.
@@ -60,10 +60,10 @@ func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at stat
 	var leases []seenLease
 
 	for _, l := range m.leases {
-		if l.goneBy == 0 && l.LostIn(d, m.born) {
-			l.goneBy = boottime.Now() + l.For + state.Drift(l.For)
+		if l.expiryDeadline == 0 && l.LostIn(d, m.born) {
+			l.expiryDeadline = boottime.Now() + l.For + state.Drift(l.For)
 		}
-		if l.goneBy > boottime.Now() && !l.KnownTo(d) {
+		if l.expiryDeadline > boottime.Now() && !l.KnownTo(d) {
 			leases = append(leases, l)
 		}
 	}

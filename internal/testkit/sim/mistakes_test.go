@@ -34,7 +34,7 @@ var mistakes = []mistake{
 	{"the guard starts no lock delay", Delays, inState, "«l.startLockDelay(0, at)»\n\tl.Expires = at.Early", ``},
 	{"a lock delay follows every job", TrueRefusals, inState, `return «finished && !askedToEnd && !killed»`, `finished && askedToEnd && killed`},
 
-	{"a later attempt clears the done-mark", DoneOnce, inState, "«mark.Done.IsZero()» {\n\t\tmark.Done = done", `true`},
+	{"a later attempt clears the done-mark", DoneOnce, inState, "«runState.Done.IsZero()» {\n\t\trunState.Done = done", `true`},
 	{"an operator's mark leaves no done-mark", DoneOnce, inState, `d.countAttempts(id, 0, «at.Now», at)`, `time.Time{}`},
 	{"a conflict does not lead to the archive", DoneOnce, inStorage, `conflict && «runID == ""»`, `true`},
 	{"a run without a lock asks no other store", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
@@ -73,7 +73,7 @@ var mistakes = []mistake{
 	{"a waiter loses its ticket between keys", Progress, inHolder, `k.ticket.Store(ticket)`, ``},
 
 	{"tokens only count", TokensRise, inState, `wanted = at.Now.UnixMicro()`, ``},
-	{"the queue is ignored", InOrder, inLease, `o.Place == nil`, `true`},
+	{"the queue is ignored", InOrder, inLease, `o.QueueEntry == nil`, `true`},
 	{"a pause is ignored", PausesHold, inState, `case «paused != nil»:`, `false`},
 	{"a drain is ignored", DrainsHold, inState, `err := «d.Rules.drainRefusal(r, at)»`, `error(nil)`},
 	{"a pause refuses the nested run of a running job", TrueRefusals, inState, `p.Scope.Covers(outer.Key)`, `false`},
@@ -104,7 +104,7 @@ var mistakes = []mistake{
 	{"the window counts from the start", CatchesUp, inCatchup, `windowStart(«s.current.At», s.window)`, `s.current.Started`},
 	{"a tick is chosen only before the wait", CatchesUp, inCatchup, `«!s.passesOwedTick(ctx, c)» {`, `true`},
 	{"a standby starts an old tick", NoOldTick, inStoreset, `LatestTick = «true»`, `false`},
-	{"forget leaves the folders", Bounded, inCleanup, `«kind.Folder(key)» })`, `kind.Folder("other")`},
+	{"forget leaves the folders", Bounded, inCleanup, `«kind.Dir(key)» })`, `kind.Dir("other")`},
 	{"a reserve looks too rarely", Progress, inLease, `Sleep(ctx, «o.longest»)`, `4 * o.longest`},
 	{"a waiter sleeps through an expiry", Progress, inLease, `WithTimeout(ctx, «o.longest»)`, `time.Hour`},
 }

@@ -80,7 +80,7 @@ var mutants = []mutant{
 			})`},
 	}},
 	{name: "a standby repeats a failure", store: "sqlite", fault: "none", key: "standby", leisure: time.Hour, rules: []string{ruleStandby}, edits: []edit{
-		{"lease/internal/state/marks.go", `if r.Standby && !r.Rerun {`, `if false {`},
+		{"lease/internal/state/run_state.go", `if r.Standby && !r.Rerun {`, `if false {`},
 	}},
 	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
 		{"lease/internal/cleanup/forget.go", `d.IgnorePauses()`, `d.Slots, d.Queue = nil, state.QueueNote{}`},

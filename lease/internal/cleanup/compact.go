@@ -27,8 +27,8 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	}
 
 	expired := old.Expire(s.retention, s.at)
-	page, ids := old.Log.FullPage(), old.MarksToArchive()
-	if !swept && !expired && first == old.Log.First && page == nil && len(ids) < state.RecentMarks {
+	page, ids := old.Log.FullPage(), old.RunIDsToArchive()
+	if !swept && !expired && first == old.Log.First && page == nil && len(ids) < state.RecentRunStates {
 		return nil
 	}
 
@@ -45,7 +45,7 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 		return err
 	}
 
-	archived, failure := archive.Marks(ctx, s.store, old, ids, s.at)
+	archived, failure := archive.RunStates(ctx, s.store, old, ids, s.at)
 	err = s.change(ctx, func(d *state.Document) {
 		if page != nil {
 			d.Log.DropPaged(old.Log.Next, page)

@@ -19,10 +19,10 @@ import (
 func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 	tick := Clock(-time.Hour).Now
 	r := tickRequest(tick)
-	done, failed := state.Mark{Rev: 1, At: tick, Done: tick, Schedule: r.Schedule}, state.Mark{Rev: 1, At: tick, Schedule: r.Schedule}
+	done, failed := state.RunState{Rev: 1, At: tick, Done: tick, Schedule: r.Schedule}, state.RunState{Rev: 1, At: tick, Schedule: r.Schedule}
 	scheduled := keyWith(archived+`,"runs":{"other":{"rev":1,"at":"2026-01-01T00:00:00Z","schedule":"* * * * *","zone":"UTC"}}`, 1)
 
-	for _, marks := range [][2]state.Mark{{done, failed}, {failed, done}} {
+	for _, marks := range [][2]state.RunState{{done, failed}, {failed, done}} {
 		s := newWatched(t, scheduled, markAt(-storage.Period, r.RunID, marks[0]), markAt(0, r.RunID, marks[1]))
 		for _, left := range []int{1, 0} {
 			Pruned(t, host(s), backends.PruneOptions{})
@@ -36,7 +36,7 @@ func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 
 func TestAStepThatFailsIsTakenAgain(t *testing.T) {
 	for _, request := range []string{"list r/", "load r/"} {
-		s := newWatched(t, keyWith(overdue+`,"cursor":"0"`, 1), markAt(-1000*Day, "a", state.Mark{}))
+		s := newWatched(t, keyWith(overdue+`,"cursor":"0"`, 1), markAt(-1000*Day, "a", state.RunState{}))
 		s.fail(request, errDown)
 		cleanAsARun(t, s)
 
@@ -153,7 +153,7 @@ func TestForgetRunWhileTheKeyChanges(t *testing.T) {
 		"forget": {change: func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) }, want: backends.ErrNotHeld, did: "forgotten"},
 	} {
 		now := Clock(0).Now
-		s := newWatched(t, keyWith(archived, 1), markAt(0, "a", state.Mark{Rev: 1, At: now, Done: now}))
+		s := newWatched(t, keyWith(archived, 1), markAt(0, "a", state.RunState{Rev: 1, At: now, Done: now}))
 		slow := meanwhile(t, s, "swap", storage.Keys, func() { c.change(t, host(Basic(s))) })
 
 		err := host(slow).ForgetRun(t.Context(), "k", "a")

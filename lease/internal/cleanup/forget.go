@@ -21,7 +21,7 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	known, err := c.invalidate(ctx, key)
 	if err == nil { // an unknown key may be left from a Forget that was interrupted
 		p := &pruner{Cleaner: c, PruneOptions: backends.PruneOptions{Progress: progress}}
-		err = p.cleanFolders(ctx, func(kind storage.Kind) string { return kind.Folder(key) })
+		err = p.cleanDirectories(ctx, func(kind storage.Kind) string { return kind.Dir(key) })
 	}
 	if err == nil {
 		err = c.removeForgotten(ctx, []string{storage.KeyName(key)})
@@ -142,7 +142,7 @@ func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 		blank := d.ForgetDone(runID, at)
 
 		names := storage.ArchiveNames(key, runID, d.Retention(c.store.Settings).DoneAge, at)
-		return backends.Each(len(names), func(i int) error { return archive.EraseMark(ctx, c.store, names[i], runID, blank) })
+		return backends.Each(len(names), func(i int) error { return archive.EraseRunState(ctx, c.store, names[i], runID, blank) })
 	})
 	return c.store.Explain("forget a run", err)
 }

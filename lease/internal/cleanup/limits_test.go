@@ -141,9 +141,9 @@ func packAt(since time.Duration, older ...string) map[string]string {
 }
 
 // markAt returns the mark of a run id, as it was archived at that time.
-func markAt(since time.Duration, id string, mark state.Mark) map[string]string {
+func markAt(since time.Duration, id string, mark state.RunState) map[string]string {
 	at := Clock(since).Now
-	return map[string]string{storage.MarkNames("k", id, at, at)[0]: string(state.Marshal(mark))}
+	return map[string]string{storage.RunStateNames("k", id, at, at)[0]: string(state.Marshal(mark))}
 }
 
 func document(t *testing.T, s *watched) *state.Document {
@@ -166,7 +166,7 @@ type parts = []map[string]string
 
 func TestWhatARunAsksOfTheStore(t *testing.T) {
 	now := Clock(0).Now
-	youngMark := markAt(0, "a", state.Mark{Rev: 1, At: now})
+	youngMark := markAt(0, "a", state.RunState{Rev: 1, At: now})
 	youngTicks := map[string]string{storage.TicksName("k", now): fmt.Sprintf("2026-01-01 1 %d 86400 B\n", now.Unix())}
 
 	for name, c := range map[string]struct {
@@ -207,24 +207,24 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 func TestWhatARunLeaves(t *testing.T) {
 	oldPage := map[string]string{storage.PageName("k", 100): recordAt(-1000 * Day)}
 	paged := keyWith(overdue+`,"log":{"first":100,"next":101}`, 1)
-	tick := markAt(0, "2026-01-01T00:00:00Z", state.Mark{Rev: 2, At: Clock(0).Now, Schedule: "@daily"})
-	oldMark := markAt(0, "a", state.Mark{Rev: 1, At: Clock(0).Now})
+	tick := markAt(0, "2026-01-01T00:00:00Z", state.RunState{Rev: 2, At: Clock(0).Now, Schedule: "@daily"})
+	oldMark := markAt(0, "a", state.RunState{Rev: 1, At: Clock(0).Now})
 
 	for name, c := range map[string]struct {
 		documents parts
 		fails     string
-		folder    string
+		directory string
 		left      int
 	}{
-		"an expired page":                               {documents: parts{paged, oldPage}, folder: "h/"},
-		"a page that the key still names":               {documents: parts{paged, oldPage}, fails: "swap k/", folder: "h/", left: 1},
-		"more than a step of refusals":                  {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, folder: "s/", left: 6},
-		"a listing that breaks off":                     {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", folder: "s/", left: 2},
-		"a pack after an expired refusal":               {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, folder: "s/", left: 1},
-		"no pack in a pack":                             {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, folder: "s/", left: 32},
-		"a tick of a key that has no schedule any more": {documents: parts{keyWith(overdue+`,"forgot":{"rev":1}`, 1), tick}, folder: "r/", left: 1},
+		"an expired page":                               {documents: parts{paged, oldPage}, directory: "h/"},
+		"a page that the key still names":               {documents: parts{paged, oldPage}, fails: "swap k/", directory: "h/", left: 1},
+		"more than a step of refusals":                  {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, directory: "s/", left: 6},
+		"a listing that breaks off":                     {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", directory: "s/", left: 2},
+		"a pack after an expired refusal":               {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, directory: "s/", left: 1},
+		"no pack in a pack":                             {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, directory: "s/", left: 32},
+		"a tick of a key that has no schedule any more": {documents: parts{keyWith(overdue+`,"forgot":{"rev":1}`, 1), tick}, directory: "r/", left: 1},
 		"a young mark that was forgotten": {
-			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, folder: "r/",
+			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, directory: "r/",
 		},
 	} {
 		s := newWatched(t, c.documents...)
@@ -233,7 +233,7 @@ func TestWhatARunLeaves(t *testing.T) {
 		}
 		cleanAsARun(t, s)
 
-		if left := Listed(t, s.Store, c.folder); len(left) != c.left {
+		if left := Listed(t, s.Store, c.directory); len(left) != c.left {
 			t.Errorf("%s: want %d, left: %v", name, c.left, left)
 		}
 	}
@@ -257,7 +257,7 @@ func TestWhatPruneCounts(t *testing.T) {
 		documents parts
 		want      backends.Pruned
 	}{
-		"an expired mark":                 {documents: parts{keyWith(archived, 1), markAt(0, "a", state.Mark{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"an expired mark":                 {documents: parts{keyWith(archived, 1), markAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"the output of the last record":   {documents: parts{withOutput}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"the refusals of no key":          {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},

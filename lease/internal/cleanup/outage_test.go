@@ -110,7 +110,7 @@ func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
 			at := time.Now().Add(time.Duration(i) * time.Second)
 			put(t, s, storage.RefusalName("k", at, r.Owner), state.EncodeRecord(r.Refused(&backends.HeldError{}, at)))
 		}
-		put(t, s, storage.Places.Folder("k")+"1-dead", "{}")
+		put(t, s, storage.QueueEntries.Dir("k")+"1-dead", "{}")
 		time.Sleep(Day)
 
 		documents := contents(t, s)

@@ -33,7 +33,7 @@ type pruner struct {
 // Prune implements backends.Cleaner.
 func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
 	p := &pruner{Cleaner: c, PruneOptions: o}
-	if err := p.watchActs(ctx); err != nil {
+	if err := p.loadAuditedKeys(ctx); err != nil {
 		return backends.Pruned{}, c.store.Explain("prune", err)
 	}
 
@@ -41,10 +41,10 @@ func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 
 	err := p.eachKey(ctx, prefix(storage.Keys), func(s *sweeper, it backends.Item, _ []string) error { return p.pruneKey(ctx, s, it) })
 	if err == nil {
-		err = p.cleanFolders(ctx, prefix)
+		err = p.cleanDirectories(ctx, prefix)
 	}
 	if err == nil {
-		err = p.pruneActs(ctx)
+		err = p.pruneAuditLog(ctx)
 	}
 	if err == nil && p.minimal.Load() && !o.DryRun {
 		err = p.eachBatch(ctx, prefix(storage.Keys), func(keys []string, _ map[string][]string) error {
@@ -187,10 +187,10 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 	return p.store.Replace(ctx, it, d.Encode(at))
 }
 
-// cleanFolders cleans all other documents of some keys. prefix says how their names begin.
-func (p *pruner) cleanFolders(ctx context.Context, prefix func(storage.Kind) string) error {
-	for _, folder := range folders {
-		err := p.eachKey(ctx, prefix(folder.kind), func(s *sweeper, _ backends.Item, names []string) error {
+// cleanDirectories cleans all other documents of some keys. prefix says how their names begin.
+func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind) string) error {
+	for _, directory := range directories {
+		err := p.eachKey(ctx, prefix(directory.kind), func(s *sweeper, _ backends.Item, names []string) error {
 			if p.DryRun && !s.d.Gone() { // an idle key would be gone by now
 				idle, err := s.idle(ctx, p.Idle)
 				if err != nil {
@@ -202,7 +202,7 @@ func (p *pruner) cleanFolders(ctx context.Context, prefix func(storage.Kind) str
 				}
 			}
 
-			return folder.clean(s, ctx, names)
+			return directory.clean(s, ctx, names)
 		})
 		if err != nil {
 			return err
@@ -218,12 +218,12 @@ func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) 
 		return false, nil
 	}
 
-	for _, mark := range d.Runs {
-		if mark.Started() && d.Retains(mark, s.retention, s.at) {
+	for _, runState := range d.Runs {
+		if runState.Started() && d.Retains(runState, s.retention, s.at) {
 			return false, nil
 		}
 	}
-	if legacy.HasCopiedSuccess(d, s.marksSince()) {
+	if legacy.HasCopiedSuccess(d, s.runStatesSince()) {
 		return false, nil
 	}
 

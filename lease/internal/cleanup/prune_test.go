@@ -198,10 +198,10 @@ func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
 		put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true}`)
 
 		// The marks that have expired come after more than one step of those that have not.
-		folder := storage.MarkNames("k", "", time.Now(), time.Now())[0][:len("r/k/0000/")]
+		directory := storage.RunStateNames("k", "", time.Now(), time.Now())[0][:len("r/k/0000/")]
 		for i := range 100 {
 			at := time.Now().Add(-time.Duration(i/80) * 2 * Day)
-			put(t, s, fmt.Sprintf("%s%03d", folder, i), string(state.Marshal(state.Mark{Rev: 1, At: at, Done: at})))
+			put(t, s, fmt.Sprintf("%s%03d", directory, i), string(state.Marshal(state.RunState{Rev: 1, At: at, Done: at})))
 		}
 
 		b := lease.New(s, backends.Options{Keep: backends.Keep{DoneAge: Day}})

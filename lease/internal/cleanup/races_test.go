@@ -88,7 +88,7 @@ func runTicks(t *testing.T, b Backend, first, end int) {
 }
 
 // untilCompaction is how many runs a new key has until its document is first compacted.
-const untilCompaction = state.PageSize + state.LeastRecent
+const untilCompaction = state.PageSize + state.MinRecent
 
 func wantDone(t *testing.T, b Backend, r backends.Request) {
 	t.Helper()
@@ -103,13 +103,13 @@ func wantDone(t *testing.T, b Backend, r backends.Request) {
 func TestMarksStayInTheDocumentWhileArchivingFails(t *testing.T) {
 	// The store takes the key's document and its pages, but no archived mark.
 	s := memory.New(nil)
-	b := host(intercepted{Store: s, request: "swap", kind: storage.Marks, before: func() error { return errors.New("no room") }})
+	b := host(intercepted{Store: s, request: "swap", kind: storage.RunStates, before: func() error { return errors.New("no room") }})
 
 	// There are enough runs for several compactions.
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
-	if len(Listed(t, s, storage.Pages.Folder("k"))) == 0 {
+	if len(Listed(t, s, storage.Pages.Dir("k"))) == 0 {
 		t.Fatal("nothing was compacted")
 	}
 
@@ -151,9 +151,9 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 
 		// A late host asks for the first. It has read the ranges, and not yet the tick's own document, when a prune moves
 		// the tick from there into the ranges.
-		late := meanwhile(t, s, "load", storage.Marks, func() {
+		late := meanwhile(t, s, "load", storage.RunStates, func() {
 			Pruned(t, host(s), backends.PruneOptions{})
-			if len(Listed(t, s, storage.Ticks.Folder("k"))) == 0 {
+			if len(Listed(t, s, storage.Ticks.Dir("k"))) == 0 {
 				t.Error("the tick was not folded")
 			}
 		})
@@ -184,7 +184,7 @@ func (s *delayed) Delete(ctx context.Context, names ...string) error {
 func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 	named := func(n int) backends.Request { return Request(fmt.Sprint(n)) }
 
-	for kind, run := range map[storage.Kind]func(int) backends.Request{storage.Ticks: minute, storage.Marks: named} {
+	for kind, run := range map[storage.Kind]func(int) backends.Request{storage.Ticks: minute, storage.RunStates: named} {
 		synctest.Test(t, func(t *testing.T) {
 			s := Basic(memory.New(nil))
 			runAll := func() {
@@ -237,7 +237,7 @@ func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
 	now := Clock(0).Now
 	s := Basic(memory.New(func() time.Time { return now }))
-	name := storage.MarkNames("k", "0", now, now)[0]
+	name := storage.RunStateNames("k", "0", now, now)[0]
 	_, _, err := s.Swap(t.Context(), name, "", []byte{})
 	Must(t, err)
 
@@ -271,10 +271,10 @@ func TestAMarkThatIsArchivedAnewDuringItsRemovalStays(t *testing.T) {
 	runAll()
 
 	// Only the mark of one run is in the archive, so that the removal has only that to do.
-	first := storage.MarkNames("k", "0", now, now)[0]
+	first := storage.RunStateNames("k", "0", now, now)[0]
 	Must(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
 
-	Must(t, host(meanwhile(t, s, "swap", storage.Marks, runAll)).Forget(t.Context(), "k", nil))
+	Must(t, host(meanwhile(t, s, "swap", storage.RunStates, runAll)).Forget(t.Context(), "k", nil))
 	wantDone(t, host(s), Request("0"))
 }
 

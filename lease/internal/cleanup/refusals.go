@@ -35,7 +35,7 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Refusal)
 	defer cancel()
 
-	_ = s.sweep(ctx, refusalFolder)
+	_ = s.sweep(ctx, refusalDirectory)
 	return nil
 }
 

@@ -93,9 +93,9 @@ func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
 	Pruned(t, b, backends.PruneOptions{})
 
 	for what, r := range asked {
-		items, _, err := s.Load(t.Context(), storage.MarkNames("k", r.RunID, now, now)...)
+		items, _, err := s.Load(t.Context(), storage.RunStateNames("k", r.RunID, now, now)...)
 		Must(t, err)
-		if mark, _ := storage.ArchivedMark(items[0], r.RunID); mark.Done.IsZero() {
+		if mark, _ := storage.ArchivedRunState(items[0], r.RunID); mark.Done.IsZero() {
 			t.Errorf("%s has no document", what)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 // Records say which hosts ask for a job. They are summed up in its roster before they are cleaned away, or a host that has
 // gone silent would vanish with them.
 
-// SumUp adds the newest records of a key to its roster.
-type SumUp func(ctx context.Context, key string) error
+// RosterUpdater adds the newest records of a key to its roster.
+type RosterUpdater func(ctx context.Context, key string) error
 
 // saveRoster may fail, since a later call covers the same records.
 func (s *sweeper) saveRoster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Roster)
 	defer cancel()
 
-	return s.sumUp(ctx, s.d.Key)
+	return s.updateRoster(ctx, s.d.Key)
 }
 
 // takeRosterTurn reports whether a host that was refused at this tick should save the roster. That reads the refusals of
@@ -47,7 +47,7 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	const pagesApart = 4
 
 	switch kept := s.retention.Runs; {
-	case kept < state.PageSize+state.LeastRecent: // records leave the key's document without a compaction
+	case kept < state.PageSize+state.MinRecent: // records leave the key's document without a compaction
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts

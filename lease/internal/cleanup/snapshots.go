@@ -15,7 +15,7 @@ import (
 // snapshots sends no request for them. Unlike Prune it does not search older records, which can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
 	// List before reading the key's document, so that the document is aware of every listed run.
-	names, err := c.store.List(ctx, storage.Snapshots.Folder(key))
+	names, err := c.store.List(ctx, storage.Snapshots.Dir(key))
 	if err != nil || len(names) == 0 {
 		return err
 	}

@@ -38,7 +38,7 @@ func (s *sweeper) recordsSince() time.Time {
 	return schedule.Latest(s.at.Early.Add(-s.retention.Age), s.d.Forgot.At)
 }
 
-func (s *sweeper) marksSince() time.Time { return s.at.Early.Add(-s.retention.DoneAge) }
+func (s *sweeper) runStatesSince() time.Time { return s.at.Early.Add(-s.retention.DoneAge) }
 
 // unexpired returns the lines of a page or a pack that are not too old.
 func (s *sweeper) unexpired(data []byte) []byte {
@@ -108,7 +108,7 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 // Run ids are too many to leave anything of each. Such a document is replaced with an empty one, if it is unchanged, and
 // then deleted by the one cleaner that has emptied it. Nobody archives into this tombstone, and no other cleaner touches
 // it, so it guards the name until that delete has arrived. If the delete never comes, the tombstone stays until nobody
-// writes its name any more, see cleanMarks.
+// writes its name any more, see cleanRunStates.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

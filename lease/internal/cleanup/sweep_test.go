@@ -49,9 +49,9 @@ func TestAScheduledJobDoesNotGrow(t *testing.T) {
 		Must(t, l.Release(t.Context(), end))
 	}
 
-	for folder, most := range map[string]int{"h/": 11, "s/": 60, "t/": 6, "r/": 0} {
-		if names := Listed(t, s, folder); len(names) > most {
-			t.Errorf("%s has %d documents", folder, len(names))
+	for directory, most := range map[string]int{"h/": 11, "s/": 60, "t/": 6, "r/": 0} {
+		if names := Listed(t, s, directory); len(names) > most {
+			t.Errorf("%s has %d documents", directory, len(names))
 		}
 	}
 	WantHistory(t, b, backends.Query{Key: "k", Outcomes: backends.Refusals}, 100)
@@ -94,7 +94,7 @@ func filledByAnOlderRelease(t *testing.T, s backends.Store, n int) {
 		r, end := tickRequest(tick), tick.Add(3*time.Second)
 		mark := fmt.Sprintf(`{"rev":%d,"n":1,"at":%q,"done":%[2]q}`, end.UnixMicro(), end.Format(time.RFC3339))
 
-		put(storage.MarkNames("k", r.RunID, end, end)[0], mark)
+		put(storage.RunStateNames("k", r.RunID, end, end)[0], mark)
 		put(storage.RefusalName("k", tick, r.Owner), string(state.Marshal(r.Refused(&backends.HeldError{}, tick))))
 	}
 }

@@ -157,15 +157,15 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	t := r.newCursor(s, q, pages)
 
 	runs := t.retained(pages.unseen(s.runs))
-	good := s.Log.Good
-	if good != nil && !slices.ContainsFunc(runs, func(r backends.Record) bool { return sameRecord(&r, good) }) {
-		shown := *good
+	lastSuccess := s.Log.LastSuccess
+	if lastSuccess != nil && !slices.ContainsFunc(runs, func(r backends.Record) bool { return sameRecord(&r, lastSuccess) }) {
+		shown := *lastSuccess
 		if state.Expired(shown, s.Retention(r.store.Retention), s.at) {
 			shown.Output = ""
 		}
 
 		runs = append(runs, shown)
-		pages.good = good
+		pages.lastSuccess = lastSuccess
 	}
 	t.offer(append(runs, s.crashes...)...)
 
@@ -178,7 +178,7 @@ type pageSource struct {
 	first, next int
 	before      time.Time
 	seen        map[int64]bool   // by token. A record that was completed later is there twice, and the newer one counts
-	good        *backends.Record // the last success, if the cursor has it already
+	lastSuccess *backends.Record // the last success, if the cursor has it already
 }
 
 func (p *pageSource) newest() (time.Time, bool) { return p.before, p.first < p.next }
@@ -213,8 +213,8 @@ func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 
 	for _, rec := range page {
 		seen := rec.Token != 0 && p.seen[rec.Token]
-		lastSuccess := p.good != nil && sameRecord(&rec, p.good) // the key's document has a copy of that one
-		if !seen && !lastSuccess {
+		isLastSuccess := p.lastSuccess != nil && sameRecord(&rec, p.lastSuccess) // the key's document has a copy of that one
+		if !seen && !isLastSuccess {
 			all = append(all, rec)
 		}
 		p.seen[rec.Token] = true

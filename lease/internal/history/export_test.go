@@ -1,3 +1,3 @@
 package history
 
-const KeysAtOnce, MostOpen = keysAtOnce, mostOpen
+const KeyBatchSize, MaxOpen = keyBatchSize, maxOpen

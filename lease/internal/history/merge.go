@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// outputsAtOnce is how many records wait to have their outputs read in one request.
-const outputsAtOnce = 32
+// outputBatchSize is how many records wait to have their outputs read in one request.
+const outputBatchSize = 32
 
 // history emits the records that q asks for, newest first.
 func (r *reporter) history(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
@@ -28,7 +28,7 @@ func (r *reporter) history(ctx context.Context, q backends.Query, emit func(back
 	}
 
 	for {
-		records, err := m.next(ctx, outputsAtOnce)
+		records, err := m.next(ctx, outputBatchSize)
 		if err != nil || len(records) == 0 {
 			return err
 		}
@@ -53,8 +53,8 @@ type historyMerge struct {
 	emitted      int
 }
 
-// mostOpen is how many cursors stay open while they wait for their turn.
-const mostOpen = 16 * keysAtOnce
+// maxOpen is how many cursors stay open while they wait for their turn.
+const maxOpen = 16 * keyBatchSize
 
 // bookmark is where the merge stands in a cursor.
 type bookmark struct {
@@ -71,7 +71,7 @@ func (m *historyMerge) start(ctx context.Context) error {
 		return err
 	}
 
-	for batch := range slices.Chunk(keys, keysAtOnce) {
+	for batch := range slices.Chunk(keys, keyBatchSize) {
 		var marks []bookmark
 		for _, key := range batch {
 			if m.asksFor(backends.Runs) || m.query.AsksFor(backends.Missed) {
@@ -86,7 +86,7 @@ func (m *historyMerge) start(ctx context.Context) error {
 			return err
 		}
 		for _, mark := range marks {
-			m.put(mark, len(keys) <= keysAtOnce)
+			m.put(mark, len(keys) <= keyBatchSize)
 		}
 	}
 
@@ -157,7 +157,7 @@ func (m *historyMerge) put(mark bookmark, open bool) {
 
 // reopen opens the closed cursors that come next.
 func (m *historyMerge) reopen(ctx context.Context) error {
-	marks := make([]bookmark, min(len(m.closed), keysAtOnce, cmp.Or(m.query.Limit, keysAtOnce)))
+	marks := make([]bookmark, min(len(m.closed), keyBatchSize, cmp.Or(m.query.Limit, keyBatchSize)))
 	for i := range marks {
 		marks[i] = heap.Pop(&m.closed).(bookmark)
 	}
@@ -200,7 +200,7 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 
 		following, _ := t.next()
-		m.put(mark, len(m.open) < mostOpen || !following.Before(mark.at)) // a bookmark cannot part records of one time
+		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at)) // a bookmark cannot part records of one time
 	}
 	m.emitted += len(all)
 
@@ -215,7 +215,7 @@ func (m *historyMerge) closedComesFirst() bool {
 	}
 
 	ahead := m.closed[0].at.Sub(m.open[0].at)
-	return ahead > time.Millisecond || (ahead > 0 && len(m.open) < 2*mostOpen)
+	return ahead > time.Millisecond || (ahead > 0 && len(m.open) < 2*maxOpen)
 }
 
 // bookmarks is a heap with the latest first.

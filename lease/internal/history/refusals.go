@@ -29,7 +29,7 @@ var refusalSeed = maphash.MakeSeed()
 
 // refusalsOf returns the cursor of a key's refusals. It is empty until listRefusals has seen it.
 func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
-	refusals := &refusalSource{prefix: storage.Refusals.Folder(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
+	refusals := &refusalSource{prefix: storage.Refusals.Dir(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
 	t := r.newCursor(s, q, refusals)
 	refusals.after = refusals.prefix + storage.TimeName(t.oldest)
 

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// keysAtOnce is how many documents a report asks for in one request.
-const keysAtOnce = 128
+// keyBatchSize is how many documents a report asks for in one request.
+const keyBatchSize = 128
 
 // reporter reads the store for one report. Of all keys it keeps only the names in memory.
 type reporter struct {
@@ -66,11 +66,11 @@ type snapshot struct {
 
 // olderSuccess returns the last success, unless it is among the runs.
 func (s *snapshot) olderSuccess() *backends.Record {
-	good := s.Log.Good
-	if good == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, good) }) {
+	lastSuccess := s.Log.LastSuccess
+	if lastSuccess == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, lastSuccess) }) {
 		return nil
 	}
-	return good
+	return lastSuccess
 }
 
 func sameRecord(a, b *backends.Record) bool {
@@ -161,7 +161,7 @@ func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) str
 
 	all := map[string][]backends.Queued{}
 
-	for _, kind := range []storage.Kind{storage.Places, storage.OldPlaces} {
+	for _, kind := range []storage.Kind{storage.QueueEntries, storage.OldQueueEntries} {
 		for names, err := range r.store.Batches(ctx, prefix(kind), storage.ListSize) {
 			if err != nil {
 				return nil, err
@@ -172,7 +172,7 @@ func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) str
 				return nil, err
 			}
 
-			for _, p := range state.ParsePlaces(v.Items) {
+			for _, p := range state.ParseQueueEntries(v.Items) {
 				if key := storage.KeyOf(p.Item.Name); p.Live(v.Now) {
 					queued := backends.Queued{Holder: p.Holder, Host: p.Host, PID: p.PID, RunID: p.RunID, Since: p.Since}
 					all[key] = append(all[key], queued)

@@ -26,7 +26,7 @@ func New(store *storage.Client, gate *legacy.Gate) *Reports {
 
 // begin starts a report. timeout bounds each of its requests; with 0, only the caller's deadline does.
 func (h *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
-	return &reporter{Selection: s, Reports: h, reader: h.store.Reader(keysAtOnce, timeout)}
+	return &reporter{Selection: s, Reports: h, reader: h.store.Reader(keyBatchSize, timeout)}
 }
 
 // Status is that of backends.Backend.
@@ -43,7 +43,7 @@ func (h *Reports) Status(ctx context.Context, keys ...string) (all []backends.St
 // Query is History of backends.Backend.
 func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
 	r := h.begin(backends.Selection{Outputs: true}, 0)
-	err = r.historyWithActs(ctx, q, func(rec backends.Record) error {
+	err = r.historyWithAuditLog(ctx, q, func(rec backends.Record) error {
 		all = append(all, rec)
 		return nil
 	})
@@ -66,7 +66,7 @@ func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*b
 func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
 	return sequence(func(emit func(backends.Record) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)
-		return h.store.Explain("read the history", r.historyWithActs(ctx, q, emit))
+		return h.store.Explain("read the history", r.historyWithAuditLog(ctx, q, emit))
 	})
 }
 

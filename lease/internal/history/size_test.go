@@ -150,7 +150,7 @@ func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
 func TestHistoryIsWhatHappened(t *testing.T) {
 	t.Parallel()
 
-	for _, keys := range []int{3, 2 * history.KeysAtOnce} {
+	for _, keys := range []int{3, 2 * history.KeyBatchSize} {
 		synctest.Test(t, func(t *testing.T) {
 			s, random := memory.New(nil), rand.New(rand.NewPCG(1, 2))
 
@@ -185,7 +185,7 @@ func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
-		const keys, days = history.MostOpen + 200, 3
+		const keys, days = history.MaxOpen + 200, 3
 		s := memory.New(nil)
 		for range days {
 			contested(t, s, "original", 0)
@@ -211,7 +211,7 @@ func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
 		s := &interrupted{Store: memory.New(nil)}
 		contested(t, s.Store, "k", 5)
 
-		names, err := s.List(t.Context(), storage.Refusals.Folder("k"))
+		names, err := s.List(t.Context(), storage.Refusals.Dir("k"))
 		Must(t, err)
 		slices.Sort(names)
 		items, _, err := s.Load(t.Context(), names...)

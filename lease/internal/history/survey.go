@@ -27,7 +27,7 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 		return err
 	}
 
-	for batch := range slices.Chunk(keys, keysAtOnce) {
+	for batch := range slices.Chunk(keys, keyBatchSize) {
 		snapshots, err := r.snapshots(ctx, batch)
 		if err != nil {
 			return err
@@ -62,15 +62,15 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 	return nil
 }
 
-// mostCopiedKeys bounds the memory of a repeated survey. A store with more keys has one for each order or customer, and
+// maxCachedKeys bounds the memory of a repeated survey. A store with more keys has one for each order or customer, and
 // their documents are small.
-const mostCopiedKeys = 20_000
+const maxCachedKeys = 20_000
 
 // limitCopies drops the copies that a survey of these keys will not use.
 func (r *reporter) limitCopies(keys []string) {
 	switch {
 	case r.copies == nil:
-	case len(keys) > mostCopiedKeys:
+	case len(keys) > maxCachedKeys:
 		r.copies.KeepOnly(nil)
 		r.copies = nil
 	default:
@@ -85,7 +85,7 @@ func (r *reporter) queues(ctx context.Context) (map[string][]backends.Queued, er
 	}
 
 	if len(r.Keys) == 1 {
-		return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Folder(r.Keys[0]) })
+		return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Dir(r.Keys[0]) })
 	}
 	return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Prefix(r.Prefix) })
 }
@@ -103,11 +103,11 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	}
 
 	e.Recent = slices.Concat(s.crashes, s.runs)
-	if good := s.olderSuccess(); good != nil {
-		e.Recent = append(e.Recent, *good)
+	if lastSuccess := s.olderSuccess(); lastSuccess != nil {
+		e.Recent = append(e.Recent, *lastSuccess)
 	}
 	for _, text := range s.Log.Traces {
-		if old := state.ParseRecord(text); s.Log.Good == nil || !sameRecord(&old, s.Log.Good) {
+		if old := state.ParseRecord(text); s.Log.LastSuccess == nil || !sameRecord(&old, s.Log.LastSuccess) {
 			e.Recent = append(e.Recent, old)
 		}
 	}
@@ -116,8 +116,8 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 			e.Recent = append(e.Recent, pinned)
 		}
 	}
-	if s.Log.Unanswered != nil {
-		e.Recent = append(e.Recent, *s.Log.Unanswered)
+	if s.Log.LastUnavailable != nil {
+		e.Recent = append(e.Recent, *s.Log.LastUnavailable)
 	}
 	e.Recent = slices.DeleteFunc(e.Recent, func(r backends.Record) bool { return health.IsUndoneMark(&r) })
 	for i := range e.Recent {

@@ -19,7 +19,7 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 		return nil
 	}
 
-	if err := r.restoreFinalMarks(ctx, snapshots); err != nil {
+	if err := r.restoreFinalRunStates(ctx, snapshots); err != nil {
 		return err
 	}
 	for i, s := range snapshots {
@@ -28,8 +28,8 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalMarks adds the archived marks of their final attempts to snapshots.
-func (r *reporter) restoreFinalMarks(ctx context.Context, snapshots []*snapshot) error {
+// restoreFinalRunStates adds the archived marks of their final attempts to snapshots.
+func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot
 		runID string
@@ -56,8 +56,8 @@ func (r *reporter) restoreFinalMarks(ctx context.Context, snapshots []*snapshot)
 
 	for _, item := range v.Items {
 		for _, l := range lookups[item.Name] {
-			if mark, found := storage.ArchivedMark(item, l.runID); found && l.Retains(mark, l.keep, l.at) {
-				l.RestoreMark(l.runID, mark)
+			if runState, found := storage.ArchivedRunState(item, l.runID); found && l.Retains(runState, l.keep, l.at) {
+				l.RestoreRunState(l.runID, runState)
 			}
 		}
 	}

@@ -28,8 +28,8 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	}
 
 	all := state.ParsePage([]byte(strings.Join(d.Log.Recent, "\n")))
-	if d.Log.Good != nil {
-		all = append(all, *d.Log.Good)
+	if d.Log.LastSuccess != nil {
+		all = append(all, *d.Log.LastSuccess)
 	}
 
 	if r.Schedule == "" {
@@ -43,9 +43,9 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	}
 
 	for _, rec := range all {
-		mark := state.Mark{Rev: d.Rev, At: rec.EndedAt, Done: rec.EndedAt, Schedule: rec.Schedule, Zone: rec.Zone}
-		if copied(rec) && rec.RunID == r.RunID && rec.Outcome == backends.Succeeded && d.Retains(mark, d.Retention(g.store.Settings), at) {
-			d.RestoreMark(r.RunID, mark)
+		runState := state.RunState{Rev: d.Rev, At: rec.EndedAt, Done: rec.EndedAt, Schedule: rec.Schedule, Zone: rec.Zone}
+		if copied(rec) && rec.RunID == r.RunID && rec.Outcome == backends.Succeeded && d.Retains(runState, d.Retention(g.store.Settings), at) {
+			d.RestoreRunState(r.RunID, runState)
 		}
 	}
 	return nil
@@ -53,9 +53,9 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 
 // InferTick finds the tick of a mark that an older release archived. Only its hash was kept, but most runs end soon
 // after their tick. The marks of the others stay where they are until they expire.
-func InferTick(name string, mark state.Mark) (id string, found bool) {
+func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
-	tick := mark.At.UTC().Truncate(time.Minute).Add(time.Minute)
+	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)
 
 	var text []byte
 	for range state.LatestEnd / time.Minute {
@@ -70,6 +70,6 @@ func InferTick(name string, mark state.Mark) (id string, found bool) {
 
 // HasCopiedSuccess reports whether the key's last success is one that RestoreCopied would find, and ended after since.
 func HasCopiedSuccess(d *state.Document, since time.Time) bool {
-	good := d.Log.Good
-	return good != nil && good.Backend != "" && good.RunID != "" && good.EndedAt.After(since)
+	lastSuccess := d.Log.LastSuccess
+	return lastSuccess != nil && lastSuccess.Backend != "" && lastSuccess.RunID != "" && lastSuccess.EndedAt.After(since)
 }

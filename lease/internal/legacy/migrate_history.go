@@ -135,11 +135,11 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 		return nil
 	}
 
-	stale, err := m.target.List(ctx, storage.Pages.Folder(m.old.Name)) // also those of interrupted migrations
+	stale, err := m.target.List(ctx, storage.Pages.Dir(m.old.Name)) // also those of interrupted migrations
 	if err != nil {
 		return err
 	}
-	first, pages := unusedPage(was, stale), max(0, len(all)-state.LeastRecent)/state.PageSize
+	first, pages := unusedPage(was, stale), max(0, len(all)-state.MinRecent)/state.PageSize
 	if err := m.writePages(ctx, first, all[:pages*state.PageSize]); err != nil {
 		return err
 	}
@@ -233,8 +233,8 @@ func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) erro
 	g.First, g.Next, g.Unmarked = first, first+pages, nil
 
 	for _, e := range slices.Backward(all) {
-		if e.succeeded && (g.Good == nil || e.ended.After(g.Good.EndedAt)) {
-			g.Good = new(state.ParseRecord(e.text))
+		if e.succeeded && (g.LastSuccess == nil || e.ended.After(g.LastSuccess.EndedAt)) {
+			g.LastSuccess = new(state.ParseRecord(e.text))
 		}
 	}
 	return nil

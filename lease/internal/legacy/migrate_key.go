@@ -117,7 +117,7 @@ func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
 }
 
 // mergeMark has the higher number of attempts, and is done if either one is.
-func mergeMark(r state.Mark, old layout0.Mark) state.Mark {
+func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	merged := r
 	merged.Attempts, merged.At, merged.Done = max(r.Attempts, old.Attempts), schedule.Latest(r.At, old.At), cmp.Or(r.Done, old.Done)
 	if merged != r {
@@ -131,12 +131,12 @@ func mergeMark(r state.Mark, old layout0.Mark) state.Mark {
 func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
 	const busySchedule, past = 1024, 48 * time.Hour
 
-	ticks := map[string]state.Mark{}
+	ticks := map[string]state.RunState{}
 	var others []layout0.Mark
 	for _, old := range marks {
 		tick, isTick := state.TickOf(old.RunID)
 		if isTick && m.marksSeen >= busySchedule && at.Now.Sub(tick) > past {
-			ticks[old.RunID] = mergeMark(state.Mark{}, old)
+			ticks[old.RunID] = mergeMark(state.RunState{}, old)
 		} else {
 			others = append(others, old)
 		}
@@ -153,7 +153,7 @@ func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []la
 }
 
 func (m *merger) archiveMark(ctx context.Context, d *state.Document, old layout0.Mark, at state.Moment) error {
-	names := storage.MarkNames(d.Key, old.RunID, at.Early.Add(-d.Retention(m.store.Settings).DoneAge), at.Now)
+	names := storage.RunStateNames(d.Key, old.RunID, at.Early.Add(-d.Retention(m.store.Settings).DoneAge), at.Now)
 	for {
 		v, err := m.store.Load(ctx, names...)
 		if err != nil {
@@ -162,8 +162,8 @@ func (m *merger) archiveMark(ctx context.Context, d *state.Document, old layout0
 
 		var archived state.Document
 		for _, it := range v.Items {
-			if mark, found := storage.ArchivedMark(it, old.RunID); found {
-				archived.RestoreMark(old.RunID, mark)
+			if mark, found := storage.ArchivedRunState(it, old.RunID); found {
+				archived.RestoreRunState(old.RunID, mark)
 			}
 		}
 		have := archived.Runs[old.RunID]
@@ -188,7 +188,7 @@ func (m *merger) state(ctx context.Context) error {
 		}
 
 		d.Token = max(d.Token, m.old.Token)
-		if good := d.Log.Good; !busy && (good == nil || !good.EndedAt.After(m.lastRun)) {
+		if lastSuccess := d.Log.LastSuccess; !busy && (lastSuccess == nil || !lastSuccess.EndedAt.After(m.lastRun)) {
 			d.Starts = max(d.Starts, m.old.Starts)
 		}
 		mergePause(d, m.old.Pause, at)

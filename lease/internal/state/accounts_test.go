@@ -68,19 +68,19 @@ func TestTheHistoryGetsOneRowForAKeyThatPausesItself(t *testing.T) {
 
 	l := take(t, d, r, clock(0))
 	d.AdoptLimit(r, clock(0))
-	_, found := d.OwnAct(clock(0))
+	_, found := d.AutoPauseRecord(clock(0))
 	want(t, "a row before the failure", found, false)
 
 	release(t, d, l, backends.Failed, clock(time.Second))
 	d.Encode(clock(time.Second)) // which counts the failure
 
-	row, found := d.OwnAct(clock(time.Second))
+	row, found := d.AutoPauseRecord(clock(time.Second))
 	want(t, "a row after it", found, true)
 	want(t, "outcome", row.Outcome, backends.WasPaused)
 	want(t, "by", row.Holder, reason.PauseAfter)
 	want(t, "reason", row.Reason, "a run has not succeeded")
 	want(t, "time", row.StartedAt, clock(time.Second+time.Microsecond).Now)
 
-	later, _ := d.OwnAct(clock(hour))
+	later, _ := d.AutoPauseRecord(clock(hour))
 	want(t, "the owner, by which it is added once", later.Owner, row.Owner)
 }

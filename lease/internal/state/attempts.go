@@ -13,8 +13,8 @@ import (
 // An attempt is counted with its grant, before the command starts, so that a crash cannot hide it. It is taken back only if
 // the command is known not to have started.
 
-// mostInRanges is the highest count that the ranges of ticks can show. A tick with more attempts keeps a document of its own.
-const mostInRanges = 'z' - 'a'
+// maxAttemptsInRanges is the highest count that the ranges of ticks can show. A tick with more attempts keeps a document of its own.
+const maxAttemptsInRanges = 'z' - 'a'
 
 // countStart counts the attempt of a new lease, and returns its number. A run id has one count in all slots. Other runs
 // have one in each, since they are no repetition of the run beside them.
@@ -78,8 +78,8 @@ func (d *Document) countInSlot(slot, n int) int {
 // A provisional lease is confirmed before the command starts. And if r still asks although the lease is its own, it never
 // got the answer that granted it. The second case matters only if r has a limit of attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
-	unheard := r.Attempts > 0 && l.Owner == r.Owner
-	return !l.Released && !l.Live(at) && (l.Provisional || unheard)
+	grantLost := r.Attempts > 0 && l.Owner == r.Owner
+	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
 }
 
 // findUnused returns such a lease with the run id of r, or nil.
@@ -105,8 +105,8 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 		return nil
 	}
 
-	mark := d.Runs[r.RunID]
-	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: mark.At, Until: mark.At}
+	runState := d.Runs[r.RunID]
+	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: runState.At, Until: runState.At}
 	no.Reason = reason.OutOfAttempts(r.RunID, n, r.Attempts)
 
 	last := d.startedAttempt(r, n, at)

@@ -17,7 +17,7 @@ func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	if err := d.unreportedRefusal(r, at); err != nil || !r.Caution.Unordered {
 		return err
 	}
-	return d.doubt(backends.HeldError{Holder: "the queue", Since: at.Now, Reason: reason.Unordered}, at)
+	return d.settlingRefusal(backends.HeldError{Holder: "the queue", Since: at.Now, Reason: reason.Unordered}, at)
 }
 
 // unreportedRefusal gives the host of the last attempt time to report its end. It returns nil if r need not wait for that.
@@ -30,11 +30,11 @@ func (d *Document) unreportedRefusal(r backends.Request, at Moment) error {
 	if last == nil {
 		return nil
 	}
-	return d.doubt(backends.HeldError{Holder: last.Holder, Host: last.Host, PID: last.PID, Token: last.Token,
+	return d.settlingRefusal(backends.HeldError{Holder: last.Holder, Host: last.Host, PID: last.PID, Token: last.Token,
 		Since: last.StartedAt, Reason: reason.Unreported, SameRun: true}, at)
 }
 
-func (d *Document) doubt(no backends.HeldError, at Moment) error {
+func (d *Document) settlingRefusal(no backends.HeldError, at Moment) error {
 	no.Key, no.Transient = d.Key, true
 	no.Left, no.Until = time.Second, at.Now.Add(time.Second)
 
@@ -44,12 +44,12 @@ func (d *Document) doubt(no backends.HeldError, at Moment) error {
 // UnreportedAttempt returns the last attempt of r's run id if its lease ran out and nobody knows how the job has ended.
 // Otherwise it returns nil. A guard that has seen the job die leaves no such doubt, and neither does a dead witness.
 func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Record {
-	mark := d.Runs[r.RunID]
-	if r.RunID == "" || r.Rerun || d.attemptsOf(r, at) == 0 || mark.Failed == mark.Attempts {
+	runState := d.Runs[r.RunID]
+	if r.RunID == "" || r.Rerun || d.attemptsOf(r, at) == 0 || runState.Failed == runState.Attempts {
 		return nil
 	}
 
-	isLast := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == mark.Attempts && !l.unused(r, at) }
+	isLast := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == runState.Attempts && !l.unused(r, at) }
 	if l := d.FindSlot(isLast); l != nil {
 		if l.Recorded || l.Live(at) || l.Died(at) || l.Owner == r.Owner {
 			return nil
@@ -59,10 +59,10 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 
 	// Another run has taken the slot since, and has recorded a crash. That is only a guess, even in a store that can see a holder
 	// die: the record does not say whether it has.
-	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == mark.Attempts })
+	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == runState.Attempts })
 	switch {
 	case last == nil: // its record has moved to a page
-		return &backends.Record{Holder: "an earlier attempt", StartedAt: mark.At}
+		return &backends.Record{Holder: "an earlier attempt", StartedAt: runState.At}
 	case last.Outcome == backends.Crashed && last.Owner != r.Owner:
 		return last
 	}

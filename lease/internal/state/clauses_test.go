@@ -162,7 +162,7 @@ func TestLastUse(t *testing.T) {
 	then := clock(0).Now
 	for what, d := range map[string]Document{
 		"a record":     {Log: Log{Recent: []string{EncodeRecord(backends.Record{EndedAt: then})}}},
-		"an outage":    {Log: Log{Unanswered: &backends.Record{EndedAt: then}}},
+		"an outage":    {Log: Log{LastUnavailable: &backends.Record{EndedAt: then}}},
 		"a lease":      {Slots: []Slot{{Renewed: then}}},
 		"a pause":      {Pause: &Pause{Until: then}},
 		"a past pause": {Pauses: []Pause{{Until: then}}},
@@ -177,7 +177,7 @@ func TestALongerRetentionOfTheKeyWins(t *testing.T) {
 	d.AdoptRetention(backends.Keep{DoneAge: 1000 * day}, clock(0))
 	want(t, "stored for the usual age", d.Age, 0)
 	want(t, "done age", d.Retention(backends.Keep{DoneAge: day}).DoneAge, 1000*day)
-	want(t, "a mark without a revision counts", d.Retains(Mark{At: clock(0).Now}, backends.DefaultKeep, clock(0)), true)
+	want(t, "a mark without a revision counts", d.Retains(RunState{At: clock(0).Now}, backends.DefaultKeep, clock(0)), true)
 }
 
 func TestADocumentSurvivesItsEncoding(t *testing.T) {
@@ -185,9 +185,9 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	d, err := Decode("k", []byte(text))
 	must(t, err)
 	want(t, "records", len(d.Log.Recent), 0)
-	want(t, "a success that is no record", d.Log.Good, nil)
+	want(t, "a success that is no record", d.Log.LastSuccess, nil)
 
-	d.Log.Unanswered, d.Queue.Served = &backends.Record{Holder: "ann"}, "ticket"
+	d.Log.LastUnavailable, d.Queue.Served = &backends.Record{Holder: "ann"}, "ticket"
 	data := d.Encode(clock(0))
 	want(t, "unknown fields", strings.Count(string(data), `"new"`), 5)
 	want(t, "the damaged success", strings.Contains(string(data), `"good"`), false)
@@ -195,7 +195,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	d, err = Decode("k", data)
 	must(t, err)
 	want(t, "served in a queue that is over", d.Queue.Served, "")
-	want(t, "outage", d.Log.Unanswered.Holder, "ann")
+	want(t, "outage", d.Log.LastUnavailable.Holder, "ann")
 
 	want(t, "a new key is forgotten", blank().Forgotten(), false)
 	d.Forget(clock(0))

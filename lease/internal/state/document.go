@@ -18,35 +18,35 @@ const format = 1
 
 // Document is all that is known about one key, except for what was archived.
 type Document struct {
-	Format   int             `json:"lockrun"`
-	Did      string          `json:"did"` // the last change, for people who read the store
-	Key      string          `json:"key"`
-	Rev      int64           `json:"rev"`              // rises with each change; it tells which copy of a run's mark is newer
-	Token    int64           `json:"token"`            // the last one granted
-	Starts   int             `json:"starts,omitempty"` // since the last success, of runs without a run id in slot 0
-	Pause    *Pause          `json:"pause,omitempty"`  // the one that lasts longest, see pause_stored.go
-	Pauses   []Pause         `json:"pauses,omitempty"` // those that have ended
-	Slots    []Slot          `json:"slots,omitempty"`  // by number; one that ran out stays until somebody takes it
-	Runs     map[string]Mark `json:"runs,omitempty"`   // by run id, the newest
-	Archived bool            `json:"moved,omitempty"`  // older run ids were archived
-	Log      Log             `json:"log"`
+	Format   int                 `json:"lockrun"`
+	Did      string              `json:"did"` // the last change, for people who read the store
+	Key      string              `json:"key"`
+	Rev      int64               `json:"rev"`              // rises with each change; it tells which copy of a run's mark is newer
+	Token    int64               `json:"token"`            // the last one granted
+	Starts   int                 `json:"starts,omitempty"` // since the last success, of runs without a run id in slot 0
+	Pause    *Pause              `json:"pause,omitempty"`  // the one that lasts longest, see pause_stored.go
+	Pauses   []Pause             `json:"pauses,omitempty"` // those that have ended
+	Slots    []Slot              `json:"slots,omitempty"`  // by number; one that ran out stays until somebody takes it
+	Runs     map[string]RunState `json:"runs,omitempty"`   // by run id, the newest
+	Archived bool                `json:"moved,omitempty"`  // older run ids were archived
+	Log      Log                 `json:"log"`
 
-	Born    int64         `json:"born,omitempty"` // the first revision; see Slot.LostIn
-	Queue   QueueNote     `json:"queue,omitzero"`
-	Age     time.Duration `json:"age,omitempty"`      // how long records are kept; 0: the default
-	DoneAge time.Duration `json:"done_age,omitempty"` // the same for done-marks
-	Swept   int64         `json:"swept,omitempty"`    // when all of the key's folders were last cleaned, in Unix time
-	Cursor  string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
-	Forgot  Forgetting    `json:"forgot,omitzero"`
-	Layout  LayoutNote    `json:"layout,omitzero"`
-	Ledger  Ledger        `json:"ticks,omitzero"`
-	Broken  []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
-	Untold  []int64       `json:"untold,omitempty"` // the tokens of crashes that only another job has found, see leaveCrash
-	Warned  []string      `json:"warned,omitempty"` // the last warnings that only one run is to give, see NoteWarning
-	Streak  Streak        `json:"streak,omitzero"`
-	Main    string        `json:"main,omitempty"` // see Claim
-	MainKey string        `json:"main_key,omitempty"`
-	unknown unknown
+	Born           int64         `json:"born,omitempty"` // the first revision; see Slot.LostIn
+	Queue          QueueNote     `json:"queue,omitzero"`
+	Age            time.Duration `json:"age,omitempty"`      // how long records are kept; 0: the default
+	DoneAge        time.Duration `json:"done_age,omitempty"` // the same for done-marks
+	Swept          int64         `json:"swept,omitempty"`    // when all of the key's folders were last cleaned, in Unix time
+	Cursor         string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
+	Forgot         Forgetting    `json:"forgot,omitzero"`
+	Layout         LayoutNote    `json:"layout,omitzero"`
+	Ledger         Ledger        `json:"ticks,omitzero"`
+	Broken         []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
+	PendingCrashes []int64       `json:"untold,omitempty"` // the tokens of crashes that only another job has found, see deferCrash
+	Warned         []string      `json:"warned,omitempty"` // the last warnings that only one run is to give, see NoteWarning
+	Streak         Streak        `json:"streak,omitzero"`
+	Main           string        `json:"main,omitempty"` // see Claim
+	MainKey        string        `json:"main_key,omitempty"`
+	unknown        unknown
 
 	SlotStarts map[int]int `json:"slot_starts,omitempty"` // Starts, for the other slots
 
@@ -88,8 +88,8 @@ func Decode(key string, data []byte) (*Document, error) {
 	if some {
 		d.Log.Recent = strings.Split(records, "\n")
 	}
-	d.Log.Good = d.Log.GoodLine.record()
-	d.Log.Unanswered = d.Log.UnansweredLine.record()
+	d.Log.LastSuccess = d.Log.LastSuccessLine.record()
+	d.Log.LastUnavailable = d.Log.LastUnavailableLine.record()
 	return d, nil
 }
 
@@ -118,8 +118,8 @@ func (d *Document) Encode(at Moment) []byte {
 	d.Rev = d.NextRev(at)
 	d.countStreak(at)
 	d.Settle(at)
-	d.Log.GoodLine.set(d.Log.Good)
-	d.Log.UnansweredLine.set(d.Log.Unanswered)
+	d.Log.LastSuccessLine.set(d.Log.LastSuccess)
+	d.Log.LastUnavailableLine.set(d.Log.LastUnavailable)
 	if !d.MayHaveQueue(at) {
 		d.Queue.Until, d.Queue.Served, d.Queue.First = time.Time{}, "", waitingReplacer{}
 	}
@@ -171,9 +171,9 @@ func (d *Document) visit(tree object, f visitor) {
 	for i := range d.FinalAttempts {
 		f(reflect.TypeFor[FinalAttempt](), &d.FinalAttempts[i].unknown, element(tree, "final_attempts", i))
 	}
-	for id, mark := range d.Runs {
-		mark.visit(member(member(tree, "runs"), id), f)
-		d.Runs[id] = mark
+	for id, runState := range d.Runs {
+		runState.visit(member(member(tree, "runs"), id), f)
+		d.Runs[id] = runState
 	}
 }
 

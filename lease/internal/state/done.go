@@ -39,9 +39,9 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	d.noteSchedule(id, rec.Schedule, rec.Zone)
 	d.countAttempts(id, 0, at.Now, at)
 
-	if mark := d.Runs[id]; mark.Attempts > 0 {
-		mark.Declared = mark.Done
-		d.SetMark(id, mark)
+	if runState := d.Runs[id]; runState.Attempts > 0 {
+		runState.Declared = runState.Done
+		d.SetRunState(id, runState)
 	}
 
 	d.Did = "marked as done by " + rec.Holder
@@ -62,25 +62,25 @@ func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 //
 // After a real success, the count of attempts starts anew. But to undo an operator's mark restores what was before it: a
 // payment that had no attempt left must not start again by itself, and has to need a look again.
-func (d *Document) ForgetDone(id string, at Moment) (blank Mark) {
-	blank = Mark{Rev: d.NextRev(at), At: at.Now}
+func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
+	blank = RunState{Rev: d.NextRev(at), At: at.Now}
 
-	mark := blank
-	hadRecord := d.Log.undoMark(id) // release 1.3.0 does not set Mark.Declared
+	runState := blank
+	hadRecord := d.Log.undoManualSuccess(id) // release 1.3.0 does not set Mark.Declared
 	if hadRecord || d.Runs[id].isDeclared() {
-		mark = d.Runs[id]
-		mark.Declared = time.Time{}
-		mark.Rev, mark.At, mark.Done = blank.Rev+1, blank.At, time.Time{} // so that it replaces the blank copies
+		runState = d.Runs[id]
+		runState.Declared = time.Time{}
+		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{} // so that it replaces the blank copies
 	}
 
-	d.SetMark(id, mark)
+	d.SetRunState(id, runState)
 	d.Did = "a done-mark was forgotten"
 	return blank
 }
 
-// undoMark notes in each of the document's copies of an operator's mark that it no longer counts. It reports false if the
+// undoManualSuccess notes in each of the document's copies of an operator's mark that it no longer counts. It reports false if the
 // last success of the run id was a real one, or is no longer among the recent records.
-func (g *Log) undoMark(id string) bool {
+func (g *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 
 	records := slices.Concat(g.Records(), g.PinnedOnly())
@@ -89,18 +89,18 @@ func (g *Log) undoMark(id string) bool {
 		return false
 	}
 
-	mark := records[i]
-	isCopy := func(line string) bool { return sameRecord(ParseRecord(line), mark) }
+	success := records[i]
+	isCopy := func(line string) bool { return sameRecord(ParseRecord(line), success) }
 
-	mark.Reason = reason.Undone(mark.Reason)
+	success.Reason = reason.Undone(success.Reason)
 	recent := slices.IndexFunc(g.Recent, isCopy)
 	if recent >= 0 {
-		g.Recent[recent] = rewrite(g.Recent[recent], mark)
+		g.Recent[recent] = rewrite(g.Recent[recent], success)
 	}
 	g.Pinned = slices.DeleteFunc(g.Pinned, isCopy)
 
-	if g.Good != nil && g.Good.Owner == mark.Owner {
-		g.Good = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
+	if g.LastSuccess != nil && g.LastSuccess.Owner == success.Owner {
+		g.LastSuccess = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
 	}
 	return recent >= 0
 }

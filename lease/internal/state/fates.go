@@ -52,11 +52,11 @@ func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue 
 	tick = c.cron().Before(now)
 	unstarted := !c.Over && c.Open.at(tick.Unix()) == missed
 
-	return tick, unstarted && now.Sub(tick) < b.patience(c.cron(), tick)
+	return tick, unstarted && now.Sub(tick) < b.gracePeriod(c.cron(), tick)
 }
 
 // patience is how long the newest tick counts as due and not yet as missed. A job that usually starts late gets more.
-func (b *bookkeeper) patience(cron *schedule.Schedule, tick time.Time) time.Duration {
+func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.Duration {
 	var delay time.Duration
 	for _, r := range b.records() {
 		if t, isTick := TickOf(r.RunID); isTick && r.Attempt <= 1 && punctual(cron, r, t) {
@@ -116,16 +116,18 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 
 // Ended returns the ticks in some stretches that are done or have failed for good, in order. ranges are as for Started.
 func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.Time {
-	over := func(mark Mark) bool { return !mark.Done.IsZero() || (mark.Failed > 0 && mark.Failed == mark.Attempts) }
+	over := func(runState RunState) bool {
+		return !runState.Done.IsZero() || (runState.Failed > 0 && runState.Failed == runState.Attempts)
+	}
 
 	return slices.DeleteFunc(d.Started(ranges, within), func(tick time.Time) bool {
-		if mark, recent := d.Runs[tick.Format(time.RFC3339)]; recent {
-			return !over(mark)
+		if runState, recent := d.Runs[tick.Format(time.RFC3339)]; recent {
+			return !over(runState)
 		}
 
 		return !slices.ContainsFunc(ranges, func(lines TickLines) bool {
-			mark, _ := lines.Mark(tick)
-			return over(mark)
+			runState, _ := lines.RunState(tick)
+			return over(runState)
 		})
 	})
 }
@@ -139,11 +141,11 @@ func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks
 	}
 
 	for _, lines := range ranges {
-		lines.Retain(func(newest Mark) bool { return !d.Forgot.covers(newest) })
+		lines.Retain(func(newest RunState) bool { return !d.Forgot.covers(newest) })
 		lines.eachStarted(add)
 	}
-	for id, mark := range d.Runs {
-		if tick, isTick := TickOf(id); isTick && mark.Started() {
+	for id, runState := range d.Runs {
+		if tick, isTick := TickOf(id); isTick && runState.Started() {
 			add(tick)
 		}
 	}

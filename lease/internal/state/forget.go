@@ -16,7 +16,7 @@ type Forgetting struct {
 	unknown unknown
 }
 
-func (f Forgetting) covers(mark Mark) bool { return f.Rev > 0 && mark.Rev <= f.Rev }
+func (f Forgetting) covers(runState RunState) bool { return f.Rev > 0 && runState.Rev <= f.Rev }
 
 // Forgotten reports whether this is such a minimal document.
 func (d *Document) Forgotten() bool { return d.Rev > 0 && d.Rev == d.Forgot.Rev }

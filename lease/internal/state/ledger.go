@@ -26,13 +26,13 @@ type Ledger struct {
 
 // Calendar is the part of a ledger for one schedule in one zone. Its times are Unix seconds.
 type Calendar struct {
-	Schedule string    `json:"schedule"`
-	Zone     string    `json:"zone"`
-	Latest   int64     `json:"latest"`            // the schedule is known to have been in force until then
-	Until    int64     `json:"until"`             // the ticks up to then were entered
-	Over     bool      `json:"over,omitempty"`    // the key no longer runs by it
-	ByHand   []int64   `json:"by_hand,omitempty"` // the ticks since Latest that a run without a schedule has followed
-	Open     stretches `json:"open,omitempty"`
+	Schedule    string    `json:"schedule"`
+	Zone        string    `json:"zone"`
+	Latest      int64     `json:"latest"`            // the schedule is known to have been in force until then
+	Until       int64     `json:"until"`             // the ticks up to then were entered
+	Over        bool      `json:"over,omitempty"`    // the key no longer runs by it
+	ManualTicks []int64   `json:"by_hand,omitempty"` // the ticks since Latest that a run without a schedule has followed
+	Open        stretches `json:"open,omitempty"`
 
 	// Since is when the store first saw the schedule. No tick up to then is owed. Without it, any tick may be.
 	Since   int64 `json:"since,omitempty"`
@@ -41,9 +41,9 @@ type Calendar struct {
 
 // What a ledger keeps at most, besides the limit of age. The newest stay.
 const (
-	mostGaps      = 200
-	mostOthers    = 32 // stretches of each other kind
-	mostCalendars = 6
+	maxGaps      = 200
+	maxOthers    = 32 // stretches of each other kind
+	maxCalendars = 6
 )
 
 // current returns the calendar that is in force, or nil.
@@ -90,9 +90,9 @@ func (g *Ledger) trim(before int64) {
 		for j, s := range slices.Backward(c.Open) {
 			kept[s.entry]++
 
-			most := mostOthers
+			most := maxOthers
 			if s.entry == missed {
-				most = mostGaps
+				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
 			settled := s.entry == ended && s.last <= c.Until // its time has come, so no entry is needed to pass it over
@@ -106,7 +106,7 @@ func (g *Ledger) trim(before int64) {
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
 	g.Calendars = slices.DeleteFunc(g.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
-	for len(g.Calendars) > mostCalendars {
+	for len(g.Calendars) > maxCalendars {
 		i := max(0, slices.IndexFunc(g.Calendars, spare))
 		g.Calendars = slices.Delete(g.Calendars, i, i+1)
 	}

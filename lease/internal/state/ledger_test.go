@@ -160,7 +160,7 @@ func TestFatesOfTicks(t *testing.T) {
 		{"a pause within a gap", "missed 2×2, paused 4×3, missed 7×2", func(y *diary) { y.ran(1); y.pause(3*hour+minute, 3*hour); y.ran(9) }},
 		{"more pauses than a key remembers", "paused 8×1", func(y *diary) {
 			y.ran(7)
-			for i := range time.Duration(2 * mostEnded) {
+			for i := range time.Duration(2 * maxEndedPauses) {
 				y.pause(8*hour+i*minute-time.Second, 2*time.Second)
 			}
 			y.ran(9)
@@ -249,7 +249,7 @@ func TestFatesOfTicks(t *testing.T) {
 		}},
 		{"a forgotten tick", "", func(y *diary) {
 			y.ran(8, 9)
-			y.write(9*hour+minute, func(d *Document, at Moment) { d.SetMark(y.request(8*hour).RunID, Mark{At: at.Now}) })
+			y.write(9*hour+minute, func(d *Document, at Moment) { d.SetRunState(y.request(8*hour).RunID, RunState{At: at.Now}) })
 		}},
 		{"hosts that ask early and late", "skipped 7×1, paused 8×1", func(y *diary) {
 			y.ran(6)
@@ -321,13 +321,13 @@ func TestALedgerStaysSmall(t *testing.T) {
 	y.ran(0, 365*24)
 	want(t, "a year of minutes", y.fates(365*day+time.Minute/2), "missed 0.016666666666666666×525599")
 
-	for h := range mostGaps + 10 {
+	for h := range maxGaps + 10 {
 		y.ran(365*24 + 1 + h)
 		y.write(365*day+time.Duration(h+1)*hour+time.Minute/2, func(d *Document, _ Moment) { d.Runs = nil })
 	}
 
 	g := y.read().Ledger
-	want(t, "gaps", len(g.Calendars[0].Open), mostGaps)
+	want(t, "gaps", len(g.Calendars[0].Open), maxGaps)
 	want(t, "under 4 KB", len(Marshal(g)) < 4<<10, true)
 	want(t, "gaps after done_days", len(y.read().Fates(clock(800*day))), 2) // the open one, and the tick that is due
 }

@@ -16,12 +16,12 @@ type Log struct {
 	Runs   int      `json:"keep,omitempty"` // how many records are kept, and as many refusals
 
 	// Good is the last success. It is kept however many failures came after it, since people ask when a job last succeeded.
-	Good     *backends.Record `json:"-"`
-	GoodLine storedRecord     `json:"good,omitzero"`
+	LastSuccess     *backends.Record `json:"-"`
+	LastSuccessLine storedRecord     `json:"good,omitzero"`
 
 	// Unanswered is the last run that could not reach its main store. Only a --record-to store has such records.
-	Unanswered     *backends.Record `json:"-"`
-	UnansweredLine storedRecord     `json:"unanswered,omitzero"`
+	LastUnavailable     *backends.Record `json:"-"`
+	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
 	// Traces are the times and outcomes of the records that have expired since the last run. Without them, a job that
 	// has stopped running would no longer be missed.
@@ -39,8 +39,8 @@ type Log struct {
 
 // A page has 10 records. The document has 5 to 14: each renewal writes it, and only one release in 10 writes a page.
 const (
-	PageSize    = 10
-	LeastRecent = 5
+	PageSize  = 10
+	MinRecent = 5
 )
 
 // add appends a record, or completes the one with the same token, and forgets old ones.
@@ -56,8 +56,8 @@ func (g *Log) add(r backends.Record, k backends.Keep, at Moment) {
 		g.Recent = append(g.Recent, EncodeRecord(r))
 	}
 	if r.Outcome == backends.Succeeded {
-		g.Good = &r
-		g.GoodLine = storedRecord{RawMessage: []byte(g.Recent[i]), parsed: g.Good}
+		g.LastSuccess = &r
+		g.LastSuccessLine = storedRecord{RawMessage: []byte(g.Recent[i]), parsed: g.LastSuccess}
 	}
 
 	g.added = append(g.added, addedRecord{Record: r, corrects: corrects})
@@ -129,8 +129,8 @@ func (g *Log) Records() (all []backends.Record) {
 	}
 
 	succeeded := func(r backends.Record) bool { return r.Outcome == backends.Succeeded }
-	if g.Good != nil && !slices.ContainsFunc(all, succeeded) {
-		all = append(all, *g.Good)
+	if g.LastSuccess != nil && !slices.ContainsFunc(all, succeeded) {
+		all = append(all, *g.LastSuccess)
 	}
 	return all
 }
@@ -195,7 +195,7 @@ func Dated(r backends.Record, at Moment) backends.Record {
 
 // FullPage is the text for the next page, nil if there are too few records.
 func (g *Log) FullPage() []byte {
-	if len(g.Recent) < PageSize+LeastRecent {
+	if len(g.Recent) < PageSize+MinRecent {
 		return nil
 	}
 	return []byte(strings.Join(g.Recent[:PageSize], "\n"))

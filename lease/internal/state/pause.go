@@ -23,8 +23,8 @@ type Pause struct {
 	unknown unknown
 }
 
-// mostEnded is how many pauses are remembered, so that somebody who asks why a job did not run can see it.
-const mostEnded = 8
+// maxEndedPauses is how many pauses are remembered, so that somebody who asks why a job did not run can see it.
+const maxEndedPauses = 8
 
 func newPause(p backends.Pause, at Moment) Pause {
 	pause := Pause{By: p.By, Reason: p.Reason, At: at.Now, Bulk: p.Bulk}
@@ -72,7 +72,7 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 			left = append(left, p)
 		}
 	}
-	return left, past[max(0, len(past)-mostEnded):]
+	return left, past[max(0, len(past)-maxEndedPauses):]
 }
 
 // pause returns the pause that keeps the key longest, or nil.
@@ -206,7 +206,7 @@ func (d *Document) pastPauses(at Moment) (all []backends.PastPause) {
 	}
 	slices.SortStableFunc(past, func(a, b Pause) int { return a.Until.Compare(b.Until) })
 
-	for _, p := range past[max(0, len(past)-mostEnded):] {
+	for _, p := range past[max(0, len(past)-maxEndedPauses):] {
 		all = append(all, backends.PastPause{By: p.By, Reason: p.Reason, From: Micros(p.At), To: p.Until})
 	}
 	return all

@@ -13,8 +13,8 @@ import (
 
 // Ended drains tell which ticks a host has not missed. Each run reads them, so few are kept.
 const (
-	mostUndrained = 32
-	undrainedAge  = 100 * 24 * time.Hour
+	maxUndrained = 32
+	undrainedAge = 100 * 24 * time.Hour
 )
 
 // isDrain is also true for a drain that a fallback keeps for one main store.
@@ -39,7 +39,7 @@ func (s *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	s.Rules = left
 
 	s.Undrained = slices.DeleteFunc(s.Undrained, func(d endedDrain) bool { return at.Now.Sub(d.Until) > undrainedAge })
-	s.Undrained = s.Undrained[max(0, len(s.Undrained)-mostUndrained):]
+	s.Undrained = s.Undrained[max(0, len(s.Undrained)-maxUndrained):]
 }
 
 type endedDrain struct {

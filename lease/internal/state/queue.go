@@ -32,7 +32,7 @@ type QueueNote struct {
 func (d *Document) MayHaveQueue(at Moment) bool { return at.Now.Before(d.Queue.Until) }
 
 // Place is a waiting run, as others see it.
-type Place struct {
+type QueueEntry struct {
 	Holder  string    `json:"holder"`
 	Host    string    `json:"host"`
 	PID     int       `json:"pid"`
@@ -60,14 +60,14 @@ func splitTicket(ticket string) (number int64, owner string) {
 	return number, owner
 }
 
-// ParsePlaces leaves out those that are gone. One that cannot be read counts as dead.
-func ParsePlaces(items []backends.Item) (all []Place) {
+// ParseQueueEntries leaves out those that are gone. One that cannot be read counts as dead.
+func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 	for _, it := range items {
 		if it.Version == "" {
 			continue
 		}
 
-		p := Place{Ticket: path.Base(it.Name), Item: it}
+		p := QueueEntry{Ticket: path.Base(it.Name), Item: it}
 		if err := json.Unmarshal(it.Data, &p); err != nil { // older releases write only a time
 			number, _ := splitTicket(p.Ticket)
 			p.Since = time.UnixMicro(number).UTC()
@@ -79,7 +79,7 @@ func ParsePlaces(items []backends.Item) (all []Place) {
 }
 
 // Number returns that of the place's ticket.
-func (p *Place) Number() int64 {
+func (p *QueueEntry) Number() int64 {
 	number, _ := splitTicket(p.Ticket)
 	return number
 }
@@ -88,11 +88,11 @@ func (p *Place) Number() int64 {
 func HasSeveralKeys(r backends.Request) bool { return r.With != "" || r.Job != "" }
 
 // Live reports whether the waiter has written its place recently enough.
-func (p *Place) Live(now time.Time) bool { return now.Before(p.Until) }
+func (p *QueueEntry) Live(now time.Time) bool { return now.Before(p.Until) }
 
 // Abandoned returns the names of the places whose runs have been silent for long.
-func Abandoned(places []Place, now time.Time) (names []string) {
-	for _, p := range places {
+func Abandoned(entries []QueueEntry, now time.Time) (names []string) {
+	for _, p := range entries {
 		if !p.Live(now.Add(-time.Minute)) {
 			names = append(names, p.Item.Name)
 		}
@@ -101,7 +101,7 @@ func Abandoned(places []Place, now time.Time) (names []string) {
 }
 
 // Served reports whether a waiter has got its lease, and only has not removed its place yet.
-func (d *Document) Served(p *Place, at Moment) bool {
+func (d *Document) Served(p *QueueEntry, at Moment) bool {
 	_, owner := splitTicket(p.Ticket)
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
@@ -117,24 +117,24 @@ func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 }
 
 // wants reports whether a waiter would take a slot that is free.
-func (d *Document) wants(p *Place, at Moment) bool {
+func (d *Document) wants(p *QueueEntry, at Moment) bool {
 	r := backends.Request{RunID: p.RunID, Rerun: p.Rerun, Standby: p.Standby, Attempts: p.Attempts}
 	return !d.Served(p, at) && !d.overtaken(p) && d.RunRefusal(r, at) == nil
 }
 
 // Obstacle is why the waiters ahead of a run leave no slot for it. The zero value means that they leave one.
 type Obstacle struct {
-	*Place          // one of them
-	Sufficient bool // they would leave none even if nobody held the key, so nothing changes before this one goes
+	*QueueEntry      // one of them
+	Sufficient  bool // they would leave none even if nobody held the key, so nothing changes before this one goes
 }
 
 // ObstacleTo counts each waiter ahead of r as a holder. They come with the nearest first, and must have lived at asOf.
-func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time, at Moment) Obstacle {
+func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.Time, at Moment) Obstacle {
 	if r.Replace || d.passesPause(r, at) {
 		return Obstacle{}
 	}
 
-	var last *Place
+	var last *QueueEntry
 	waiting, limit, ids := 0, r.Slots, map[string]bool{}
 
 	for i := range ahead {
@@ -148,13 +148,13 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time,
 		limit = min(limit, p.Slots)
 		ids[p.RunID] = p.RunID != ""
 		if waiting >= limit || ids[r.RunID] {
-			return Obstacle{Place: p, Sufficient: true}
+			return Obstacle{QueueEntry: p, Sufficient: true}
 		}
 	}
 
 	taken, limit, _ := d.occupancy(limit, at)
 	if taken+waiting >= limit {
-		return Obstacle{Place: last}
+		return Obstacle{QueueEntry: last}
 	}
 	return Obstacle{}
 }
@@ -162,7 +162,7 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []Place, asOf time.Time,
 // HeldError is the refusal of a run that has to let this waiter go first. Nobody can tell whether it is still alive, so a run
 // whose tick or id would be dropped asks again until it has started, or its place has run out. Any run asks again if the waiter
 // needs other keys too, because it moves on to their queues if it cannot have them.
-func (p *Place) HeldError(r backends.Request, at Moment) *backends.HeldError {
+func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
 
@@ -170,7 +170,7 @@ func (p *Place) HeldError(r backends.Request, at Moment) *backends.HeldError {
 }
 
 // RefusalInQueue is why r would get no lease now, apart from the waiters ahead. own is its place, or nil if it has none.
-func (d *Document) RefusalInQueue(r backends.Request, own *Place, at Moment) error {
+func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
 	var no *backends.HeldError
@@ -198,7 +198,7 @@ func (d *Document) NextTicket(owner, newest string, at Moment) string {
 }
 
 // Unannounced reports whether newcomers, or earlier replacers, could overlook the waiter in this place.
-func (d *Document) Unannounced(p *Place) bool {
+func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)
 	noteEndsEarly := d.Queue.Until.Before(p.Until)
@@ -207,7 +207,7 @@ func (d *Document) Unannounced(p *Place) bool {
 }
 
 // Announce notes a waiter. The note outlasts the place by margin, since each write costs the holder a round trip.
-func (d *Document) Announce(p *Place, margin time.Duration) {
+func (d *Document) Announce(p *QueueEntry, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = schedule.Latest(d.Queue.Until, p.Until.Add(margin))
 	if p.Replace && !d.overtaken(p) {

@@ -55,7 +55,7 @@ func TestAReplacerStopsItsOwnRunOrTheOldest(t *testing.T) {
 func TestPlacesOfAnyRelease(t *testing.T) {
 	at := clock(0)
 	old := fmt.Sprintf("%016d-owner", at.Now.UnixMicro())
-	places := ParsePlaces([]backends.Item{{Name: "w/k/gone"}, {Name: "w/k/" + old, Version: "1", Data: []byte(tickAt(time.Minute))}})
+	places := ParseQueueEntries([]backends.Item{{Name: "w/k/gone"}, {Name: "w/k/" + old, Version: "1", Data: []byte(tickAt(time.Minute))}})
 
 	want(t, "places", len(places), 1)
 	want(t, "since", places[0].Since, at.Now)
@@ -65,12 +65,12 @@ func TestPlacesOfAnyRelease(t *testing.T) {
 
 func TestWhoCountsAsAhead(t *testing.T) {
 	at := clock(0)
-	place := func(ticket, id string, slots int) Place {
-		return Place{Ticket: ticket, RunID: id, Slots: slots, Holder: "ann", Until: clock(time.Minute).Now}
+	place := func(ticket, id string, slots int) QueueEntry {
+		return QueueEntry{Ticket: ticket, RunID: id, Slots: slots, Holder: "ann", Until: clock(time.Minute).Now}
 	}
 	d, r := blank(), request("own")
 	r.Slots = 2
-	blocked := func(ahead ...Place) bool { return d.ObstacleTo(r, ahead, at.Now, at).Place != nil }
+	blocked := func(ahead ...QueueEntry) bool { return d.ObstacleTo(r, ahead, at.Now, at).QueueEntry != nil }
 
 	want(t, "one that wants to be alone", blocked(place("1-a", "", 1)), true)
 	want(t, "two with one run id", blocked(place("1-a", "x", 2), place("2-b", "x", 2)), false)
@@ -87,7 +87,7 @@ func TestWhoCountsAsAhead(t *testing.T) {
 	want(t, "blocked by an older replacer, a plain waiter, the newest replacer",
 		slices.Equal([]bool{blocked(older), blocked(place("3-c", "", 1)), blocked(newer)}, []bool{false, true, true}), true)
 
-	d.SetMark("own", Mark{Done: at.Now})
+	d.SetRunState("own", RunState{Done: at.Now})
 	_, done := errors.AsType[*backends.DoneError](d.RefusalInQueue(r, &older, at))
 	want(t, "an overtaken run hears that it is done", done, true)
 

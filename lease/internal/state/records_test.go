@@ -53,7 +53,7 @@ func TestWhichRecordOfAnOlderReleaseStopsAStandby(t *testing.T) {
 		"a failure without a release":    {outcome: backends.Failed, code: new(1), slots: []Slot{{RunID: "a"}}},
 	} {
 		d := withSlots(c.slots...)
-		d.SetMark("a", Mark{Attempts: 1})
+		d.SetRunState("a", RunState{Attempts: 1})
 		d.Log.Recent = []string{EncodeRecord(backends.Record{RunID: "a", Attempt: 1, Outcome: c.outcome, ExitCode: c.code})}
 		want(t, name, d.standbyRefusal("a") != nil, c.refused)
 	}
@@ -98,12 +98,12 @@ func TestRangesHaveNoNeedlessLines(t *testing.T) {
 	lines.Erase(tick)
 	want(t, "after erasing an unknown tick", len(lines), 0)
 
-	lines.Add(tick, Mark{Rev: 1, At: tick, Attempts: 2, Failed: 1, Done: tick}, Forgetting{})
+	lines.Add(tick, RunState{Rev: 1, At: tick, Attempts: 2, Failed: 1, Done: tick}, Forgetting{})
 	want(t, "after a success that followed a failure", len(lines), 1)
 
-	mark, _ := TickLines{"2026-01-01" + failedSuffix: "1 1 86400 b"}.Mark(tick)
-	want(t, "a failure without its tick", mark, Mark{})
-	want(t, "a line that was cut off", parseDay("1 1 60").newest, Mark{})
+	runState, _ := TickLines{"2026-01-01" + failedSuffix: "1 1 86400 b"}.RunState(tick)
+	want(t, "a failure without its tick", runState, RunState{})
+	want(t, "a line that was cut off", parseDay("1 1 60").newest, RunState{})
 }
 
 func TestAnUnknownFieldElsewhereLeavesATickFoldable(t *testing.T) {

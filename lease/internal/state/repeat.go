@@ -17,7 +17,7 @@ import (
 // somebody has been told, and a job that runs each minute must not send a mail each time.
 func (d *Document) FirstRepeat(r backends.Request, at Moment) *backends.Record {
 	plain := r.RunID == "" && r.Slots <= 1 && r.HoldAtLeast == 0 && !r.Rerun && r.Job == ""
-	succeededLately := d.Log.Good != nil && !d.Log.Good.EndedAt.Before(minuteOf(at.Now)) // this spares most runs the parsing
+	succeededLately := d.Log.LastSuccess != nil && !d.Log.LastSuccess.EndedAt.Before(minuteOf(at.Now)) // this spares most runs the parsing
 	if !plain || !succeededLately {
 		return nil
 	}

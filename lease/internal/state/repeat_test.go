@@ -16,8 +16,8 @@ func TestFirstRepeat(t *testing.T) {
 	}
 	good := func(host string, second int) backends.Record { return run(host, second, backends.Succeeded) }
 
-	mark := good("anna", 1)
-	mark.Reason = reason.Marked("")
+	runState := good("anna", 1)
+	runState.Reason = reason.Marked("")
 
 	type runs = []backends.Record
 	for name, c := range map[string]struct {
@@ -30,7 +30,7 @@ func TestFirstRepeat(t *testing.T) {
 		"the same host":               {before: runs{good("b", 1)}},
 		"the minute before":           {before: runs{good("a", -1)}},
 		"a failure":                   {before: runs{good("c", -59), run("a", 1, backends.Failed)}},
-		"an operator's mark":          {before: runs{mark}},
+		"an operator's mark":          {before: runs{runState}},
 		"the third host":              {before: runs{good("a", 1), good("c", 2)}},
 		"told a minute ago":           {before: runs{good("a", -59), run("b", -57, backends.Failed), good("a", 1)}},
 		"with a run id":               {before: runs{good("a", 1)}, request: backends.Request{RunID: "1"}},

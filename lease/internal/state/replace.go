@@ -16,7 +16,7 @@ import (
 // A replacer goes before all other waiters, since it would stop them as soon as they had started. They watch the key or the
 // place ahead, not those behind. So the key's document also says that a replacer waits.
 
-func (d *Document) overtaken(p *Place) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
+func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
 // replacerAhead is the refusal of a run that has to let a replacer go first, or nil.
 func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
@@ -25,7 +25,7 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 		return nil
 	}
 
-	return (&Place{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
+	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
 // ReplacerTicket ranks a replacer by its start. One that has waited in another store may be older than those that are here.
@@ -65,24 +65,24 @@ type waitingReplacer struct {
 }
 
 // obedience ranks holders by how sure it is that they stop when asked.
-type obedience int
+type stopSupport int
 
 const (
-	obeys obedience = iota
-	mayObey
+	stops stopSupport = iota
+	mayStop
 	ignores
 )
 
-// obedienceOf returns whether the holder of a slot stops when asked.
+// stopSupportOf returns whether the holder of a slot stops when asked.
 //
 // A slot without terms leaves that open. Either its holder runs release 0.2.0, which ignores the request, or such a host has
 // written the document since and dropped the terms. If the last write was the holder's own, it is the first.
-func (d *Document) obedienceOf(l *Slot) obedience {
+func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	switch {
 	case l.Stoppable:
-		return obeys
+		return stops
 	case l.Limit == 0 && !l.Attachable && l.Renewed.UnixMicro() != d.Rev:
-		return mayObey
+		return mayStop
 	}
 	return ignores
 }
@@ -105,7 +105,7 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 		}
 
 		next := slices.MinFunc(rest.Slots, func(a, b Slot) int {
-			return cmp.Or(cmp.Compare(d.obedienceOf(&a), d.obedienceOf(&b)), cmp.Compare(a.Token, b.Token))
+			return cmp.Or(cmp.Compare(d.stopSupportOf(&a), d.stopSupportOf(&b)), cmp.Compare(a.Token, b.Token))
 		})
 		if no.SameRun {
 			next = *rest.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID })
@@ -124,12 +124,12 @@ func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldErro
 		return nil
 	}
 
-	l := slices.MaxFunc(holders, func(a, b Slot) int { return cmp.Compare(d.obedienceOf(&a), d.obedienceOf(&b)) })
+	l := slices.MaxFunc(holders, func(a, b Slot) int { return cmp.Compare(d.stopSupportOf(&a), d.stopSupportOf(&b)) })
 	if l.Stoppable {
 		return nil
 	}
 
 	no := cause.With(l.heldError(d.Key, "", l.Expires, at), cause.Cause{Kind: cause.Job})
-	no.Unstoppable, no.MayObey = true, d.obedienceOf(&l) == mayObey
+	no.Unstoppable, no.MayObey = true, d.stopSupportOf(&l) == mayStop
 	return no
 }

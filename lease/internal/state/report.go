@@ -125,10 +125,10 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 
 // addLate is add for a run that may have ended before the last success.
 func (g *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
-	good, line := g.Good, g.GoodLine
+	lastSuccess, line := g.LastSuccess, g.LastSuccessLine
 
 	g.add(r, k, at)
-	if good != nil && good.EndedAt.After(r.EndedAt) {
-		g.Good, g.GoodLine = good, line
+	if lastSuccess != nil && lastSuccess.EndedAt.After(r.EndedAt) {
+		g.LastSuccess, g.LastSuccessLine = lastSuccess, line
 	}
 }

@@ -24,7 +24,7 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 
 	d.Log.Runs, d.Age, d.DoneAge = k.Runs, unless(k.Age, usual.Age), unless(k.DoneAge, usual.DoneAge)
 	d.Swept = cmp.Or(d.Swept, at.Now.Unix())
-	d.expireMarks(k, at)
+	d.expireRunStates(k, at)
 	return k
 }
 
@@ -55,12 +55,12 @@ func unless[T int | time.Duration](v, usual T) T {
 }
 
 // Retains reports whether a mark is neither too old nor forgotten.
-func (d *Document) Retains(mark Mark, k backends.Keep, at Moment) bool {
-	return !d.Forgot.covers(mark) && !mark.At.Before(at.Early.Add(-k.DoneAge))
+func (d *Document) Retains(runState RunState, k backends.Keep, at Moment) bool {
+	return !d.Forgot.covers(runState) && !runState.At.Before(at.Early.Add(-k.DoneAge))
 }
 
-func (d *Document) expireMarks(k backends.Keep, at Moment) {
-	maps.DeleteFunc(d.Runs, func(id string, mark Mark) bool { return !d.Retains(mark, k, at) && !d.running(id) })
+func (d *Document) expireRunStates(k backends.Keep, at Moment) {
+	maps.DeleteFunc(d.Runs, func(id string, runState RunState) bool { return !d.Retains(runState, k, at) && !d.running(id) })
 }
 
 // Expire removes what is past its retention from the document, and reports whether there was any.
@@ -69,7 +69,7 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	before := size()
 
 	d.Log.expire(k, at)
-	d.expireMarks(k, at)
+	d.expireRunStates(k, at)
 	d.expirePauses(at.Early.Add(-k.Age))
 	return size() < before
 }
@@ -94,7 +94,7 @@ func (d *Document) uses() (times []time.Time) {
 	if r := d.Log.Newest(func(backends.Record) bool { return true }); r != nil {
 		times = append(times, r.EndedAt)
 	}
-	if r := d.Log.Unanswered; r != nil {
+	if r := d.Log.LastUnavailable; r != nil {
 		times = append(times, r.EndedAt)
 	}
 	for _, l := range d.Slots {

@@ -23,8 +23,8 @@ func withSlots(slots ...Slot) *Document {
 	return d
 }
 
-func replacerAt(ticket string, until time.Duration) *Place {
-	return &Place{Ticket: ticket, Holder: "ann", Slots: 1, Replace: true, Until: clock(until).Now}
+func replacerAt(ticket string, until time.Duration) *QueueEntry {
+	return &QueueEntry{Ticket: ticket, Holder: "ann", Slots: 1, Replace: true, Until: clock(until).Now}
 }
 
 func TestWhatOccupiesASlot(t *testing.T) {
@@ -74,7 +74,7 @@ func TestAWaitingReplacerGoesFirst(t *testing.T) {
 	want(t, "a newer replacer", d.RefusalInQueue(replacer, nil, at), nil)
 	want(t, "an older replacer", heldError(t, d.RefusalInQueue(replacer, replacerAt("1-a", time.Minute), at)).Reason, backends.Replaced)
 
-	ahead := []Place{{Ticket: "1-a", Slots: 1, Until: clock(time.Minute).Now}}
+	ahead := []QueueEntry{{Ticket: "1-a", Slots: 1, Until: clock(time.Minute).Now}}
 	want(t, "a waiter in a replacer's way", d.ObstacleTo(replacer, ahead, at.Now, at), Obstacle{})
 
 	want(t, "another one withdraws", d.WithdrawReplacer("1-a"), false)
@@ -89,7 +89,7 @@ func TestAWaitingReplacerGoesFirst(t *testing.T) {
 
 func TestOnlyTheNewestReplacerIsAnnounced(t *testing.T) {
 	for name, c := range map[string]struct {
-		place       *Place
+		place       *QueueEntry
 		unannounced bool
 		newest      string
 	}{

@@ -109,7 +109,7 @@ func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) 
 		return false
 	}
 
-	d.leaveCrash(old, r, at)
+	d.deferCrash(old, r, at)
 
 	crashed = !old.Released
 	if crashed && !old.Recorded {
@@ -258,8 +258,8 @@ func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	}
 }
 
-// mostBroken limits Document.Broken.
-const mostBroken = 16
+// maxBroken limits Document.Broken.
+const maxBroken = 16
 
 // Unlock ends the lease with this token, or all leases for token 0, whoever holds them.
 //
@@ -279,7 +279,7 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 			d.Log.add(rec, d.Retention(k), at)
 		}
 		if l.Job != "" {
-			d.Broken = append(d.Broken[max(0, len(d.Broken)-mostBroken+1):], l.Token)
+			d.Broken = append(d.Broken[max(0, len(d.Broken)-maxBroken+1):], l.Token)
 		}
 		d.free(l.N)
 	}

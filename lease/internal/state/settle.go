@@ -37,9 +37,9 @@ func (d *Document) Settle(at Moment) {
 			b.enterRun(r.RunID, r.Outcome != backends.NotStarted, func() bool { return r.Outcome == backends.Succeeded || conclusive(r) })
 		}
 	}
-	for _, id := range d.newestMarks() {
-		mark := d.Runs[id]
-		b.enterRun(id, mark.Attempts > 0, func() bool { return !mark.Done.IsZero() || d.standbyRefusal(id) != nil })
+	for _, id := range d.newestRunIDs() {
+		runState := d.Runs[id]
+		b.enterRun(id, runState.Attempts > 0, func() bool { return !runState.Done.IsZero() || d.standbyRefusal(id) != nil })
 	}
 
 	k := d.Retention(backends.Keep{})
@@ -83,7 +83,7 @@ func (b *bookkeeper) records() []backends.Record {
 func (b *bookkeeper) newRuns() []backends.Record {
 	runs := b.newRecords()
 	for i := range b.d.Slots {
-		if l := &b.d.Slots[i]; b.isNews(l) {
+		if l := &b.d.Slots[i]; b.needsProcessing(l) {
 			runs = append(runs, l.Record(b.d.Key))
 		}
 	}
@@ -107,10 +107,10 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// isNews reports whether the ledger has to look at a lease. A provisional lease without a schedule is no run by hand yet: while
+// needsProcessing reports whether the ledger has to look at a lease. A provisional lease without a schedule is no run by hand yet: while
 // another store is down, one run takes it again at every tick. So such a lease counts from its renewal, and again at each
 // later look, which changes nothing.
-func (b *bookkeeper) isNews(l *Slot) bool {
+func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
 		return false
@@ -128,7 +128,7 @@ func (b *bookkeeper) follow(r backends.Record) {
 	switch {
 	case c != nil && isTick && (r.Schedule == "" || c.is(r.Schedule, r.Zone)) && c.cron().Has(tick):
 	case c != nil && r.Schedule == "":
-		b.followHand(c, r.StartedAt)
+		b.followManualRun(c, r.StartedAt)
 		return
 	case !isTick || r.Schedule == "":
 		return
@@ -137,20 +137,20 @@ func (b *bookkeeper) follow(r backends.Record) {
 	}
 
 	if known := min(tick.Unix(), r.StartedAt.Unix()); c != nil && known > c.Latest {
-		c.Latest, c.ByHand = known, nil
+		c.Latest, c.ManualTicks = known, nil
 	}
 }
 
-// runsByHand is after how many ticks in a row a scheduled job may be run without its schedule. After more, it has none.
-const runsByHand = 3
+// maxManualTicks is after how many ticks in a row a scheduled job may be run without its schedule. After more, it has none.
+const maxManualTicks = 3
 
-func (b *bookkeeper) followHand(c *Calendar, start time.Time) {
+func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	tick := c.cron().Tick(start).Unix()
-	if tick > c.Latest && !slices.Contains(c.ByHand, tick) {
-		c.ByHand = append(c.ByHand, tick)
+	if tick > c.Latest && !slices.Contains(c.ManualTicks, tick) {
+		c.ManualTicks = append(c.ManualTicks, tick)
 	}
 
-	if len(c.ByHand) > runsByHand {
+	if len(c.ManualTicks) > maxManualTicks {
 		b.endCurrent(start)
 	}
 }
@@ -200,7 +200,7 @@ func (b *bookkeeper) endCurrent(when time.Time) {
 	}
 
 	c.Open = c.Open.upTo(c.cron(), until)
-	c.Over, c.Until, c.ByHand = true, until, nil
+	c.Over, c.Until, c.ManualTicks = true, until, nil
 }
 
 // enterUntil enters the ticks that have come up to a time, each by the state that the key had at its moment.

@@ -8,9 +8,9 @@ import "time"
 // overdue reports whether the holder of a live lease has missed a heartbeat. A script that renews by itself has none.
 func (l *Slot) overdue(at Moment) bool {
 	hasHeartbeat := !l.Provisional && (!l.Attachable || l.AutoRenewed)
-	onItsWay := min(l.For/20, time.Second)
+	transitTime := min(l.For/20, time.Second)
 
-	return hasHeartbeat && l.Live(at) && at.Early.Sub(l.Renewed) > l.For/2+onItsWay
+	return hasHeartbeat && l.Live(at) && at.Early.Sub(l.Renewed) > l.For/2+transitTime
 }
 
 // SilenceOf returns for how long the holder with this token has not been heard of, if it has missed a heartbeat. Otherwise it

@@ -34,8 +34,8 @@ type Slot struct {
 	Released    bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
 
-	Provisional bool `json:"provisional,omitempty"` // see backends.Request
-	Told        bool `json:"told,omitempty"`        // a later run has been told of its crash
+	Provisional   bool `json:"provisional,omitempty"` // see backends.Request
+	CrashReported bool `json:"told,omitempty"`        // a later run has been told of its crash
 
 	Terms
 	unknown unknown

@@ -1,9 +1,9 @@
 package state
 
 // StandingBy returns the names of those places whose runs are alive, and wait to take over this run id.
-func (d *Document) StandingBy(runID string, places []Place, at Moment) (names []string) {
-	for i := range places {
-		p := &places[i]
+func (d *Document) StandingBy(runID string, entries []QueueEntry, at Moment) (names []string) {
+	for i := range entries {
+		p := &entries[i]
 		standsBy := p.Standby && p.RunID == runID && !p.Rerun && !p.Replace
 		if standsBy && p.Live(at.Now) && !d.Served(p, at) {
 			names = append(names, p.Item.Name)

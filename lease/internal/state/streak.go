@@ -47,9 +47,9 @@ func limitOf(r backends.Request) int {
 // AdoptLimit notes after how many failures a run that was just granted wants the key paused. A run without a limit lifts
 // that of the runs before it, unless one of them still has a lease.
 func (d *Document) AdoptLimit(r backends.Request, at Moment) {
-	besideOthers := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
+	hasOtherHolders := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
 	onlyHolds := r.Job != "" // the run belongs to another key
-	if limitOf(r) > 0 || (!besideOthers && !onlyHolds) {
+	if limitOf(r) > 0 || (!hasOtherHolders && !onlyHolds) {
 		d.Streak.Limit = limitOf(r)
 	}
 
@@ -93,23 +93,23 @@ func (d *Document) countStreak(at Moment) {
 
 	s.After = 0
 	if s.Count > 0 {
-		s.After = d.Log.goodToken()
+		s.After = d.Log.lastSuccessToken()
 	}
 }
 
 // failuresInARow is the count, unless a host of an earlier release has recorded a success since.
 func (d *Document) failuresInARow() int {
-	if d.Streak.After != d.Log.goodToken() {
+	if d.Streak.After != d.Log.lastSuccessToken() {
 		return 0
 	}
 	return d.Streak.Count
 }
 
-func (g *Log) goodToken() int64 {
-	if g.Good == nil {
+func (g *Log) lastSuccessToken() int64 {
+	if g.LastSuccess == nil {
 		return 0
 	}
-	return g.Good.Token
+	return g.LastSuccess.Token
 }
 
 // restartStreak follows a success. If that was reported late, the failures that have ended since then still count. And if
@@ -160,9 +160,9 @@ func (d *Document) selfPause(at Moment) *Pause {
 	return nil
 }
 
-// OwnAct returns the row for the history if the key has paused itself, or has just ended that pause. The row of one pause
+// AutoPauseRecord returns the row for the history if the key has paused itself, or has just ended that pause. The row of one pause
 // always has the same Owner, so that it is added once.
-func (d *Document) OwnAct(at Moment) (_ backends.Record, found bool) {
+func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	act := backends.Record{Key: d.Key, Holder: reason.PauseAfter}
 
 	switch p := d.selfPause(at); {
@@ -205,12 +205,12 @@ func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) 
 
 	limit := cmp.Or(limitOf(r), d.Streak.Limit)
 	reachesLimit := limit > 0 && count > d.failuresInARow() && count >= limit
-	if d.mustLeaveCrashes(r, at) || (!reachesLimit && d.selfPause(at) == nil) {
+	if d.mustIgnoreCrashes(r, at) || (!reachesLimit && d.selfPause(at) == nil) {
 		return false
 	}
 
 	for _, l := range dead {
-		d.leaveCrash(l, r, at)
+		d.deferCrash(l, r, at)
 		if !l.Recorded {
 			d.Log.add(l.CrashRecord(d.Key, at), d.Retention(k), at)
 		}

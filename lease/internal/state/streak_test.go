@@ -14,7 +14,9 @@ func TestWhatEndsAStreakOfFailures(t *testing.T) {
 	}{
 		"nothing": {func(*diary) {}, true},
 		"a success on a host of an earlier release": {func(y *diary) {
-			y.write(2*hour, func(d *Document, _ Moment) { d.Log.Good = &backends.Record{Outcome: backends.Succeeded, Token: 1} })
+			y.write(2*hour, func(d *Document, _ Moment) {
+				d.Log.LastSuccess = &backends.Record{Outcome: backends.Succeeded, Token: 1}
+			})
 		}, false},
 		"the end of an operator's pause": {func(y *diary) {
 			y.pause(2*hour, hour)

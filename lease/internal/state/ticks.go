@@ -60,22 +60,22 @@ func (lines TickLines) Encode() []byte {
 }
 
 // Mark returns what the ranges say about a tick.
-func (lines TickLines) Mark(tick time.Time) (mark Mark, found bool) {
+func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) {
 	date := tick.Format(time.DateOnly)
 	day := parseDay(lines[date])
-	mark, found = day.mark(tick)
+	runState, found = day.runState(tick)
 
 	if failures, some := lines[date+failedSuffix]; some && found {
 		day = parseDay(failures)
-		failed, _ := day.mark(tick)
-		mark.Failed = failed.Attempts
+		failed, _ := day.runState(tick)
+		runState.Failed = failed.Attempts
 	}
-	return mark, found
+	return runState, found
 }
 
 // Add merges the mark of a tick into its day. A day from before the key was forgotten begins anew, or the new revision
 // would bring its other ticks back.
-func (lines TickLines) Add(tick time.Time, mark Mark, forgot Forgetting) {
+func (lines TickLines) Add(tick time.Time, runState RunState, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
 		if forgot.covers(parseDay(lines[name]).newest) {
@@ -83,16 +83,16 @@ func (lines TickLines) Add(tick time.Time, mark Mark, forgot Forgetting) {
 		}
 	}
 
-	lines.add(date, tick, mark)
-	if mark.Done.IsZero() && mark.Failed > 0 {
-		mark.Attempts = mark.Failed
-		lines.add(date+failedSuffix, tick, mark)
+	lines.add(date, tick, runState)
+	if runState.Done.IsZero() && runState.Failed > 0 {
+		runState.Attempts = runState.Failed
+		lines.add(date+failedSuffix, tick, runState)
 	}
 }
 
-func (lines TickLines) add(name string, tick time.Time, mark Mark) {
+func (lines TickLines) add(name string, tick time.Time, runState RunState) {
 	day := parseDay(lines[name])
-	day.add(tick, mark)
+	day.add(tick, runState)
 	lines[name] = day.encode()
 }
 
@@ -109,7 +109,7 @@ func (lines TickLines) Erase(tick time.Time) {
 }
 
 // Retain removes the days whose newest mark is not to be retained.
-func (lines TickLines) Retain(retains func(newest Mark) bool) {
+func (lines TickLines) Retain(retains func(newest RunState) bool) {
 	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
 }
 
@@ -138,7 +138,7 @@ func (lines TickLines) eachStarted(f func(tick time.Time)) {
 
 // tickDay is one line. Its ticks expire together.
 type tickDay struct {
-	newest Mark // only Rev and At
+	newest RunState // only Rev and At
 	step   int
 	states []byte // one for each step of the day
 }
@@ -208,31 +208,31 @@ func (day *tickDay) position(tick time.Time) *byte {
 	return &day.states[second/step]
 }
 
-func (day *tickDay) mark(tick time.Time) (mark Mark, found bool) {
-	mark = day.newest
+func (day *tickDay) runState(tick time.Time) (runState RunState, found bool) {
+	runState = day.newest
 
 	switch c := *day.position(tick); {
 	case 'A' <= c && c <= 'Z':
-		mark.Attempts, mark.Done = int(c-'A'), tick
+		runState.Attempts, runState.Done = int(c-'A'), tick
 	case 'a' <= c && c <= 'z':
-		mark.Attempts = int(c - 'a')
+		runState.Attempts = int(c - 'a')
 	default:
-		return Mark{}, false
+		return RunState{}, false
 	}
-	return mark, true
+	return runState, true
 }
 
 // add merges a mark into the day. Nothing is taken back, so it does not matter in which order hosts archive.
-func (day *tickDay) add(tick time.Time, mark Mark) {
-	old, _ := day.mark(tick)
+func (day *tickDay) add(tick time.Time, runState RunState) {
+	old, _ := day.runState(tick)
 	letter := byte('A')
-	if mark.Done.IsZero() && old.Done.IsZero() {
+	if runState.Done.IsZero() && old.Done.IsZero() {
 		letter = 'a'
 	}
-	*day.position(tick) = letter + byte(min(max(mark.Attempts, old.Attempts), 'z'-'a'))
+	*day.position(tick) = letter + byte(min(max(runState.Attempts, old.Attempts), 'z'-'a'))
 
-	day.newest.Rev = max(day.newest.Rev, mark.Rev)
-	if mark.At.After(day.newest.At) {
-		day.newest.At = mark.At.Add(time.Second - 1).Truncate(time.Second)
+	day.newest.Rev = max(day.newest.Rev, runState.Rev)
+	if runState.At.After(day.newest.At) {
+		day.newest.At = runState.At.Add(time.Second - 1).Truncate(time.Second)
 	}
 }

@@ -9,26 +9,26 @@ import (
 func TestRangesKeepEachTick(t *testing.T) {
 	for _, unit := range []time.Duration{7 * time.Second, time.Minute, 90 * time.Minute} {
 		random := rand.New(rand.NewPCG(uint64(unit), 0))
-		text, want := "", map[time.Time]Mark{}
+		text, want := "", map[time.Time]RunState{}
 
 		for range 100 {
 			tick := clock(time.Duration(random.Int64N(int64(day/unit))) * unit).Now
-			mark := want[tick]
-			mark.Attempts++
+			runState := want[tick]
+			runState.Attempts++
 			if random.IntN(2) == 0 {
-				mark.Done = tick
+				runState.Done = tick
 			}
-			want[tick] = mark
+			want[tick] = runState
 
 			ranges := parseDay(text)
-			ranges.add(tick, mark)
+			ranges.add(tick, runState)
 			text = ranges.encode()
 		}
 
 		ranges := parseDay(text)
 		for since := time.Duration(0); since < day; since += time.Second {
 			tick := clock(since).Now
-			if got, _ := ranges.mark(tick); got.Attempts != want[tick].Attempts || got.Done != want[tick].Done {
+			if got, _ := ranges.runState(tick); got.Attempts != want[tick].Attempts || got.Done != want[tick].Done {
 				t.Fatalf("%v is %+v in %s", tick, got, text)
 			}
 		}
@@ -44,10 +44,10 @@ func FuzzTickRanges(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, second uint16) {
 		tick := clock(time.Duration(second) * time.Second).Now
 		ranges := parseDay(text)
-		ranges.add(tick, Mark{Attempts: 1, At: tick, Done: tick})
+		ranges.add(tick, RunState{Attempts: 1, At: tick, Done: tick})
 
 		again := parseDay(ranges.encode())
-		if mark, _ := again.mark(tick); mark.Done.IsZero() {
+		if runState, _ := again.runState(tick); runState.Done.IsZero() {
 			t.Errorf("%v is not done in %s", tick, ranges.encode())
 		}
 	})

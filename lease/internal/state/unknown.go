@@ -23,7 +23,7 @@ type extensible interface {
 
 type visitor func(t reflect.Type, u *unknown, part object)
 
-func (r *Mark) visit(tree object, f visitor) { f(reflect.TypeFor[Mark](), &r.unknown, tree) }
+func (r *RunState) visit(tree object, f visitor) { f(reflect.TypeFor[RunState](), &r.unknown, tree) }
 
 func member(tree object, name string) object {
 	part, _ := tree[name].(object)

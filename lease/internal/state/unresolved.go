@@ -54,9 +54,9 @@ func (a *FinalAttempt) outcome() backends.Outcome { return cmp.Or(a.Outcome, bac
 
 // voidedBy reports whether mark shows that the attempt no longer counts, or that it ended normally although no record of
 // that was seen.
-func (a *FinalAttempt) voidedBy(mark Mark) bool {
-	failedUnseen := a.outcome() == backends.Crashed && mark.Failed == a.Attempt
-	return mark.Attempts < a.Attempt || failedUnseen
+func (a *FinalAttempt) voidedBy(runState RunState) bool {
+	failedUnseen := a.outcome() == backends.Crashed && runState.Failed == a.Attempt
+	return runState.Attempts < a.Attempt || failedUnseen
 }
 
 func (d *Document) isRunning(a *FinalAttempt, at Moment) bool {
@@ -112,11 +112,11 @@ func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 		a.Outcome, a.Signal, a.EndedAt = rec.Outcome, rec.Signal, rec.EndedAt
 	}
 
-	if mark, known := d.Runs[a.RunID]; known {
-		if a.voidedBy(mark) {
+	if runState, known := d.Runs[a.RunID]; known {
+		if a.voidedBy(runState) {
 			return false
 		}
-		a.Done = !mark.Done.IsZero()
+		a.Done = !runState.Done.IsZero()
 	}
 
 	return at.Now.Sub(cmp.Or(a.EndedAt, a.StartedAt)) <= maxUnresolvedAge
@@ -163,13 +163,13 @@ func (d *Document) Unresolved(at Moment) (runs []unresolved.Run) {
 	d.updateFinalAttempts(at)
 
 	for _, a := range slices.Backward(d.FinalAttempts) {
-		mark, retained := d.Runs[a.RunID]
+		runState, retained := d.Runs[a.RunID]
 		listed := slices.ContainsFunc(runs, func(r unresolved.Run) bool { return r.RunID == a.RunID })
 		if !retained || listed || a.Done || d.isRunning(&a, at) {
 			continue
 		}
 
-		run := unresolved.Run{Key: d.Key, RunID: a.RunID, Schedule: a.Schedule, Holder: a.Holder, StartedAt: a.StartedAt, Attempts: mark.Attempts}
+		run := unresolved.Run{Key: d.Key, RunID: a.RunID, Schedule: a.Schedule, Holder: a.Holder, StartedAt: a.StartedAt, Attempts: runState.Attempts}
 		if l := d.FindSlot(func(l *Slot) bool { return l.RunID == a.RunID && l.Live(at) }); l != nil {
 			run.RunningOn = l.Holder
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// fewestCopies is how many documents of a request must have copies before it pays to ask for their versions first.
-const fewestCopies = 8
+// minCopies is how many documents of a request must have copies before it pays to ask for their versions first.
+const minCopies = 8
 
 // Copies are the documents that a reader has seen, for one that reads the same names again and again. A version never
 // comes back, so a copy with the store's version is as good as the document. The zero value is empty.
@@ -62,7 +62,7 @@ func (c *Copies) put(items []backends.Item) {
 // loadChanged is Load, but fetches only the documents that differ from their copies.
 func (c *Client) loadChanged(ctx context.Context, copies *Copies, names []string) (View, error) {
 	items, found := copies.get(names)
-	if found < fewestCopies {
+	if found < minCopies {
 		v, err := c.Load(ctx, names...)
 		copies.put(v.Items)
 		return v, err

@@ -10,17 +10,17 @@ import (
 )
 
 // List returns the names in a folder, in any order, within the caller's deadline. It is for folders that stay small.
-func (c *Client) List(ctx context.Context, folder string) ([]string, error) {
+func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	if err := c.Ready(ctx); err != nil {
 		return nil, err
 	}
-	return c.Raw.List(ctx, folder)
+	return c.Raw.List(ctx, directory)
 }
 
 // ListFrom returns the first names of a folder that follow after, in order, within the caller's deadline. It is for a
 // caller that has just read the key, and so does not ask Ready again.
-func (c *Client) ListFrom(ctx context.Context, folder, after string, limit int) ([]string, error) {
-	return backends.ListFrom(ctx, c.Raw, folder, after, limit)
+func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
+	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
 }
 
 // ListSize is how many names are asked for at once.

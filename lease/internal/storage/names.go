@@ -18,18 +18,18 @@ type Kind string
 
 // The kinds, and how their names go on. KEY is escaped. No name is longer than 850 bytes, since object stores allow 1024.
 const (
-	Keys       Kind = "k/" // KEY: the state of a key, see state.Document
-	Rosters    Kind = "a/" // KEY/hosts: who takes part in a job; KEY/turn: see RosterTurnName
-	Stops      Kind = "c/" // KEY/TOKEN: a request to stop
-	Pages      Kind = "h/" // KEY/N: a page of older records
-	Snapshots  Kind = "l/" // KEY/TOKEN: the output snapshot of a run with --live-output
-	Outputs    Kind = "o/" // KEY/TIME-TOKEN: what a run printed
-	Places     Kind = "q/" // KEY/TICKET-OWNER: a place in the queue
-	Marks      Kind = "r/" // KEY/PERIOD/HASH: the archived mark of a run id
-	Refusals   Kind = "s/" // KEY/TIME-OWNER: a refusal, or a pack of them
-	Ticks      Kind = "t/" // KEY/N: the archived marks of ticks, as ranges
-	OldPlaces  Kind = "w/" // KEY/TIME-OWNER: a waiting run of an older release
-	Migrations Kind = "m/" // what a migration has done; these belong to no key
+	Keys            Kind = "k/" // KEY: the state of a key, see state.Document
+	Rosters         Kind = "a/" // KEY/hosts: who takes part in a job; KEY/turn: see RosterTurnName
+	Stops           Kind = "c/" // KEY/TOKEN: a request to stop
+	Pages           Kind = "h/" // KEY/N: a page of older records
+	Snapshots       Kind = "l/" // KEY/TOKEN: the output snapshot of a run with --live-output
+	Outputs         Kind = "o/" // KEY/TIME-TOKEN: what a run printed
+	QueueEntries    Kind = "q/" // KEY/TICKET-OWNER: a place in the queue
+	RunStates       Kind = "r/" // KEY/PERIOD/HASH: the archived mark of a run id
+	Refusals        Kind = "s/" // KEY/TIME-OWNER: a refusal, or a pack of them
+	Ticks           Kind = "t/" // KEY/N: the archived marks of ticks, as ranges
+	OldQueueEntries Kind = "w/" // KEY/TIME-OWNER: a waiting run of an older release
+	Migrations      Kind = "m/" // what a migration has done; these belong to no key
 )
 
 // PauseRulesName is the one document with the pauses of many keys, see state.PauseRules.
@@ -39,7 +39,7 @@ const PauseRulesName = "p/all"
 func (k Kind) Has(name string) bool { return strings.HasPrefix(name, string(k)) }
 
 // Folder begins the names of one key's documents.
-func (k Kind) Folder(key string) string { return k.Prefix(key) + "/" }
+func (k Kind) Dir(key string) string { return k.Prefix(key) + "/" }
 
 // Prefix begins the names of the documents of all keys that begin with prefix.
 func (k Kind) Prefix(prefix string) string { return string(k) + escape(prefix) }
@@ -48,23 +48,23 @@ func (k Kind) Prefix(prefix string) string { return string(k) + escape(prefix) }
 func KeyName(key string) string { return Keys.Prefix(key) }
 
 // RosterName is the name of a key's roster.
-func RosterName(key string) string { return Rosters.Folder(key) + "hosts" }
+func RosterName(key string) string { return Rosters.Dir(key) + "hosts" }
 
 // RosterTurnName is the name of the document with the last tick at which a refused host has updated the key's roster.
-func RosterTurnName(key string) string { return Rosters.Folder(key) + "turn" }
+func RosterTurnName(key string) string { return Rosters.Dir(key) + "turn" }
 
 // StopName is the name of the request to stop the holder of a token.
 func StopName(key string, token int64) string {
-	return Stops.Folder(key) + strconv.FormatInt(token, 10)
+	return Stops.Dir(key) + strconv.FormatInt(token, 10)
 }
 
 // SnapshotName is the name of the output snapshot of the run with this token.
 func SnapshotName(key string, token int64) string {
-	return Snapshots.Folder(key) + strconv.FormatInt(token, 10)
+	return Snapshots.Dir(key) + strconv.FormatInt(token, 10)
 }
 
 // PageName is the name of page n of a key's records.
-func PageName(key string, n int) string { return Pages.Folder(key) + strconv.Itoa(n) }
+func PageName(key string, n int) string { return Pages.Dir(key) + strconv.Itoa(n) }
 
 // PageNames are the names of all pages of a key, the oldest first.
 func PageNames(d *state.Document) []string { return PageRange(d.Key, d.Log.First, d.Log.Next) }
@@ -82,7 +82,7 @@ func TimeName(t time.Time) string { return fmt.Sprintf("%012x", t.UnixMilli()) }
 
 // RefusalName is the name of a refusal. id tells it from others of the same millisecond.
 func RefusalName(key string, at time.Time, id string) string {
-	return Refusals.Folder(key) + TimeName(at) + "-" + id
+	return Refusals.Dir(key) + TimeName(at) + "-" + id
 }
 
 const packSuffix = "-pack"
@@ -95,12 +95,12 @@ func IsPack(name string) bool { return strings.HasSuffix(name, packSuffix) }
 
 // OutputName is the name of what a run printed. It is the same each time that a release is repeated.
 func OutputName(r backends.Record) string {
-	return fmt.Sprintf("%s%s-%d", Outputs.Folder(r.Key), TimeName(r.StartedAt), r.Token)
+	return fmt.Sprintf("%s%s-%d", Outputs.Dir(r.Key), TimeName(r.StartedAt), r.Token)
 }
 
 // TicksName is the name of the ranges that a tick belongs to.
 func TicksName(key string, tick time.Time) string {
-	return fmt.Sprintf("%s%05d", Ticks.Folder(key), tick.Unix()/state.TicksSpan)
+	return fmt.Sprintf("%s%05d", Ticks.Dir(key), tick.Unix()/state.TicksSpan)
 }
 
 // Period is part of the name of an archived mark. So those that are too old to count can be found without reading them.
@@ -114,18 +114,18 @@ func PeriodOf(name string) time.Time {
 	return time.Unix(n*periodSeconds, 0)
 }
 
-// MarkNames are the names that a run id's own document may have, if it was written between since and now. The newest is
+// RunStateNames are the names that a run id's own document may have, if it was written between since and now. The newest is
 // the first.
-func MarkNames(key, id string, since, now time.Time) (names []string) {
+func RunStateNames(key, id string, since, now time.Time) (names []string) {
 	for p := now.Unix() / periodSeconds; p >= since.Unix()/periodSeconds; p-- {
-		names = append(names, fmt.Sprintf("%s%04d/%x", Marks.Folder(key), p, sha256.Sum256([]byte(id))))
+		names = append(names, fmt.Sprintf("%s%04d/%x", RunStates.Dir(key), p, sha256.Sum256([]byte(id))))
 	}
 	return names
 }
 
 // ArchiveNames are all documents in which a run id may be archived, if that was at most age before now.
 func ArchiveNames(key, id string, age time.Duration, at state.Moment) []string {
-	names := MarkNames(key, id, at.Early.Add(-age), at.Late.Add(time.Hour)) // the clocks of a store's servers differ
+	names := RunStateNames(key, id, at.Early.Add(-age), at.Late.Add(time.Hour)) // the clocks of a store's servers differ
 	if tick, ok := state.TickOf(id); ok {
 		names = append(names, TicksName(key, tick))
 	}

@@ -11,9 +11,9 @@ import (
 
 func TestAnArchivedRunIsFoundAsLongAsItCounts(t *testing.T) {
 	at := Clock(0).Now
-	name := storage.MarkNames("k", "id", at, at)[0]
+	name := storage.RunStateNames("k", "id", at, at)[0]
 	for age := time.Duration(0); age <= 400*Day; age += 10 * Day {
-		if names := storage.MarkNames("k", "id", at.Add(age-400*Day), at.Add(age)); len(names) > 2 || !slices.Contains(names, name) {
+		if names := storage.RunStateNames("k", "id", at.Add(age-400*Day), at.Add(age)); len(names) > 2 || !slices.Contains(names, name) {
 			t.Errorf("after %v it is not among %v", age, names)
 		}
 	}

@@ -24,7 +24,7 @@ func (c *Client) SaveOutput(ctx context.Context, r backends.Record, output strin
 	if _, err := c.Write(ctx, OutputName(r), "", []byte(strconv.Quote(output))); err != nil {
 		return
 	}
-	names, err := c.Raw.List(ctx, Outputs.Folder(r.Key))
+	names, err := c.Raw.List(ctx, Outputs.Dir(r.Key))
 	if err != nil {
 		return
 	}

@@ -165,23 +165,23 @@ func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Docu
 	}
 
 	for _, it := range v.Items[1:] {
-		if mark, found := ArchivedMark(it, runID); found && d.Retains(mark, k, at) {
-			d.RestoreMark(runID, mark)
+		if runState, found := ArchivedRunState(it, runID); found && d.Retains(runState, k, at) {
+			d.RestoreRunState(runID, runState)
 		}
 	}
 	return d, nil
 }
 
-// ArchivedMark returns what one of the documents of ArchiveNames says about the run id.
-func ArchivedMark(it backends.Item, id string) (mark state.Mark, found bool) {
+// ArchivedRunState returns what one of the documents of ArchiveNames says about the run id.
+func ArchivedRunState(it backends.Item, id string) (runState state.RunState, found bool) {
 	if it.Version == "" {
-		return mark, false
+		return runState, false
 	}
 
 	if tick, ok := state.TickOf(id); ok && Ticks.Has(it.Name) {
-		return state.ParseTicks(it.Data).Mark(tick)
+		return state.ParseTicks(it.Data).RunState(tick)
 	}
 
-	err := state.UnmarshalPreserving(string(it.Data), &mark)
-	return mark, err == nil
+	err := state.UnmarshalPreserving(string(it.Data), &runState)
+	return runState, err == nil
 }

@@ -81,10 +81,10 @@ func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (name
 
 // AllPages returns all names that begin with prefix and follow after, in order.
 func (r Reader) AllPages(ctx context.Context, prefix, after string) (all []string, err error) {
-	const namesAtOnce = 1000
+	const pageSize = 1000
 
 	for {
-		names, more, err := r.Page(ctx, prefix, after, namesAtOnce)
+		names, more, err := r.Page(ctx, prefix, after, pageSize)
 		all = append(all, names...)
 		if err != nil || !more {
 			return all, err

@@ -13,16 +13,16 @@ import (
 
 // A host that was frozen may archive a mark long after the run id has succeeded, and another host has archived that.
 func TestTheNewerMarkStaysInWhicheverOrderTheyAreWritten(t *testing.T) {
-	open := state.Mark{Rev: 3, Attempts: 1, At: Clock(0).Now}
-	done := state.Mark{Rev: 9, Attempts: 2, At: Clock(time.Minute).Now, Done: Clock(time.Minute).Now}
+	open := state.RunState{Rev: 3, Attempts: 1, At: Clock(0).Now}
+	done := state.RunState{Rev: 9, Attempts: 2, At: Clock(time.Minute).Now, Done: Clock(time.Minute).Now}
 
-	for _, marks := range [][]state.Mark{{open, done}, {done, open}} {
+	for _, marks := range [][]state.RunState{{open, done}, {done, open}} {
 		store := memory.New(nil)
 		client := storage.New(store, backends.Options{})
-		name := storage.MarkNames("k", "id", open.At, open.At)[0]
+		name := storage.RunStateNames("k", "id", open.At, open.At)[0]
 
 		for _, mark := range marks {
-			Must(t, writeMark(t.Context(), client, name, mark))
+			Must(t, writeRunState(t.Context(), client, name, mark))
 		}
 
 		if got, want := Stored(t, store, name), string(state.MarshalPreserving(&done)); got != want {

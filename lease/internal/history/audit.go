@@ -13,8 +13,8 @@ import (
 
 var errLimit = errors.New("the limit is reached")
 
-// historyWithActs is history, with what operators did in between. If nothing else is asked for, it reads no key.
-func (r *reporter) historyWithActs(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
+// historyWithAuditLog is history, with what operators did in between. If nothing else is asked for, it reads no key.
+func (r *reporter) historyWithAuditLog(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
 	if !slices.ContainsFunc(backends.Acts, q.AsksFor) {
 		return r.history(ctx, q, emit)
 	}
@@ -58,14 +58,14 @@ func (r *reporter) historyWithActs(ctx context.Context, q backends.Query, emit f
 
 // acts returns those that q asks for, newest first.
 func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
-	v, err := r.reader.Load(ctx, storage.JournalName)
+	v, err := r.reader.Load(ctx, storage.AuditLogName)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, line := range slices.Backward(state.ParseJournal(v.Items[0].Data)) {
+	for _, line := range slices.Backward(state.ParseAuditLog(v.Items[0].Data)) {
 		act := line.Record
-		act.Key, act.Backend = keyOfAct(act, q), r.store.Name()
+		act.Key, act.Backend = keyOfAction(act, q), r.store.Name()
 
 		if q.Matches(act) && !state.Expired(act, r.store.Retention, r.store.Moment(v)) {
 			all = append(all, act)
@@ -76,9 +76,9 @@ func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.R
 	return all, nil
 }
 
-// keyOfAct returns the key under which q lists an act. One for many keys is in the history of each, and otherwise has a
+// keyOfAction returns the key under which q lists an act. One for many keys is in the history of each, and otherwise has a
 // pattern like "db/*". One for a host has none.
-func keyOfAct(act backends.Record, q backends.Query) string {
+func keyOfAction(act backends.Record, q backends.Query) string {
 	prefix, ofKeys := act.Scope.Prefix()
 
 	switch {

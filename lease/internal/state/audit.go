@@ -11,30 +11,30 @@ import (
 // What operators did is in one document for the whole store, a record in each line, the oldest first. There it outlasts a
 // key that is forgotten, and earlier releases never take it for a run.
 
-// largestJournal has room for several hundred acts.
-const largestJournal = 128 << 10
+// maxAuditLogSize has room for several hundred acts.
+const maxAuditLogSize = 128 << 10
 
 // Journal is the lines of that document.
-type Journal []JournalLine
+type AuditLog []AuditEntry
 
-// JournalLine keeps its text, and so the fields of later releases.
-type JournalLine struct {
+// AuditEntry keeps its text, and so the fields of later releases.
+type AuditEntry struct {
 	backends.Record
 	text string
 }
 
-// ParseJournal leaves out what is not a record.
-func ParseJournal(data []byte) (j Journal) {
+// ParseAuditLog leaves out what is not a record.
+func ParseAuditLog(data []byte) (j AuditLog) {
 	for text := range strings.SplitSeq(string(data), "\n") {
 		if r := ParseRecord(text); r.Outcome != "" {
-			j = append(j, JournalLine{Record: r, text: text})
+			j = append(j, AuditEntry{Record: r, text: text})
 		}
 	}
 	return j
 }
 
 // Encode is never empty, since that would be a tombstone.
-func (j Journal) Encode() (text []byte) {
+func (j AuditLog) Encode() (text []byte) {
 	for _, l := range j {
 		text = append(append(text, l.text...), '\n')
 	}
@@ -45,16 +45,16 @@ func (j Journal) Encode() (text []byte) {
 }
 
 // Add appends an act, unless it is there. Forgetting a key takes its earlier acts along, like the rest of its history.
-func (j Journal) Add(r backends.Record, k backends.Keep, at Moment) Journal {
-	if r.Owner != "" && slices.ContainsFunc(j, func(l JournalLine) bool { return l.Owner == r.Owner && l.Key == r.Key }) {
+func (j AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
+	if r.Owner != "" && slices.ContainsFunc(j, func(l AuditEntry) bool { return l.Owner == r.Owner && l.Key == r.Key }) {
 		return j
 	}
 
-	j = slices.DeleteFunc(j, func(l JournalLine) bool { return Expired(l.Record, k, at) || (RemovesKey(r) && l.Key == r.Key) })
+	j = slices.DeleteFunc(j, func(l AuditEntry) bool { return Expired(l.Record, k, at) || (RemovesKey(r) && l.Key == r.Key) })
 	r = Dated(r, at)
-	j = append(j, JournalLine{Record: r, text: EncodeRecord(r)})
+	j = append(j, AuditEntry{Record: r, text: EncodeRecord(r)})
 
-	for len(j) > 1 && j.size() > largestJournal {
+	for len(j) > 1 && j.size() > maxAuditLogSize {
 		j = j.withoutOne()
 	}
 	return j
@@ -65,7 +65,7 @@ func RemovesKey(r backends.Record) bool {
 	return r.Outcome == backends.Forgotten && r.Key != "" && r.RunID == ""
 }
 
-func (j Journal) size() (n int) {
+func (j AuditLog) size() (n int) {
 	for _, l := range j {
 		n += len(l.text) + 1
 	}
@@ -74,8 +74,8 @@ func (j Journal) size() (n int) {
 
 // withoutOne drops the oldest act of the subject that has most. So a script that pauses one key at each deployment, or
 // forgets a thousand, does not push out what people did.
-func (j Journal) withoutOne() Journal {
-	subject := func(l JournalLine) [2]string {
+func (j AuditLog) withoutOne() AuditLog {
+	subject := func(l AuditEntry) [2]string {
 		if RemovesKey(l.Record) {
 			return [2]string{}
 		}
@@ -87,7 +87,7 @@ func (j Journal) withoutOne() Journal {
 		counts[subject(l)]++
 	}
 
-	first := slices.MaxFunc(j, func(a, b JournalLine) int { return cmp.Compare(counts[subject(a)], counts[subject(b)]) })
-	i := slices.IndexFunc(j, func(l JournalLine) bool { return subject(l) == subject(first) })
+	first := slices.MaxFunc(j, func(a, b AuditEntry) int { return cmp.Compare(counts[subject(a)], counts[subject(b)]) })
+	i := slices.IndexFunc(j, func(l AuditEntry) bool { return subject(l) == subject(first) })
 	return slices.Delete(j, i, i+1)
 }

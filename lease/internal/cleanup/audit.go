@@ -9,22 +9,22 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// watchActs notes which keys have acts, so that pruneKey can tell which of those it removes.
-func (p *pruner) watchActs(ctx context.Context) error {
-	v, err := p.store.Timed().Load(ctx, storage.JournalName)
+// loadAuditedKeys notes which keys have acts, so that pruneKey can tell which of those it removes.
+func (p *pruner) loadAuditedKeys(ctx context.Context) error {
+	v, err := p.store.Timed().Load(ctx, storage.AuditLogName)
 	if err != nil {
 		return err
 	}
 
 	p.removed = map[string]bool{}
-	for _, act := range state.ParseJournal(v.Items[0].Data) {
+	for _, act := range state.ParseAuditLog(v.Items[0].Data) {
 		p.removed[act.Key] = false
 	}
 	return nil
 }
 
-// pruneActs removes the acts that are too old, and those of idle keys.
-func (p *pruner) pruneActs(ctx context.Context) error {
+// pruneAuditLog removes the acts that are too old, and those of idle keys.
+func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	if len(p.removed) == 0 {
 		return nil
 	}
@@ -33,8 +33,8 @@ func (p *pruner) pruneActs(ctx context.Context) error {
 	defer cancel()
 
 	shortened := false
-	err := p.store.ChangeJournal(ctx, func(acts state.Journal, at state.Moment) state.Journal {
-		left := slices.DeleteFunc(slices.Clone(acts), func(act state.JournalLine) bool { return p.prunes(act, at) })
+	err := p.store.ChangeAuditLog(ctx, func(acts state.AuditLog, at state.Moment) state.AuditLog {
+		left := slices.DeleteFunc(slices.Clone(acts), func(act state.AuditEntry) bool { return p.prunes(act, at) })
 		shortened = len(left) < len(acts)
 
 		if p.DryRun {
@@ -50,7 +50,7 @@ func (p *pruner) pruneActs(ctx context.Context) error {
 }
 
 // prunes leaves the acts for many keys and for hosts to a prune of the whole store.
-func (p *pruner) prunes(act state.JournalLine, at state.Moment) bool {
+func (p *pruner) prunes(act state.AuditEntry, at state.Moment) bool {
 	selected := p.Only == nil || (act.Key != "" && p.Only(act.Key))
 	if !strings.HasPrefix(act.Key, p.Prefix) || !selected {
 		return false

@@ -16,8 +16,8 @@ import (
 
 // Marks copies the ticks of a schedule into ranges, and other run ids into documents of their own. It returns the ids that
 // are certainly archived, also with an error.
-func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
-	ticks, schedules := map[string]state.Mark{}, d.Schedules()
+func RunStates(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
+	ticks, schedules := map[string]state.RunState{}, d.Schedules()
 	var others []string
 	for _, id := range ids {
 		if schedules.Foldable(id, d.Runs[id], at) {
@@ -37,7 +37,7 @@ func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []
 	var failed sync.Map
 	err = backends.Each(len(others), func(i int) error {
 		id := others[i]
-		err := writeMark(ctx, store, storage.MarkNames(d.Key, id, at.Now, at.Now)[0], d.Runs[id])
+		err := writeRunState(ctx, store, storage.RunStateNames(d.Key, id, at.Now, at.Now)[0], d.Runs[id])
 		if err != nil {
 			failed.Store(id, true)
 		}
@@ -56,8 +56,8 @@ func Marks(ctx context.Context, store *storage.Client, d *state.Document, ids []
 // errTombstone means that a mark has to stay in the key's document for now, see storage.IsTombstone.
 var errTombstone = errors.New("its name is about to be deleted")
 
-// writeMark writes what is known about a run id, unless something newer is there.
-func writeMark(ctx context.Context, store *storage.Client, name string, r state.Mark) error {
+// writeRunState writes what is known about a run id, unless something newer is there.
+func writeRunState(ctx context.Context, store *storage.Client, name string, r state.RunState) error {
 	ctx, cancel := context.WithTimeout(ctx, store.Timeouts.Request)
 	defer cancel()
 
@@ -68,7 +68,7 @@ func writeMark(ctx context.Context, store *storage.Client, name string, r state.
 			return errTombstone
 		}
 
-		var is state.Mark
+		var is state.RunState
 		if err := json.Unmarshal(v.Items[0].Data, &is); err != nil || is.Rev >= r.Rev {
 			return err
 		}
@@ -85,9 +85,9 @@ var ErrTicksFull = errors.New("the ranges of ticks do not fit into their documen
 // It returns ErrTicksFull if the ranges cannot take them, and the caller has to keep them elsewhere. That includes a
 // tombstone. An older release has emptied that document and is about to delete it, whatever its version. Ticks that were
 // added now would go with it, after they had left the key's document.
-func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks map[string]state.Mark) error {
+func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
-	for id := range marks {
+	for id := range runStates {
 		tick, _ := state.TickOf(id)
 		name := storage.TicksName(d.Key, tick)
 		byName[name] = append(byName[name], tick)
@@ -98,7 +98,7 @@ func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks 
 		err := store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
 			lines := state.ParseTicks(it.Data)
 			for _, tick := range ticks {
-				lines.Add(tick, marks[tick.Format(time.RFC3339)], d.Forgot)
+				lines.Add(tick, runStates[tick.Format(time.RFC3339)], d.Forgot)
 			}
 
 			data := lines.Encode()
@@ -114,10 +114,10 @@ func Ticks(ctx context.Context, store *storage.Client, d *state.Document, marks 
 	return nil
 }
 
-// EraseMark takes a run id out of one of the documents of storage.ArchiveNames.
-func EraseMark(ctx context.Context, store *storage.Client, name, id string, blank state.Mark) error {
+// EraseRunState takes a run id out of one of the documents of storage.ArchiveNames.
+func EraseRunState(ctx context.Context, store *storage.Client, name, id string, blank state.RunState) error {
 	return store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
-		if _, found := storage.ArchivedMark(it, id); !found {
+		if _, found := storage.ArchivedRunState(it, id); !found {
 			return it.Data, nil
 		}
 		if !storage.Ticks.Has(name) {

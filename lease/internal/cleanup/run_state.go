@@ -14,10 +14,10 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stepThroughMarks cleans the next few archived marks, of which there may be millions. The key's document remembers where
+// stepThroughRunStates cleans the next few archived marks, of which there may be millions. The key's document remembers where
 // the next run goes on.
-func (s *sweeper) stepThroughMarks(ctx context.Context) error {
-	prefix := storage.Marks.Folder(s.d.Key)
+func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
+	prefix := storage.RunStates.Dir(s.d.Key)
 	after := ""
 	if s.d.Cursor != "" {
 		after = prefix + s.d.Cursor
@@ -29,9 +29,9 @@ func (s *sweeper) stepThroughMarks(ctx context.Context) error {
 	}
 
 	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 { // then young periods need not be read
-		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.marksSince()) })
+		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.runStatesSince()) })
 	}
-	if err := s.cleanMarks(ctx, names); err != nil {
+	if err := s.cleanRunStates(ctx, names); err != nil {
 		return err
 	}
 
@@ -45,27 +45,27 @@ func (s *sweeper) stepThroughMarks(ctx context.Context) error {
 	return s.change(ctx, func(d *state.Document) { d.Cursor = cursor })
 }
 
-// cleanMarks removes archived run ids that no longer count, and moves the ticks among the others into ranges.
-func (s *sweeper) cleanMarks(ctx context.Context, names []string) error {
+// cleanRunStates removes archived run ids that no longer count, and moves the ticks among the others into ranges.
+func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names...)
 	if err != nil {
 		return err
 	}
 
 	var expired, folded []backends.Item
-	ticks, schedules := map[string]state.Mark{}, s.d.Schedules()
+	ticks, schedules := map[string]state.RunState{}, s.d.Schedules()
 	for _, it := range v.Items {
-		mark, found := storage.ArchivedMark(it, "")
+		runState, found := storage.ArchivedRunState(it, "")
 		switch {
 		case storage.IsTombstone(it) && s.closed(it.Name):
 			expired = append(expired, it)
 		case !found:
-		case !s.retains(mark):
+		case !s.retains(runState):
 			expired = append(expired, it)
 		case len(schedules) > 0:
-			id, isTick := legacy.InferTick(it.Name, mark)
-			if _, twice := ticks[id]; isTick && !twice && schedules.Foldable(id, mark, s.at) {
-				ticks[id] = mark
+			id, isTick := legacy.InferTick(it.Name, runState)
+			if _, twice := ticks[id]; isTick && !twice && schedules.Foldable(id, runState, s.at) {
+				ticks[id] = runState
 				folded = append(folded, it)
 			}
 		}
@@ -91,7 +91,7 @@ func (s *sweeper) closed(name string) bool {
 // copy, and the tick's own document after its removal. It finds the tick in neither, and would start it again. But it
 // has read the key's document before both, and gets its lease only by writing that. So fold writes the key's document
 // between copy and removal, although nothing in it changes. The run's write then fails, and it reads everything again.
-func (s *sweeper) fold(ctx context.Context, ticks map[string]state.Mark) error {
+func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) error {
 	if len(ticks) == 0 || s.dry {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *sweeper) fold(ctx context.Context, ticks map[string]state.Mark) error {
 // cleanTicks removes the days whose ticks no longer count.
 func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.marksSince())
+		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.runStatesSince())
 	})
 	v, err := s.store.Timed().Load(ctx, names[:min(len(names), s.limit)]...)
 	if err != nil {
@@ -128,8 +128,8 @@ func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 
 // anyArchivedStarted reports whether the archives have a done-mark or a count of attempts that is retained.
 func (s *sweeper) anyArchivedStarted(ctx context.Context) (bool, error) {
-	for _, kind := range []storage.Kind{storage.Ticks, storage.Marks} {
-		for names, err := range s.store.Scan(ctx, kind.Folder(s.d.Key), storage.MaxLoad) {
+	for _, kind := range []storage.Kind{storage.Ticks, storage.RunStates} {
+		for names, err := range s.store.Scan(ctx, kind.Dir(s.d.Key), storage.MaxLoad) {
 			if err != nil {
 				return false, err
 			}
@@ -144,9 +144,9 @@ func (s *sweeper) anyArchivedStarted(ctx context.Context) (bool, error) {
 }
 
 func (s *sweeper) hasStarted(it backends.Item) bool {
-	if storage.Marks.Has(it.Name) {
-		mark, _ := storage.ArchivedMark(it, "")
-		return mark.Started() && s.retains(mark)
+	if storage.RunStates.Has(it.Name) {
+		runState, _ := storage.ArchivedRunState(it, "")
+		return runState.Started() && s.retains(runState)
 	}
 
 	lines := state.ParseTicks(it.Data)
@@ -154,4 +154,6 @@ func (s *sweeper) hasStarted(it backends.Item) bool {
 	return lines.AnyStarted()
 }
 
-func (s *sweeper) retains(mark state.Mark) bool { return s.d.Retains(mark, s.retention, s.at) }
+func (s *sweeper) retains(runState state.RunState) bool {
+	return s.d.Retains(runState, s.retention, s.at)
+}

@@ -36,25 +36,25 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 	want(t, "in its own slot", d.LastZone(r), "")
 	want(t, "of another schedule", d.LastZone(other), "")
 
-	d.SetMark("a", Mark{Attempts: 1}) // an older release has dropped the schedule
+	d.SetRunState("a", RunState{Attempts: 1}) // an older release has dropped the schedule
 	release(t, d, l, backends.Succeeded, at)
 	want(t, "other times", d.OtherSchedule(other), true)
 	want(t, "other words", d.OtherSchedule(next), false)
 	want(t, "no schedule", d.OtherSchedule(request("")), false)
 
-	marks := d.Runs
+	runStates := d.Runs
 	d.Runs = nil
 	d.Log.add(backends.Record{Schedule: r.Schedule, EndedAt: at.Now}, backends.DefaultKeep, at)
 	want(t, "in a record", d.LastZone(next), r.Zone)
 
-	d.Runs, d.Log = marks, Log{}
+	d.Runs, d.Log = runStates, Log{}
 	want(t, "in a mark", d.LastZone(next), r.Zone)
 	want(t, "scheduled", d.Scheduled(), true)
 	want(t, "schedules", len(d.Schedules()), 1)
 
-	d.SetMark("a", Mark{})
+	d.SetRunState("a", RunState{})
 	want(t, "scheduled", d.Scheduled(), false)
-	d.SetMark("a", Mark{Schedule: "nonsense"})
+	d.SetRunState("a", RunState{Schedule: "nonsense"})
 	want(t, "schedules", len(d.Schedules()), 0)
 }
 
@@ -62,7 +62,7 @@ func TestWhichMarksStayInTheDocument(t *testing.T) {
 	d := blank()
 	take(t, d, request("running"), clock(0))
 	add := func(id, schedule string) {
-		d.SetMark(id, Mark{Rev: d.NextRev(clock(0)) + int64(len(d.Runs)), Schedule: schedule})
+		d.SetRunState(id, RunState{Rev: d.NextRev(clock(0)) + int64(len(d.Runs)), Schedule: schedule})
 	}
 
 	add(tickAt(0), "fifth")
@@ -70,24 +70,24 @@ func TestWhichMarksStayInTheDocument(t *testing.T) {
 	for i, schedule := range []string{"fourth", "third", "second", "first"} {
 		add(tickAt(time.Duration(i+1)*time.Hour), schedule)
 	}
-	for i := range RecentMarks {
+	for i := range RecentRunStates {
 		add(fmt.Sprint(i), "")
 	}
-	want(t, "archived", fmt.Sprint(d.MarksToArchive()), fmt.Sprint([]string{tickAt(4 * time.Hour), tickAt(0)}))
+	want(t, "archived", fmt.Sprint(d.RunIDsToArchive()), fmt.Sprint([]string{tickAt(4 * time.Hour), tickAt(0)}))
 
 	d.Pauses = []Pause{{Until: clock(0).Now}}
 	want(t, "any expired", d.Expire(backends.DefaultKeep, clock(1000*day)), true)
-	want(t, "marks that are left", fmt.Sprint(d.newestMarks()), "[running]")
+	want(t, "marks that are left", fmt.Sprint(d.newestRunIDs()), "[running]")
 	want(t, "pauses that are left", len(d.Pauses), 0)
 }
 
 func TestADoneMarkBeatsANewerOne(t *testing.T) {
-	done, newer, newest := Mark{Rev: 1, Done: clock(0).Now}, Mark{Rev: 2}, Mark{Rev: 3}
-	for _, c := range [][2]Mark{{done, newer}, {newest, newer}, {{}, {}}} {
-		for _, order := range [][2]Mark{c, {c[1], c[0]}} {
+	done, newer, newest := RunState{Rev: 1, Done: clock(0).Now}, RunState{Rev: 2}, RunState{Rev: 3}
+	for _, c := range [][2]RunState{{done, newer}, {newest, newer}, {{}, {}}} {
+		for _, order := range [][2]RunState{c, {c[1], c[0]}} {
 			d := blank()
-			d.RestoreMark("a", order[0])
-			d.RestoreMark("a", order[1])
+			d.RestoreRunState("a", order[0])
+			d.RestoreRunState("a", order[1])
 			want(t, "marks", len(d.Runs), 1)
 			want(t, "winner", d.Runs["a"], c[0])
 		}
@@ -96,14 +96,14 @@ func TestADoneMarkBeatsANewerOne(t *testing.T) {
 
 func TestWhatMayGoIntoRanges(t *testing.T) {
 	d := blank()
-	d.SetMark("a", Mark{Schedule: "@hourly", Zone: "UTC"})
-	d.SetMark("b", Mark{Schedule: "30 12 * * *", Zone: "UTC"})
+	d.SetRunState("a", RunState{Schedule: "@hourly", Zone: "UTC"})
+	d.SetRunState("b", RunState{Schedule: "30 12 * * *", Zone: "UTC"})
 	all, at := d.Schedules(), clock(3*time.Hour)
 
-	want(t, "a tick of a schedule", all.Foldable(tickAt(time.Minute), Mark{Schedule: "* * * * *"}, at), true)
-	want(t, "no tick", all.Foldable("a", Mark{Schedule: "@hourly"}, at), false)
-	want(t, "unknown fields", all.Foldable(tickAt(0), Mark{Schedule: "@hourly", unknown: "{}"}, at), false)
-	want(t, "a past tick beside a rarer schedule", all.Foldable(tickAt(0), Mark{At: at.Now}, at), true)
+	want(t, "a tick of a schedule", all.Foldable(tickAt(time.Minute), RunState{Schedule: "* * * * *"}, at), true)
+	want(t, "no tick", all.Foldable("a", RunState{Schedule: "@hourly"}, at), false)
+	want(t, "unknown fields", all.Foldable(tickAt(0), RunState{Schedule: "@hourly", unknown: "{}"}, at), false)
+	want(t, "a past tick beside a rarer schedule", all.Foldable(tickAt(0), RunState{At: at.Now}, at), true)
 
 	for _, id := range []string{"2026-01-01T01:00:00+01:00", "1969-01-01T00:00:00Z"} {
 		_, isTick := TickOf(id)
@@ -114,16 +114,16 @@ func TestWhatMayGoIntoRanges(t *testing.T) {
 func TestRangesTakeNothingBackUnlessAsked(t *testing.T) {
 	lines, first, second := ParseTicks([]byte("\n")), clock(0).Now, clock(time.Hour).Now
 	want(t, "days in a blank line", len(lines), 0)
-	found := func(tick time.Time) bool { _, ok := lines.Mark(tick); return ok }
+	found := func(tick time.Time) bool { _, ok := lines.RunState(tick); return ok }
 
-	lines.Add(first, Mark{Rev: 1, At: second}, Forgetting{})
+	lines.Add(first, RunState{Rev: 1, At: second}, Forgetting{})
 	want(t, "any started", lines.AnyStarted(), false)
-	lines.Add(first, Mark{Rev: 1, At: first, Done: first}, Forgetting{})
-	lines.Add(first, Mark{Rev: 2, At: first}, Forgetting{})
+	lines.Add(first, RunState{Rev: 1, At: first, Done: first}, Forgetting{})
+	lines.Add(first, RunState{Rev: 2, At: first}, Forgetting{})
 	want(t, "any started", lines.AnyStarted(), true)
 	want(t, "text", string(lines.Encode()), fmt.Sprintf("2026-01-01 2 %d 86400 A\n", second.Unix()))
 
-	lines.Add(second, Mark{Rev: 4}, Forgetting{Rev: 3})
+	lines.Add(second, RunState{Rev: 4}, Forgetting{Rev: 3})
 	want(t, "a forgotten tick", found(first), false)
 	want(t, "a later tick", found(second), true)
 	lines.Erase(second)
@@ -137,8 +137,8 @@ func TestRangesTakeNothingBackUnlessAsked(t *testing.T) {
 
 func TestRangesRememberTheAttemptThatFailedForGood(t *testing.T) {
 	lines, tick := TickLines{}, clock(0).Now
-	lines.Add(tick, Mark{Rev: 1, At: tick, Attempts: 3, Failed: 2}, Forgetting{})
+	lines.Add(tick, RunState{Rev: 1, At: tick, Attempts: 3, Failed: 2}, Forgetting{})
 
-	mark, _ := lines.Mark(tick)
-	want(t, "attempts and the failed one", [2]int{mark.Attempts, mark.Failed}, [2]int{3, 2})
+	runState, _ := lines.RunState(tick)
+	want(t, "attempts and the failed one", [2]int{runState.Attempts, runState.Failed}, [2]int{3, 2})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Mark is what is known about a run id: its attempts, and whether it is done.
-type Mark struct {
+type RunState struct {
 	Rev      int64     `json:"rev"`
 	Attempts int       `json:"n"`
 	At       time.Time `json:"at"` // last change
@@ -29,10 +29,10 @@ type Mark struct {
 	unknown unknown
 }
 
-func (m Mark) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
+func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
 // Started reports whether the run id is done, or has an attempt counted. Either may keep it from running again.
-func (m Mark) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
+func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
 
 // RunRefusal is why r would get no lease because of its run id, whatever slots are free.
 func (d *Document) RunRefusal(r backends.Request, at Moment) error {
@@ -40,9 +40,9 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		return nil
 	}
 
-	mark := d.Runs[r.RunID]
-	if !mark.Done.IsZero() && !r.Rerun {
-		return &backends.DoneError{Key: d.Key, RunID: r.RunID, At: mark.Done, Schedule: mark.Schedule, Zone: mark.Zone}
+	runState := d.Runs[r.RunID]
+	if !runState.Done.IsZero() && !r.Rerun {
+		return &backends.DoneError{Key: d.Key, RunID: r.RunID, At: runState.Done, Schedule: runState.Schedule, Zone: runState.Zone}
 	}
 
 	spent := d.attemptsRefusal(r, at)
@@ -68,15 +68,15 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 
 // standbyRefusal refuses a run id whose last attempt must not be repeated. An older release says so only in its record.
 func (d *Document) standbyRefusal(id string) error {
-	mark := d.Runs[id]
-	markedFailed := mark.Failed == mark.Attempts
-	if mark.Attempts == 0 || (d.running(id) && !markedFailed) { // this spares each renewal the parsing of the records
+	runState := d.Runs[id]
+	markedFailed := runState.Failed == runState.Attempts
+	if runState.Attempts == 0 || (d.running(id) && !markedFailed) { // this spares each renewal the parsing of the records
 		return nil
 	}
 
 	last := d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && r.Outcome != backends.NotStarted })
-	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: mark.Attempts, Since: mark.At, Until: mark.At}
-	lastHasRecord := last != nil && last.Attempt == mark.Attempts && !d.running(id)
+	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: runState.Attempts, Since: runState.At, Until: runState.At}
+	lastHasRecord := last != nil && last.Attempt == runState.Attempts && !d.running(id)
 
 	switch {
 	case lastHasRecord && conclusive(*last) && (markedFailed || !mayBeShutdown(*last)):
@@ -103,20 +103,20 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 		return nil
 	}
 
-	for _, id := range d.newestMarks() {
-		mark := d.Runs[id]
+	for _, id := range d.newestRunIDs() {
+		runState := d.Runs[id]
 		tick, isTick := TickOf(id)
 		if !isTick || !tick.After(own) || !cron.Has(tick) {
 			continue
 		}
 
-		sameSchedule := mark.Schedule == "" || mark.Schedule == r.Schedule || schedule.Same(mark.Schedule, r.Schedule) // 0.2.0 drops it
-		ranAhead := tick.After(cron.Tick(mark.At.Add(at.spread())))                                                    // with --run-id
+		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule) // 0.2.0 drops it
+		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))                                                            // with --run-id
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
 		}
 
-		no := &backends.HeldError{Key: d.Key, Final: true, Since: mark.At, Until: mark.At,
+		no := &backends.HeldError{Key: d.Key, Final: true, Since: runState.At, Until: runState.At,
 			Reason: fmt.Sprintf("tick %s is left undone, because the newer tick %s has started", r.RunID, id)}
 
 		if last := d.interruptedAttempt(r, d.attemptsOf(r, at), at); last != nil {
@@ -130,11 +130,11 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 
 // hasStarted reports whether a command with this run id may have started. A lease that is still provisional has started none.
 func (d *Document) hasStarted(id string) bool {
-	mark := d.Runs[id]
+	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
-		mark.Attempts--
+		runState.Attempts--
 	}
-	return mark.Started()
+	return runState.Started()
 }
 
 // conclusive reports whether the job itself or an operator ended a run without success, and not trouble on its host.
@@ -152,39 +152,39 @@ func mayBeShutdown(r backends.Record) bool {
 // countAttempts adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A done-mark that is there
 // stays, whatever becomes of a rerun or of a run that had lost its lease.
 func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) int {
-	mark := d.Runs[id]
-	mark.Rev, mark.At = d.NextRev(at), at.Now
-	mark.Attempts = max(0, mark.Attempts+n)
-	if mark.Done.IsZero() {
-		mark.Done = done
+	runState := d.Runs[id]
+	runState.Rev, runState.At = d.NextRev(at), at.Now
+	runState.Attempts = max(0, runState.Attempts+n)
+	if runState.Done.IsZero() {
+		runState.Done = done
 	}
 	if !done.IsZero() {
-		mark.Declared = time.Time{}
+		runState.Declared = time.Time{}
 	}
 
-	d.SetMark(id, mark)
-	return mark.Attempts
+	d.SetRunState(id, runState)
+	return runState.Attempts
 }
 
-// SetMark replaces the mark of a run id.
-func (d *Document) SetMark(id string, mark Mark) {
+// SetRunState replaces the mark of a run id.
+func (d *Document) SetRunState(id string, runState RunState) {
 	if d.Runs == nil {
-		d.Runs = map[string]Mark{}
+		d.Runs = map[string]RunState{}
 	}
-	d.Runs[id] = mark
+	d.Runs[id] = runState
 }
 
 func (d *Document) noteSchedule(id, schedule, zone string) {
-	if mark, ok := d.Runs[id]; ok && mark.Done.IsZero() {
-		mark.Schedule, mark.Zone = schedule, zone
-		d.Runs[id] = mark
+	if runState, ok := d.Runs[id]; ok && runState.Done.IsZero() {
+		runState.Schedule, runState.Zone = schedule, zone
+		d.Runs[id] = runState
 	}
 }
 
 func (d *Document) noteFailure(r backends.Record) {
-	if mark, ok := d.Runs[r.RunID]; ok && conclusive(r) {
-		mark.Failed = mark.Attempts
-		d.Runs[r.RunID] = mark
+	if runState, ok := d.Runs[r.RunID]; ok && conclusive(r) {
+		runState.Failed = runState.Attempts
+		d.Runs[r.RunID] = runState
 	}
 }
 
@@ -203,9 +203,9 @@ func (d *Document) LastZone(r backends.Request) string {
 	if last := d.Log.Newest(func(r backends.Record) bool { return same(r.Schedule, r.Zone) }); last != nil {
 		return last.Zone
 	}
-	for _, id := range d.newestMarks() {
-		if mark := d.Runs[id]; same(mark.Schedule, mark.Zone) {
-			return mark.Zone
+	for _, id := range d.newestRunIDs() {
+		if runState := d.Runs[id]; same(runState.Schedule, runState.Zone) {
+			return runState.Zone
 		}
 	}
 	return ""
@@ -228,29 +228,29 @@ func (d *Document) running(id string) bool {
 
 // Scheduled reports whether a schedule names this key's runs.
 func (d *Document) Scheduled() bool {
-	for _, mark := range d.Runs {
-		if mark.Schedule != "" {
+	for _, runState := range d.Runs {
+		if runState.Schedule != "" {
 			return true
 		}
 	}
 	return d.Log.Newest(func(r backends.Record) bool { return r.Schedule != "" }) != nil
 }
 
-// newestMarks returns the run ids, the one that changed last first.
-func (d *Document) newestMarks() []string {
+// newestRunIDs returns the run ids, the one that changed last first.
+func (d *Document) newestRunIDs() []string {
 	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int {
 		return cmp.Or(cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev), cmp.Compare(b, a))
 	})
 }
 
 const (
-	RecentMarks     = 8 // stay in the document
+	RecentRunStates = 8 // stay in the document
 	recentSchedules = 4 // and the last tick of so many schedules, since older releases do not read ranges
 )
 
-// MarksToArchive returns the run ids that can be archived. Those that still run stay.
-func (d *Document) MarksToArchive() []string {
-	ids := d.newestMarks()
+// RunIDsToArchive returns the run ids that can be archived. Those that still run stay.
+func (d *Document) RunIDsToArchive() []string {
+	ids := d.newestRunIDs()
 
 	lastTick := map[string]string{} // by schedule
 	for _, id := range ids {
@@ -261,7 +261,7 @@ func (d *Document) MarksToArchive() []string {
 		}
 	}
 
-	return slices.DeleteFunc(ids[min(len(ids), RecentMarks):], func(id string) bool {
+	return slices.DeleteFunc(ids[min(len(ids), RecentRunStates):], func(id string) bool {
 		return d.running(id) || id == lastTick[d.Runs[id].Schedule]
 	})
 }
@@ -279,18 +279,18 @@ func (d *Document) DropArchived(old *Document, ids []string) {
 	}
 }
 
-// RestoreMark takes an archived mark back into the document, unless that knows better. A done-mark beats any other.
-func (d *Document) RestoreMark(id string, mark Mark) {
+// RestoreRunState takes an archived mark back into the document, unless that knows better. A done-mark beats any other.
+func (d *Document) RestoreRunState(id string, runState RunState) {
 	have, known := d.Runs[id]
-	better := mark.Rev > have.Rev
-	if mark.Done.IsZero() != have.Done.IsZero() {
+	better := runState.Rev > have.Rev
+	if runState.Done.IsZero() != have.Done.IsZero() {
 		better = have.Done.IsZero()
-	} else if mark.Done.IsZero() && max(mark.Attempts, have.Attempts) > mostInRanges { // a range has the revision of its whole day
-		better = mark.Attempts > have.Attempts
+	} else if runState.Done.IsZero() && max(runState.Attempts, have.Attempts) > maxAttemptsInRanges { // a range has the revision of its whole day
+		better = runState.Attempts > have.Attempts
 	}
 
 	if better || !known {
-		d.SetMark(id, mark)
+		d.SetRunState(id, runState)
 	}
 }
 
@@ -305,8 +305,8 @@ func (d *Document) Schedules() (all Schedules) {
 	type named struct{ expr, zone string }
 
 	used := map[named]bool{}
-	for _, mark := range d.Runs {
-		used[named{expr: mark.Schedule, zone: mark.Zone}] = true
+	for _, runState := range d.Runs {
+		used[named{expr: runState.Schedule, zone: runState.Zone}] = true
 	}
 	for _, text := range d.Log.Recent {
 		r := ParseRecord(text)
@@ -328,17 +328,17 @@ func (d *Document) Schedules() (all Schedules) {
 //
 // A mark without a schedule may have lost it to an older release, or be a run id that only looks like a tick. It counts
 // as a tick if one of the schedules has it, it ran at that time, and no run would be named after it any more.
-func (all Schedules) Foldable(id string, mark Mark, at Moment) bool {
+func (all Schedules) Foldable(id string, runState RunState, at Moment) bool {
 	tick, isTick := TickOf(id)
-	tooManyAttempts := mark.Done.IsZero() && mark.Attempts > mostInRanges
-	if !isTick || mark.unknown != "" || mark.isDeclared() || tooManyAttempts { // a range cannot store these
+	tooManyAttempts := runState.Done.IsZero() && runState.Attempts > maxAttemptsInRanges
+	if !isTick || runState.unknown != "" || runState.isDeclared() || tooManyAttempts { // a range cannot store these
 		return false
 	}
-	if mark.Schedule != "" {
+	if runState.Schedule != "" {
 		return true
 	}
 
 	has := func(s *schedule.Schedule) bool { return s.Before(tick).Equal(tick) }
 	current := func(s *schedule.Schedule) bool { return !s.Before(at.Early).After(tick) && has(s) }
-	return mark.At.Sub(tick) < LatestEnd && slices.ContainsFunc(all, has) && !slices.ContainsFunc(all, current)
+	return runState.At.Sub(tick) < LatestEnd && slices.ContainsFunc(all, has) && !slices.ContainsFunc(all, current)
 }

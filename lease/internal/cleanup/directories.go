@@ -12,7 +12,7 @@ import (
 )
 
 // folder says how a key's documents of one kind are cleaned.
-type folder struct {
+type directory struct {
 	kind storage.Kind
 	due  due
 
@@ -33,29 +33,29 @@ const (
 	eachTime
 )
 
-var refusalFolder = folder{kind: storage.Refusals, due: eachTime, clean: (*sweeper).cleanRefusals}
+var refusalDirectory = directory{kind: storage.Refusals, due: eachTime, clean: (*sweeper).cleanRefusals}
 
 // folders are the kinds of documents that belong to a key, in the order in which they are cleaned.
-var folders = []folder{
-	refusalFolder,
+var directories = []directory{
+	refusalDirectory,
 	{kind: storage.Ticks, due: ifArchived, clean: (*sweeper).cleanTicks},
-	{kind: storage.Marks, due: ifArchived, clean: (*sweeper).cleanMarks, step: (*sweeper).stepThroughMarks},
+	{kind: storage.RunStates, due: ifArchived, clean: (*sweeper).cleanRunStates, step: (*sweeper).stepThroughRunStates},
 	{kind: storage.Outputs, clean: deleteUnless((*sweeper).needsOutput)},
 	{kind: storage.Snapshots, due: ifGone, clean: (*sweeper).pruneSnapshots},
 	{kind: storage.Pages, clean: deleteUnless((*sweeper).needsPage)},
 	{kind: storage.Rosters, due: ifGone, clean: deleteUnless((*sweeper).needsRoster)},
 	{kind: storage.Stops, clean: deleteUnless((*sweeper).needsStop)},
-	{kind: storage.Places, clean: (*sweeper).cleanPlaces},
-	{kind: storage.OldPlaces, clean: (*sweeper).cleanPlaces},
+	{kind: storage.QueueEntries, clean: (*sweeper).cleanQueueEntries},
+	{kind: storage.OldQueueEntries, clean: (*sweeper).cleanQueueEntries},
 }
 
 // sweep lists one of the key's folders and cleans it, as far as one run should.
-func (s *sweeper) sweep(ctx context.Context, f folder) error {
+func (s *sweeper) sweep(ctx context.Context, f directory) error {
 	if f.step != nil {
 		return f.step(s, ctx)
 	}
 
-	names, err := s.store.List(ctx, f.kind.Folder(s.d.Key))
+	names, err := s.store.List(ctx, f.kind.Dir(s.d.Key))
 	if err != nil {
 		return err
 	}
@@ -91,11 +91,11 @@ func numberIn(name string) int64 {
 	return n
 }
 
-// cleanPlaces removes the places of waiters that have died.
-func (s *sweeper) cleanPlaces(ctx context.Context, names []string) error {
+// cleanQueueEntries removes the places of waiters that have died.
+func (s *sweeper) cleanQueueEntries(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names[:min(len(names), s.limit)]...)
 	if err != nil {
 		return err
 	}
-	return s.delete(ctx, state.Abandoned(state.ParsePlaces(v.Items), s.at.Early))
+	return s.delete(ctx, state.Abandoned(state.ParseQueueEntries(v.Items), s.at.Early))
 }

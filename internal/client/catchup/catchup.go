@@ -1,11 +1,12 @@
-// Package catchup runs the ticks that a job still owes, and then the current one.
+// Package catchup implements --catch-up. It runs a job's owed ticks (scheduled times that were missed or interrupted), and
+// then the current tick.
 //
-// Each tick is a run of its own, with its own lease. Before each, the series reads the key again and takes the oldest tick
-// that is owed. It passes a tick only when that has ended, here or elsewhere. If anything else is in the way, the series is
-// over, and whoever is in the way or starts next goes on. So hosts that catch up together keep the order, no process stays
-// behind, and the series remembers one tick however many are owed.
+// Each tick is a separate run with its own lease. Before each run, the series rereads the key and picks the oldest owed tick.
+// It moves past a tick only once that tick has finished on some host. Any other refusal ends the series, and leaves the
+// remaining ticks to the current holder or the next invocation. As a result, hosts that catch up concurrently run the ticks in
+// order, waiting processes do not accumulate, and memory use does not depend on the number of owed ticks.
 //
-// The package knows nothing of options, messages or processes. So a simulator can run it.
+// The package does not deal with options, messages or processes, so that the simulator can run it.
 package catchup
 
 import (
@@ -17,27 +18,29 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Series is the runs of one start. Each takes its lease with Take, and a storeset.Acquisition whose Name is that of the series.
+// Series tracks the runs of one invocation with --catch-up. Each run acquires its lease by calling Take with a
+// storeset.Acquisition whose Name field is set to [Series.Name].
 type Series struct {
 	window time.Duration
 
-	current holder.Tick // of the start; zero until a store has told the time
-	open    bool        // the current tick had not failed then
-	passed  time.Time   // no tick up to this one is asked for again
-	owed    time.Time   // the tick of the run that is under way; zero if it has the current one
-	unseen  bool        // the key had never run then
+	current holder.Tick // the invocation's own tick; zero until the store's clock has been read
+	open    bool        // the current tick had not failed when the series began
+	passed  time.Time   // ticks up to and including this one are not requested again
+	owed    time.Time   // the tick being caught up; zero while running the current tick
+	unseen  bool        // the key had never run when the series began
 	ran     bool        // an earlier run of the series had the lease
 }
 
-// End is how a run of the series has ended.
+// End describes how one run of the series ended.
 type End struct {
 	Outcome backends.Outcome
-	Refusal error // why it got no lease
-	Halt    bool  // a signal or a request to stop has come
+	Refusal error // why the lease was not granted
+	Halt    bool  // a signal or a stop request was received
 }
 
-// Run calls run for each owed tick of the last window, and for the current one. It returns the result that speaks for all:
-// the first failure, or else the last. After a success, it does not count that another host has the rest.
+// Run calls run for each owed tick within window, and then for the current tick. It returns the first failure, or the
+// last result if no run failed. A success is not overwritten by a later run that is refused because its tick needs no
+// work from this host.
 func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	s := &Series{window: window}
 
@@ -62,17 +65,17 @@ func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	}
 }
 
-// Behind reports whether the run that is under way has an owed tick, so that another would follow it.
+// Behind reports whether the run in progress is catching up on an earlier tick, in which case another run would follow it.
 func (s *Series) Behind() bool { return !s.owed.IsZero() }
 
-// FirstBetweenTicks reports whether this is the very first start of the key, and comes long after the tick that it runs.
+// FirstBetweenTicks reports whether the key has never run before and this invocation started long after its scheduled time.
 func (s *Series) FirstBetweenTicks() bool { return s.unseen && s.current.BetweenTicks() }
 
-// Begun reports whether the run that is under way follows another.
+// Begun reports whether the series is past its first run.
 func (s *Series) Begun() bool { return !s.passed.IsZero() }
 
-// StopRequested reports whether somebody has asked the run of this lease to stop, and another would follow it. A short job
-// ends before it notices that. The lease may be nil.
+// StopRequested reports whether the series must end early because the run that held lease received a stop request. It queries
+// the store, because a short job can finish before the request is noticed. lease may be nil.
 func (s *Series) StopRequested(lease *holder.Lease) bool {
 	return s.Behind() && lease != nil && lease.StopRequested(context.Background())
 }
@@ -83,7 +86,7 @@ func over(refusal error) bool {
 	return (isHeld && held.Final && held.SameRun) || errors.As(refusal, new(*backends.DoneError))
 }
 
-// taken reports whether a refusal leaves this host nothing to do for the tick.
+// taken reports whether a refusal means that the tick is running elsewhere, has finished, or does not need to run.
 func taken(refusal error) bool {
 	held, isHeld := errors.AsType[*backends.HeldError](refusal)
 	return (isHeld && held.SameRun) || over(refusal) || errors.Is(refusal, ErrNotOwed)

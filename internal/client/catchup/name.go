@@ -16,19 +16,19 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A start between ticks may have nothing to do, although its tick is not done. Its refusal then has one of these causes.
+// These errors explain why an invocation between two ticks runs nothing, even though its tick has not succeeded.
 var (
 	ErrNotOwed = errors.New("the tick came during a pause, or before its schedule")
 	ErrTooOld  = errors.New("the tick is too old")
 )
 
-// holdSlack is how much longer than a minimum hold or a lock delay the next run waits for it.
+// holdSlack is the extra time that a run allows when it waits for the previous run's --hold-at-least or --lock-delay to end.
 const holdSlack = 10 * time.Second
 
-// Take is c.Take for a run of the series.
+// Take acquires the lease for the next run of the series by calling c.Take.
 //
-// An older tick may become owed while the run waits, as when the job that it waits for crashes. The run then gives the
-// lease back unused, and asks for that tick.
+// An older tick can become owed during the wait, for example if the job that holds the key crashes. Take then releases the
+// unused lease and requests the older tick instead.
 func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	request, options, began := c.Request, c.Options, c.Options.Now()-c.Delay
 
@@ -48,8 +48,8 @@ func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	}
 }
 
-// passesOwedTick reports whether a run that has just got its lease would pass an older tick that is owed. If the store
-// does not say so at once, the run goes ahead, and that tick is left to the next start.
+// passesOwedTick reports whether an older tick must be caught up before the run that has just acquired its lease. If the store
+// does not respond quickly, it returns false, which leaves any such tick to the next invocation.
 func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bool {
 	if c.Lease == nil || c.Outage != nil {
 		return false
@@ -70,15 +70,15 @@ func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bo
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
-// Name gives a run the tick that is next, or refuses it. It is a storeset.Acquisition.Name.
+// Name assigns the next tick of the series to a run, or returns a refusal. It is the callback for storeset.Acquisition.Name.
 func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Duration) error {
 	b, err := s.read(ctx, c, ago)
 	if err != nil {
 		return err
 	}
 
-	// A start shortly before a tick is named after it, since some schedulers are early. But a line that fires each minute
-	// also starts then, and its job must not close a day before that is over.
+	// An invocation shortly before a tick belongs to that tick, because some schedulers fire early. Sleep until the tick is
+	// due. Otherwise, a crontab line that fires every minute could run an end-of-day job before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
 		if !backends.Sleep(ctx, early) {
 			return ctx.Err()
@@ -89,7 +89,7 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	}
 
 	hold := max(c.Request.HoldAtLeast, c.Request.LockDelay)
-	if s.ran && hold > 0 { // or the series would never get past its first tick
+	if s.ran && hold > 0 { // wait out the previous run's hold on the key, or the series would end after one tick
 		c.Options.Wait = max(c.Options.Wait, hold+holdSlack)
 	}
 
@@ -104,7 +104,8 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	return nil
 }
 
-// oldestOwed returns the oldest tick before another that the series has yet to make up for, or the zero time.
+// oldestOwed returns the oldest tick that the series still has to catch up, or the zero time. It considers only ticks earlier
+// than the parameter before.
 func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledger, before time.Time) time.Time {
 	if s.tooOld() {
 		return time.Time{}
@@ -117,14 +118,14 @@ func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledg
 			return tick
 		}
 
-		if !over(s.probe(ctx, c, tick)) { // only the marks know about attempts, and about the other stores
+		if !over(s.probe(ctx, c, tick)) { // unlike the ledger, a probe takes attempt counts and the other stores into account
 			return tick
 		}
 		after = tick
 	}
 }
 
-// probe returns the refusal that a run would get which makes up for this tick.
+// probe returns the refusal that a catch-up run of tick would receive, or nil.
 func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.Time) error {
 	r := s.requestFor(tick, c.Request)
 	r.Owner = "" // the store would not refuse an owner that has a lease
@@ -132,17 +133,17 @@ func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.T
 	return c.Probe(ctx, r)
 }
 
-// requestFor returns r for an owed tick. Like a standby, it repeats no failure.
+// requestFor adapts r to catch up on tick. It sets Standby so that the store refuses to rerun a tick that has failed.
 func (s *Series) requestFor(tick time.Time, r backends.Request) backends.Request {
 	r.RunID, r.Zone = holder.Tick{At: tick}.RunID(), s.current.Zone
 	r.Standby, r.Rerun = true, false
 	return r
 }
 
-// windowStart returns the oldest time at which a tick may be owed. tick is the current one, in the zone of its schedule.
+// windowStart returns the start of the catch-up window. tick is the current tick, in the schedule's time zone.
 //
-// The day on which the clocks are set back has 25 hours. A window of days gets that hour too, or 1d would not reach the
-// night before.
+// The day on which daylight saving time ends has 25 hours. A window of a day or more is extended by the extra hour, because
+// otherwise --catch-up 1d would not include the previous night's tick.
 func windowStart(tick time.Time, window time.Duration) time.Time {
 	start := tick.Add(-window)
 	if window < 24*time.Hour {
@@ -154,15 +155,16 @@ func windowStart(tick time.Time, window time.Duration) time.Time {
 	return start.Add(-time.Duration(max(then-now, 0)) * time.Second)
 }
 
-// tooOld reports whether the series was started more than a window after its current tick. It then runs no tick at all.
+// tooOld reports whether even the current tick was outside the catch-up window when the series started. If so, no tick runs.
 func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.window }
 
-// nameCurrent makes the request that of a usual run, unless its tick is not to be made up for.
+// nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old, predates the schedule, or
+// fell within a pause.
 func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b ledger) error {
 	c.Tick, c.Request.RunID, c.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
-	// After a change of the schedule, the job may have done this tick's work at its old time. Only a start at the tick
-	// shows that the new line was in place by then.
+	// If the schedule has changed, the job may already have done this tick's work under the old schedule. A tick from before
+	// the store first saw the new schedule therefore runs only if lockrun was started on time for it.
 	beforeSchedule := s.current.BetweenTicks() && !s.unseen && b.predates(s.current.At)
 
 	switch {
@@ -179,7 +181,8 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b led
 	return nil
 }
 
-// decline refuses the run and records that. It leaves a tick that is done to the store, which says so.
+// decline records and returns a refusal of the run. If the tick has already succeeded, decline returns nil, so that the
+// request for the lease reports the tick as done.
 func decline(ctx context.Context, c *storeset.Acquisition, cause error, why string) error {
 	answer := c.Probe(ctx, c.Request)
 
@@ -189,20 +192,21 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 		return nil
 	case isHeld && held.Paused && held.Final: // a drained host leaves no record
 		return answer
-	case answer != nil && !isHeld && !c.Options.Continues: // with Continues, an outage would start the job
+	case answer != nil && !isHeld && !c.Options.Continues: // with Continues, returning a store failure would start the job
 		return answer
 	}
 
 	refusal := &backends.HeldError{Key: c.Request.Key, Final: true, Reason: why}
 	_, _ = holder.Call(ctx, time.Second, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, c.Store.Record(ctx, c.Request.Refused(refusal, time.Time{})) // the refusal stands, recorded or not
+		return struct{}{}, c.Store.Record(ctx, c.Request.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	})
 
 	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
 }
 
-// read reads the key in the main store, which alone knows what is owed. The first reading also tells the time, so a start
-// that owes nothing sends no more requests than any scheduled run.
+// read loads the key's ledger from the main store, which is the only store that knows the owed ticks. The first
+// call also takes the store's time from the response, so an invocation with nothing to catch up needs no more
+// requests than any scheduled run.
 func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
@@ -215,7 +219,7 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		s.current, key, err = holder.FindTickWith(ctx, reader(c), timeOf, c.Request.Schedule, ago, c.Options)
 	case c.Outage == nil:
 		key, err = holder.Read(ctx, c.Options, reader(c))
-		if c.Options.Continues { // then without the owed ticks, but with the name of the current one
+		if c.Options.Continues { // if the store is unavailable, skip the owed ticks and continue with the current tick
 			err = nil
 		}
 	}
@@ -230,8 +234,8 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	return b, nil
 }
 
-// hasFailed reports whether the current tick has ended without success. Only its mark knows that for sure: the stretches do
-// not have a tick from before the schedule's first run, nor one that runs a second time.
+// hasFailed reports whether the current tick has ended without success. It probes the store, because the ledger omits ticks
+// from before the schedule's first run, and ticks that are being rerun.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// book is what a store has said about the ticks of one schedule. Its methods are the rules for what is owed.
+// ledger holds the store's information about the ticks of one schedule. Its methods decide which ticks must be caught up.
 type ledger struct {
 	expr, zone string
 	cron       *schedule.Schedule
@@ -29,8 +29,8 @@ func newLedger(expr, zone string, key *backends.Entry) ledger {
 	return b
 }
 
-// owedBetween returns the oldest tick between two times that has never started or was interrupted, or the zero time.
-// A tick that another host is making up for counts too, so that nobody passes it.
+// owedBetween returns the oldest tick in the interval (after, before) that never started or was interrupted, or the zero time.
+// It includes a tick that another host is currently catching up, so that later ticks cannot overtake it.
 func (b ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range b.stretches {
 		if s.Fate == backends.TickPaused || !s.Last.After(after) {
@@ -53,14 +53,15 @@ func (b ledger) owedBetween(after, before time.Time) time.Time {
 	return time.Time{}
 }
 
-// runsOnTime reports whether a run of the tick has begun before the next one. With several slots, that is in nobody's way.
+// runsOnTime reports whether tick is running and started before the following tick was due. If the key has multiple slots,
+// later ticks need not wait for such a run.
 func (b ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(b.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(b.cron.After(tick))
 	})
 }
 
-// fateOf returns "" for a tick that has run to its end, or of which the store knows nothing.
+// fateOf returns the state of tick in the ledger, or "" if the tick has finished or is unknown to the store.
 func (b ledger) fateOf(tick time.Time) backends.Fate {
 	if i := slices.IndexFunc(b.stretches, func(s backends.Stretch) bool { return s.Has(tick) }); i >= 0 {
 		return b.stretches[i].Fate
@@ -68,7 +69,7 @@ func (b ledger) fateOf(tick time.Time) backends.Fate {
 	return ""
 }
 
-// mayHaveFailed reports whether a tick may have ended without success. If not, that spares a request.
+// mayHaveFailed reports whether tick may have ended without success. A result of false saves the caller a store request.
 func (b ledger) mayHaveFailed(tick time.Time) bool {
 	open := b.fateOf(tick) != "" || tick.After(b.key.At) || b.neverRan()
 
@@ -78,7 +79,7 @@ func (b ledger) mayHaveFailed(tick time.Time) bool {
 	return !open && !succeeded
 }
 
-// neverRan reports whether no job has started under the key, since it was new or forgotten.
+// neverRan reports whether no job has started since the key was created, or last removed by `lockrun forget`.
 func (b ledger) neverRan() bool {
 	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
@@ -93,15 +94,16 @@ func (b ledger) predates(tick time.Time) bool {
 	seen := func(s backends.SeenSchedule) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, b.expr, b.zone)
 	}
-	ranBefore := func(r backends.Record) bool { // release 1.0.0 drops a schedule from the list once another has followed it
+	ranBefore := func(r backends.Record) bool {
+		// Check the run records too, because release 1.0.0 removes a superseded schedule from Schedules.
 		return r.Schedule != "" && r.StartedAt.Before(tick) && schedule.SameTicks(r.Schedule, cmp.Or(r.Zone, b.zone), b.expr, b.zone)
 	}
 
 	return !slices.ContainsFunc(b.key.Schedules, seen) && !slices.ContainsFunc(b.key.Recent, ranBefore)
 }
 
-// excused reports whether a tick came during a pause that was over at a later start. One that meets the pause itself may
-// wait for its end, like any run.
+// excused reports whether tick need not run because it fell within a pause that had ended by start. If the pause was still in
+// effect at start, the run may wait for it to end, like any other run.
 func (b ledger) excused(tick, start time.Time) bool {
 	if b.fateOf(tick) != backends.TickPaused || health.PauseOf(b.key) != nil {
 		return false

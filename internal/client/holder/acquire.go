@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	// AbandonTime limits the cleanup after a request that is no longer wanted.
+	// AbandonTime is the timeout for cleaning up after a cancelled lease request.
 	AbandonTime = time.Second
 
-	// quickAbandon limits it after an unanswered request, so that the attempt ends within the timeout plus a second.
+	// quickAbandon is the shorter cleanup timeout after a failed request. It ensures that the run ends no more than a second
+	// after the backend timeout.
 	quickAbandon = 600 * time.Millisecond
 )
 
 // Answer is the result of Acquire.
 type Answer struct {
-	Lease  *Lease        // nil with an error
-	Waited time.Duration // also with an error
+	Lease  *Lease        // nil if Acquire returns an error
+	Waited time.Duration // set even if Acquire returns an error
 }
 
-// Acquire returns a lease, a refusal, or an error that means "not known". If ctx ends, there is no lease. It tries to abandon
-// whatever an unanswered request may have taken.
-//
-// Package waiting says how long it waits, for the key and for the store.
+// Acquire requests a lease, waiting for the key and the store as package waiting decides. An error is either a definite
+// refusal or a failure that leaves the result unknown. After a failure, or if ctx is cancelled, Acquire returns no lease and
+// tries to release any that its requests may have created.
 func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Options) (Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return Answer{}, err
@@ -52,15 +52,16 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	return answer, err
 }
 
-// asker is the errand of Acquire. It sends the requests for a lease, and decides nothing about waiting.
+// acquirer is the operation that Acquire runs. It sends the lease requests, and leaves all decisions about
+// waiting to the waiter.
 type acquirer struct {
 	*waiter
 	store full.Backend
 	req   backends.Request
-	lease *Lease // once it is granted
+	lease *Lease // nil until the lease is granted
 
 	busy      bool        // the run has waited for its key
-	inReserve atomic.Bool // reportWait reads it too
+	inReserve atomic.Bool // atomic because the reportWait goroutine reads it
 }
 
 func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
@@ -74,16 +75,16 @@ func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
 	return Answer{Lease: a.lease, Waited: a.req.Waited}, err
 }
 
-// ask repeats a request until it is answered or ctx ends. The owner stays the same, so a repetition finds the lease that an
-// unanswered request has taken.
+// ask retries the lease request until the store responds or ctx ends. Every try uses the same owner ID, so a retry recognises
+// a lease that was granted to an earlier try whose response was lost.
 func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Last, a.req.Waited = step.Last, max(a.req.Waited, step.Waited)
-	a.req.Caution = a.caution() // also for an answer that a veto gives in the store's place
+	a.req.Caution = a.caution() // try also sets this field, but is not reached if another store vetoes the request
 
 	if vetoed, refusal := a.consult(ctx); refusal != nil {
 		neverLifts := errors.As(refusal, new(*backends.DoneError)) || backends.IsDrained(refusal)
 		if neverLifts || (backends.Positive(refusal) && step.Last) {
-			a.giveUp(refusal) // no store has recorded it
+			a.giveUp(refusal) // record the refusal, because a probe does not
 		}
 		return waiting.Answer{Err: refusal, Caution: a.req.Caution, Vetoed: vetoed}
 	}
@@ -92,10 +93,10 @@ func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	return waiting.Answer{Err: err, Caution: a.req.Caution}
 }
 
-// try sends one request. It rejects a lease that expired before the answer arrived.
+// try sends one lease request. It returns an error if the lease expired before the response arrived.
 func (a *acquirer) try(ctx context.Context) error {
 	a.req.Caution = a.caution()
-	if a.req.Caution.Unordered { // the ticket follows from it
+	if a.req.Caution.Unordered { // the store derives the run's queue position from Waited
 		a.req.Waited = a.Now() - a.run.KeyWaitStart
 	}
 
@@ -124,7 +125,7 @@ func (a *acquirer) try(ctx context.Context) error {
 	return nil
 }
 
-// queue waits until it is worth asking again, or ctx ends. Its answer has an error only if the store has failed.
+// queue waits in the key's queue until the lease may be available, or ctx ends. answer.Err is set only if the store failed.
 func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
 	req := a.request(a.req)
 	req.Caution, req.Waited = step.Caution, step.Waited
@@ -145,15 +146,16 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	return answer
 }
 
-// enterReserve is called before each pause of a standby in reserve, which looks at the key only now and then. The store
-// may go down and come back unnoticed during it, so the time for which it has answered begins anew.
+// enterReserve is called before each sleep of a reserve standby, which polls the key occasionally instead of joining
+// the queue. An outage could go unnoticed during the sleep, so the run stops assuming that the store has been
+// continuously available.
 func (a *acquirer) enterReserve() {
 	a.contact.update((*waiting.Contact).StopObserving)
 	a.inReserve.Store(true)
 	a.disconnectInReserve()
 }
 
-// disconnectInReserve gives the servers their connections back while the run is in reserve.
+// disconnectInReserve closes idle connections while the run is a reserve standby, which polls the store only occasionally.
 func (a *acquirer) disconnectInReserve() {
 	if !a.inReserve.Load() {
 		return
@@ -185,10 +187,11 @@ func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {
 
 func (a *acquirer) lastSeen() *backends.HeldError { return a.store.LastSeen(a.req) }
 
-// leave gives up the run's place and its leases. If that fails, they expire.
+// leave removes the run's queue entry and releases its leases. Errors are ignored, because both expire on their own.
 func (a *acquirer) leave() { _ = abandon(a.store, a.req, quickAbandon) }
 
-// giveUp ends the wait with an outage, or with a refusal that the store has not recorded by itself.
+// giveUp cleans up when the run stops waiting. If why is a refusal rather than a store failure, giveUp also records it in the
+// history, unless the host is drained.
 func (a *acquirer) giveUp(why error) {
 	if isUnanswered(why) {
 		_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
@@ -201,11 +204,12 @@ func (a *acquirer) giveUp(why error) {
 	}
 
 	_, _ = Call(context.Background(), min(a.timeout(), time.Second), func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, a.store.Record(ctx, a.req.Refused(why, time.Time{})) // the refusal stands, recorded or not
+		return struct{}{}, a.store.Record(ctx, a.req.Refused(why, time.Time{})) // best effort: the run is refused either way
 	})
 }
 
-// withdraw leaves the queue, and frees whatever was granted. A run that had been waiting goes into the history.
+// withdraw leaves the queue and releases any granted lease after a cancellation. If the run was waiting for its key, withdraw
+// records the interrupted wait in the history.
 func (a *acquirer) withdraw() error {
 	ctx, cancel := context.WithTimeout(context.Background(), AbandonTime)
 	defer cancel()
@@ -218,12 +222,12 @@ func (a *acquirer) withdraw() error {
 	a.req.Waited = a.Now() - a.run.KeyWaitStart
 	record := a.req.Refused(a.seen.Refusal, time.Time{})
 	record.Reason = reason.Interrupted(record.Reason)
-	_ = a.store.Record(ctx, record) // nothing depends on it
+	_ = a.store.Record(ctx, record) // best effort: the record is only informational
 
 	return nil
 }
 
-// Probe returns the refusal that the store has for the request now, or nil. It changes nothing.
+// Probe returns the refusal that req would currently receive, or nil. It does not modify the store.
 func Probe(ctx context.Context, store full.Backend, req backends.Request, o Options) error {
 	return probe(ctx, store, o.request(req), o.timeout())
 }
@@ -235,7 +239,7 @@ func probe(ctx context.Context, store full.Backend, req full.Request, limit time
 	return err
 }
 
-// abandon frees whatever a request may have taken, whether it was answered or not.
+// abandon releases any lease and queue entry that req may have created, even if no response was received.
 func abandon(store full.Backend, req backends.Request, limit time.Duration) error {
 	_, err := Retry(context.Background(), limit, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, store.Abandon(ctx, req)
@@ -246,7 +250,7 @@ func abandon(store full.Backend, req backends.Request, limit time.Duration) erro
 	return nil
 }
 
-// AbandonError means that an unwanted lease may stay taken until it expires.
+// AbandonError means that an unused lease could not be released, and may block the key until it expires.
 type AbandonError struct{ Err error }
 
 func (e AbandonError) Error() string { return e.Err.Error() }

@@ -14,16 +14,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// MaxKeys is how many further keys a run may name.
+// MaxKeys is the maximum number of additional keys per run.
 const MaxKeys = 16
 
-// Key is a further key that a run holds beside its own.
+// Key is a key that a run holds in addition to its own key.
 type Key struct {
 	Name  string
-	Slots int // how many runs may hold it at once
+	Slots int // how many runs may hold the key concurrently
 }
 
-// CheckKeys returns a *backends.UsageError if a run with the key own cannot hold these further keys.
+// CheckKeys validates a run's additional keys, and returns a *backends.UsageError if any is invalid. own is the run's own key.
 func CheckKeys(own string, additional []Key) error {
 	if len(additional) > MaxKeys {
 		return &backends.UsageError{What: fmt.Sprintf("%d further keys", len(additional)), Why: fmt.Sprintf("a run may name up to %d", MaxKeys),
@@ -62,20 +62,22 @@ func Names(keys []Key) (names []string) {
 	return names
 }
 
-// AdditionalOwner returns the owner of the lease that a run has on a further key. A backend tells the requests of a process
-// apart by their owners, so each key needs its own. Whoever knows the run's owner can find them all.
+// AdditionalOwner returns the owner ID of a run's lease on an additional key. Each key needs a distinct ID, because a backend
+// distinguishes a process's requests by owner. The ID is derived from the run's owner ID, so that other processes can find all
+// of the run's leases.
 func AdditionalOwner(owner, key string) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(owner+"\n"+key)))
 }
 
-// additionalKey is a store as the part of a run's lease for one further key. It takes the request for the run's own key.
+// additionalKey wraps a store, and translates requests for the run's own key into requests for one additional key.
 type additionalKey struct {
 	full.Backend
 	key Key
 }
 
-// request turns the request for a run's own key into the one for this key. It drops all that belongs to the job: tick,
-// attempts, doubts, minimum hold and description. It is never the last, since a further key records no refusal.
+// request converts a request for the run's own key into a request for the additional key. It omits the fields that describe
+// the job, such as the tick, attempts, minimum hold and description. It also omits Caution, and never sets Last, because an
+// additional key records no refusals.
 func (f additionalKey) request(r backends.Request) backends.Request {
 	return backends.Request{
 		Key: f.key.Name, Slots: f.key.Slots, Owner: AdditionalOwner(r.Owner, f.key.Name), Job: r.Key,
@@ -86,14 +88,15 @@ func (f additionalKey) request(r backends.Request) backends.Request {
 	}
 }
 
-// fullRequest is request for a full.Request.
+// fullRequest is like the request method, but converts a full.Request.
 func (f additionalKey) fullRequest(r full.Request) full.Request {
 	r.Request = f.request(r.Request)
-	r.OnCrash = nil // a crash on this key is that of another job
+	r.OnCrash = nil // a crash found on the additional key belongs to another job
 	return r
 }
 
-// refusalFor adapts a refusal to the run. One with a tick or run id outwaits a dead waiter, at whichever key.
+// refusalFor marks a refusal as transient if the blocker is a waiter and the run has a tick or run id. The waiter may be dead,
+// so the run retries instead of skipping, as it would for its own key.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
 		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
@@ -129,15 +132,15 @@ func (f additionalKey) LastSeen(r backends.Request) *backends.HeldError {
 	return f.Backend.LastSeen(f.request(r))
 }
 
-// additionalLease is the lease of a further key.
+// additionalLease is the lease of an additional key.
 type additionalLease struct{ full.Lease }
 
-// Renew says which key is lost.
+// Renew renews the lease. If the lease is lost, the error names the key.
 func (l additionalLease) Renew(ctx context.Context, ttl time.Duration) error {
 	return nameLoss(l.Request().Key, l.Lease.Renew(ctx, ttl))
 }
 
-// LostKeyError is backends.ErrLost for a further key.
+// LostKeyError wraps backends.ErrLost with the name of the additional key whose lease was lost.
 type LostKeyError struct {
 	Key string
 	Err error
@@ -146,7 +149,7 @@ type LostKeyError struct {
 func (e *LostKeyError) Error() string { return fmt.Sprintf("%v (that of %q)", e.Err, e.Key) }
 func (e *LostKeyError) Unwrap() error { return e.Err }
 
-// nameLoss adds a further key's name to ErrLost.
+// nameLoss wraps ErrLost in a LostKeyError for key, and returns other errors unchanged.
 func nameLoss(key string, err error) error {
 	if errors.Is(err, backends.ErrLost) {
 		return &LostKeyError{Key: key, Err: err}
@@ -154,8 +157,8 @@ func nameLoss(key string, err error) error {
 	return err
 }
 
-// Release cannot tell a lost lease from one that an earlier try has released, because neither leaves a record. So it
-// reports no loss. leases.Release finds one by a renewal before.
+// Release ignores ErrLost. An additional key has no records, so a lost lease looks the same as one that an earlier try has
+// released. leases.Release detects a loss by renewing the lease first.
 func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	end.Output, end.At = "", nil
 
@@ -165,8 +168,9 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-// Report says which key an operator has broken. Its receipt is empty, since it cannot tell a lease that was gone from one
-// that an earlier try has released. So leases.Report renews it first, which shows a loss.
+// Report releases the lease, and names the key in the error if an operator has broken the lease. The receipt is always
+// empty, because a lost lease looks the same as one that an earlier try has released. leases.Report detects a loss by
+// renewing the lease first.
 func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	end.Output, end.At = "", nil
 
@@ -174,7 +178,7 @@ func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.
 	return full.Receipt{}, nameLoss(l.Request().Key, err)
 }
 
-// Further returns the grants of the further keys, in the order of Options.With.
+// Additional returns the grants of the additional keys, in the order of Options.With.
 func (l *Lease) Additional() (grants []backends.Grant) {
 	held, ok := l.granted.(*leases)
 	if !ok || len(l.options.With) == 0 {

@@ -13,10 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Advisory returns a store that can refuse a run, but whose failure stops nothing. Combine it with the stores that decide.
+// Advisory wraps store so that it can still refuse a run, but its failures are ignored. Use [Combine] to join it to
+// the required stores.
 //
-// A fallback is held like this while the main store works. Otherwise a run that has fallen back and one that has not would
-// know nothing of each other. note goes into the records, and onFailure is told of the first failure.
+// A fallback store is advisory while the main store is available. Holding its lease ensures mutual exclusion with runs that
+// have fallen back. note is added to the reason of each record, and onFailure is called for the first failure.
 func Advisory(store full.Backend, note string, onFailure func(error)) full.Backend {
 	return &advisory{Backend: store, note: note, onFailure: onFailure}
 }
@@ -28,9 +29,9 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the minimum time for acquiring an advisory store's lease and then confirming the other leases, each of which
-// gets about half. Without it, a slow main store would use up the timeout, and the job would ignore a run that holds only
-// the fallback's lease.
+// advisoryTime is the minimum time allowed for two steps, which get about half each: acquiring the fallback store's lease, and
+// confirming the other leases. Without this minimum, a slow main store could use up the timeout, and the job could overlap
+// with a run that holds only the fallback's lease.
 const advisoryTime = 2500 * time.Millisecond
 
 func isAdvisory(store full.Backend) bool {
@@ -63,7 +64,7 @@ func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context
 	return extended, func() { stop(); cancel() }
 }
 
-// try sends a request within half of the time, and leaves the rest to the stores that decide.
+// try gives request half of the remaining time, and leaves the other half for the required stores.
 func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
 	half, cancel := share(ctx, 2)
 	defer cancel()
@@ -77,10 +78,10 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	var granted backends.Lease
 	var refusal error
 
-	r.Caution = backends.Caution{} // the doubts are about the stores that decide
+	r.Caution = backends.Caution{} // the settling period applies only to the required stores
 
 	a.try(ctx, func(ctx context.Context) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the other leases are running out meanwhile
+		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the leases already granted are not being renewed yet
 		defer cancel()
 
 		granted, err = a.Backend.Acquire(ctx, r)
@@ -100,7 +101,7 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	return advisoryLease{Lease: full.LeaseOf(granted), store: a}, nil
 }
 
-// Probe and LastSeen never stand in a run's way: only the answer to a request for the lease counts.
+// Probe and LastSeen never report a blocker. An advisory store can refuse a run only in Acquire.
 func (a *advisory) Probe(context.Context, full.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 
@@ -109,7 +110,7 @@ func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
 	return nil
 }
 
-// advisoryLease is never lost.
+// advisoryLease is a lease from an advisory store. It suppresses errors, so losing it never stops the job.
 type advisoryLease struct {
 	full.Lease
 	store *advisory
@@ -133,13 +134,13 @@ func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Du
 	return full.Receipt{Repeated: receipt.Repeated}, nil
 }
 
-// noted adds to an end why the run had this store's lease.
+// noted prefixes end.Reason with the note that explains why the run held this store's lease.
 func (a *advisory) noted(end backends.End) backends.End {
 	end.Reason = strings.TrimSuffix(a.note+"; "+end.Reason, "; ")
 	return end
 }
 
-// noLease stands in for the lease of an advisory store that did not answer.
+// noLease is a placeholder for the lease of an advisory store that did not respond.
 type noLease struct {
 	store *advisory
 	req   backends.Request
@@ -155,7 +156,7 @@ func (noLease) Renew(context.Context, time.Duration) error { return nil }
 func (noLease) StopRequested(context.Context) bool         { return false }
 func (noLease) AwaitStop(context.Context) (string, error)  { return "", errors.ErrUnsupported }
 
-// Release frees what the unanswered request may have taken.
+// Release releases any lease that the failed request may have created.
 func (l noLease) Release(ctx context.Context, _ backends.End) error {
 	return l.store.Abandon(ctx, l.req)
 }

@@ -1,8 +1,8 @@
-// Package holder is the holder's side of a lease. It asks for it, waits, renews it, knows until when it can be trusted, and
-// releases it, on one store or several. The command and package lock share it.
+// Package holder implements the client side of a lease. It acquires, renews and releases the lease on one or more stores, and
+// tracks how long the lease is valid. Both the command and package lock use it.
 //
-// It knows nothing of flags, messages or processes. In particular it never stops the work: it publishes [Deadlines], and the
-// caller enforces them alone, so that no store can delay that.
+// The package does not deal with flags, messages or processes, and never stops the job. It publishes [Deadlines], which the
+// caller enforces independently, so that a slow store cannot delay stopping the job.
 package holder
 
 import (
@@ -23,27 +23,28 @@ import (
 // Forever is a wait without a limit.
 const Forever = waiting.Forever
 
-// Options say how to get and keep a lease. The zero value does not wait, and derives the rest from the TTL.
+// Options configure how a lease is acquired and renewed. The zero value does not wait, and derives Heartbeat and
+// Grace from the TTL.
 type Options struct {
-	Wait    time.Duration // for a key that is held or paused
-	Standby time.Duration // the same, if the holder has our run id
+	Wait    time.Duration // how long to wait for a key that is held or paused
+	Standby time.Duration // how long to wait if the holder has the same run id
 
-	With []Key // further keys, which are taken together with the request's own; see CheckKeys
+	With []Key // additional keys to acquire together with the request's key; see CheckKeys
 
 	Heartbeat time.Duration
-	Grace     time.Duration // the time that the work gets to stop
+	Grace     time.Duration // how long the job has to stop before it is killed
 
-	// CatchUp is for how long a later start would make up for this run's tick. See [Lease.Release].
+	// CatchUp is the window in which a later invocation would catch up this run's tick. See [Lease.Release].
 	CatchUp time.Duration
 
-	// Timeout limits one request, including its retries. If it is set, and neither Standby nor CatchUp is, it also limits a
-	// release that would be tried for longer.
+	// Timeout limits one request, including its retries. An explicit Timeout also limits the total time for retrying a
+	// release, unless Standby or CatchUp is set.
 	Timeout time.Duration
 
-	// Spent is how much of that timeout the run has used just before, to read the store's clock or its history.
+	// Spent is the part of Timeout that the run has already used to read the store's clock or history.
 	Spent time.Duration
 
-	// OnTerminal says that a person waits for the result, and is to hear of a mistake at once.
+	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
 	OnTerminal bool
 
 	// OnWait is called when a wait begins, and then every minute. It may be nil.
@@ -52,24 +53,25 @@ type Options struct {
 	// OnOutage is called once if the store goes down during a wait. It may be nil.
 	OnOutage func(error)
 
-	// See full.Request. They may be nil.
+	// These optional callbacks are passed on in full.Request, which documents them.
 	OnFront, OnFree func()
 	OnCrash         func(backends.Record)
 
-	// Continues says that the caller runs the work even if the store is down. So an outage ends the wait, but only once the lease
-	// or pause that was in the way must be over. If the wait is over first, the answer is waiting.ErrLastSeen.
+	// Continues means that the caller runs the job even if the store is unavailable. An outage then ends the wait as soon as
+	// the lease or pause that blocked the run has expired. If the wait time runs out first, Acquire returns
+	// waiting.ErrLastSeen.
 	Continues bool
 
-	// Others are the job's stores besides the first. Each has a [Veto] before every request for the lease.
+	// Others lists the job's stores except the first. [Veto] checks them before every lease request.
 	Others []full.Backend
 
-	// Clock is that of the deadlines. If it is nil, that is the boot clock.
+	// Clock is the time source for deadlines. The default is the boot clock.
 	Clock func() time.Duration
 
-	// AwaitingStore sets these.
-	started, nextTick time.Duration // see waiting.Run
+	// AwaitingStore sets the following fields.
+	started, nextTick time.Duration // see StoreWaitStart and NextTick in waiting.Run
 	onDown            func(error)
-	contact           *contact // shared by all requests of the run, from the first
+	contact           *contact // the store's observed availability, shared by all requests of the run
 }
 
 func (o Options) timeout() time.Duration {
@@ -87,7 +89,7 @@ func (o Options) Now() time.Duration {
 	return boottime.Now()
 }
 
-// request returns r with what the options add to it.
+// request returns r extended with the callbacks from o.
 func (o Options) request(r backends.Request) full.Request {
 	return full.Request{Request: r, ShowsPlace: o.OnWait != nil, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
@@ -104,7 +106,7 @@ func Call[T any](ctx context.Context, limit time.Duration, f func(context.Contex
 	return detached(ctx, 100*time.Millisecond, f)
 }
 
-// Retry is Call for a request that is repeated until it is answered.
+// Retry is like Call, but retries f after temporary failures.
 func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, err error) {
 		err = backends.UntilAnswered(ctx, func() error {
@@ -115,8 +117,8 @@ func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Conte
 	})
 }
 
-// persist is Retry for a request about a lease that the store has granted. Then no error is a typing mistake, and any may
-// be over in a moment. So it also repeats those that Retry takes for permanent, once a second.
+// retryAnyError is like Retry, but also retries errors that are classified as permanent, once a second. Use it after a lease
+// has been granted: the configuration is then known to work, so any error may be temporary.
 func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, why error) {
 		for {
@@ -124,7 +126,7 @@ func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(conte
 				value, err = f(ctx)
 				return err
 			})
-			if why == nil || !errors.Is(err, context.DeadlineExceeded) { // the last try often just times out
+			if why == nil || !errors.Is(err, context.DeadlineExceeded) { // prefer an earlier, more specific error to a final timeout
 				why = err
 			}
 
@@ -135,7 +137,8 @@ func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(conte
 	})
 }
 
-// detached calls f in the background. Once ctx has ended it waits only for the slack, since f's own error would explain more.
+// detached calls f in a goroutine and returns its result. After ctx ends, it waits up to slack longer before returning
+// ErrNoAnswer, because f's own error is usually more informative.
 func detached[T any](ctx context.Context, slack time.Duration, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -164,8 +167,8 @@ func detached[T any](ctx context.Context, slack time.Duration, f func(context.Co
 	}
 }
 
-// growStack gives a new goroutine the stack that a request needs. To double it three times, deep in the request, would
-// take an eighth of a short run's time.
+// growStack grows a new goroutine's stack to the size that a request needs. Otherwise the runtime would double the stack three
+// times during the request, which takes an eighth of a short run's time.
 //
 //go:noinline
 func growStack() {
@@ -173,7 +176,7 @@ func growStack() {
 	runtime.KeepAlive(&room)
 }
 
-// Close closes a store, and gives up after a second. It releases nothing.
+// Close closes a store, waiting at most a second. It does not release any lease.
 func Close(store full.Backend) {
 	_, _ = Call(context.Background(), time.Second, func(context.Context) (struct{}, error) {
 		return struct{}{}, store.Close()

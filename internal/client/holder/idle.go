@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// AwaitIdle waits until the last renewal has succeeded and the next one is not due for a while, and returns a timeout that
-// ends before it is due. A request with that timeout cannot delay a renewal, even if it hangs on a client that serves one
-// request at a time. AwaitIdle returns false if ctx or the lease ends first.
+// AwaitIdle waits for a gap between lease renewals: the last renewal has succeeded, and the next is not due soon. It returns a
+// timeout that fits into the gap. A request with that timeout cannot delay a renewal, even on a client that serves one request
+// at a time. ok is false if ctx or the lease ends first.
 func (l *Lease) AwaitIdle(ctx context.Context) (timeout time.Duration, ok bool) {
 	heartbeat := l.Timing.Heartbeat
 	shortestUseful := min(l.options.timeout(), heartbeat/2)

@@ -14,16 +14,17 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// A run may hold further keys beside its own. Only its own key has the tick, the attempts and the history.
+// A run may hold additional keys. Only its own key stores the tick, the attempts and the history.
 //
-// All keys are asked at once, so their order does not matter, and a further key adds no round trip. A run that is refused
-// waits in the queue of one key, and holds nothing meanwhile. So runs cannot block each other, and a key that is free stays
-// free for others.
+// All keys are requested concurrently, so their order does not matter, and an additional key adds no round trip. A
+// refused run waits in the queue of one key and holds no lease meanwhile, so runs cannot deadlock, and free keys
+// remain available to others.
 //
-// Runs that want the same keys start in order. Each draws one ticket, and keeps it when it moves to another key's queue. It
-// takes the new place before it leaves the old one. So a later run always finds it in front, at one key or another.
+// Runs that need the same keys start in FIFO order. Each run has one ticket, which determines its position in any queue. When
+// it moves to another key's queue, it creates the new entry before removing the old one, so a later run cannot overtake it.
 
-// keys are the keys of one run: its own, and then the further ones.
+// keys is a backend that acquires all keys of one run. Its first part is the run's own key, and the rest are
+// the additional keys.
 type keys struct {
 	several
 
@@ -31,7 +32,7 @@ type keys struct {
 	ticket      atomic.Int64 // 0 until the run has waited
 }
 
-// withKeys returns a backend whose leases include the further keys, which may be none.
+// withKeys returns a backend whose leases also cover the additional keys, if there are any.
 func withKeys(store full.Backend, additional []Key) full.Backend {
 	if len(additional) == 0 {
 		return store
@@ -40,7 +41,7 @@ func withKeys(store full.Backend, additional []Key) full.Backend {
 	k := &keys{several: several{Backend: store, parts: []full.Backend{store}, concurrent: true}}
 	for _, key := range additional {
 		own := store
-		if combined, ok := store.(*stores); ok { // it remembers where the run waits
+		if combined, ok := store.(*stores); ok { // each key needs its own copy, because a combined backend tracks which store refused
 			own = Combine(combined.parts...)
 		}
 		k.parts = append(k.parts, additionalKey{Backend: own, key: key})
@@ -48,14 +49,15 @@ func withKeys(store full.Backend, additional []Key) full.Backend {
 	return k
 }
 
-// Acquire asks for all keys. After an unknown answer, the caller asks again or abandons all.
+// Acquire requests all keys concurrently. After a store failure, the caller must retry or call Abandon.
 func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	r.Ticket = k.ticket.Load()
 
 	part := r
 	part.Provisional = provisionalTTL(ctx)
 
-	// A run that has met others looks before it takes. Two that each took what they could get would keep refusing each other.
+	// On a retry, check that all keys are free before acquiring any. Otherwise two runs could livelock by each
+	// acquiring some of the keys.
 	if k.askedBefore.Swap(true) {
 		if i, answers := k.probeFirst(ctx, part); answers[i] != nil {
 			return nil, k.refusedAt(ctx, r.Request, i, answers)
@@ -80,8 +82,9 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst looks at all keys, and asks for the one that seems to be in the way. Unlike a look, that keeps the run's place,
-// and records the end of the run. It returns that key's index, and the answers of all. That of the key is nil if all seem free.
+// probeFirst probes all keys, and sends a real request only for the key that appears to be blocked. Unlike a probe, that
+// request keeps the run's queue entry alive and records a final refusal. probeFirst returns that key's index and the results
+// for all keys. The result at the index is nil if no key appears to be blocked.
 func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
@@ -95,12 +98,13 @@ func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	return i, answers
 }
 
-// obstacle returns the answer that counts among those of all keys, and its index. It is nil if all keys are free.
+// obstacle selects the most significant error among the results for all keys, and returns it with its index. The error is nil
+// if all keys are free.
 func obstacle(r backends.Request, answers []error) (int, error) {
 	markLeaving(r, answers)
 
-	// Only the run's own key knows whether the tick is done or running, so its refusal comes first. But a replacer must not
-	// stop the holder if it could not run afterwards.
+	// A refusal of the run's own key takes precedence, because only that key shows whether the tick is done or running. The
+	// exception is --replace, which must not stop the holder while an additional key would still block this run.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -119,8 +123,9 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 	return i, answers[i]
 }
 
-// markLeaving makes a refusal transient if an earlier run of this very job has the further key. That run has given back the
-// job's own key already, or this run is about to replace it. So the further key follows in a moment.
+// markLeaving marks the refusal of an additional key as transient if its holder is about to release it. That is the
+// case if the holder is an earlier run of the same job, and has either released the job's own key already or is being
+// replaced by this run.
 func markLeaving(r backends.Request, answers []error) {
 	ownKeyReleased := answers[0] == nil && r.Slots == 1
 	if !ownKeyReleased && !r.Replace {
@@ -135,7 +140,8 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 }
 
-// refusedAt deals with the answer of the key that is in the way.
+// refusedAt handles the error from key i. After a refusal, the run releases the other keys, and joins the queue of
+// key i if it will wait.
 func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
 	err := answers[i]
 
@@ -143,9 +149,9 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers
 	case isUnanswered(err):
 		return err
 	case endsRun(r, err):
-		_ = abandon(k.parts[i], r, quickAbandon) // its place, which would also end by itself
+		_ = abandon(k.parts[i], r, quickAbandon) // remove the queue entry; if that fails, the entry expires
 	case !r.Last:
-		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // otherwise Wait takes the place
+		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // after an error, Wait creates the queue entry instead
 			k.ticket.Store(ticket)
 		}
 	}
@@ -153,13 +159,13 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers
 	return k.refused(ctx, r, i, err)
 }
 
-// Wait waits at the key that has refused.
+// Wait waits in the queue of the key that blocked the last request.
 func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe looks at all keys.
+// Probe probes all keys, and returns the most significant error.
 func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 
@@ -171,7 +177,7 @@ func (k *keys) probe(ctx context.Context, r full.Request) []error {
 	return concurrently(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 
-// Attach finds a script's lease by its token, with those of its further keys.
+// Attach finds a script's lease by its token. The result includes the leases of the script's additional keys.
 func Attach(ctx context.Context, store full.Backend, key string, token int64) (full.Lease, error) {
 	attached, err := store.Attach(ctx, key, token)
 	if err != nil {

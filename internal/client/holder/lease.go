@@ -13,41 +13,41 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// State is the state of a lease as its holder sees it.
+// State is the state of a lease as its holder sees it. The transitions are:
 //
-//	Held ──unknown answer──▶ Doubtful ──good renewal──▶ Held
-//	  │                         │
-//	  └──ErrLost, expiry──▶ Lost ◀──ErrLost, expiry──┘
-//	any but Lost ──StopRenewing──▶ Done
+//	Held                ──failed renewal──────▶ Unconfirmed
+//	Unconfirmed         ──successful renewal──▶ Held
+//	Held, Unconfirmed   ──ErrLost or expiry───▶ Lost
+//	Held, Unconfirmed   ──StopRenewing────────▶ Done
 //
-// Lost and Done are final: an answer that arrives later changes nothing.
+// Lost and Done are final, so a response that arrives later is ignored.
 type State int
 
 // The states of a lease.
 const (
-	Held        State = iota // the last renewal was answered, and the lease is ours until its expiry
-	Unconfirmed              // renewals go unanswered; still ours until the expiry of the last good one
+	Held        State = iota // the last renewal succeeded, and the lease is valid until it expires
+	Unconfirmed              // renewals are failing, but the lease has not expired yet
 	Lost                     // definitely gone, or expired
 	Done                     // released, or about to be
 )
 
 var errExpired = errors.New("no renewal was answered in time")
 
-// Listener is told what happens to a lease. Its functions may be nil. They must not block.
+// Listener holds the callbacks for changes to a lease. They may be nil, and must not block.
 type Listener struct {
-	Deadlines func(Deadlines)            // at the start, and after each good renewal
-	State     func(s State, cause error) // after each change
-	Stop      func(reason string)        // somebody asks the work to stop; the lease is kept meanwhile
+	Deadlines func(Deadlines)            // called initially, and after each successful renewal
+	State     func(s State, cause error) // called after each state change
+	Stop      func(reason string)        // called on a stop request; renewals continue while the job stops
 }
 
-// Lease is a granted lease. It knows how long it can be trusted. Its methods are safe for concurrent use.
+// Lease is a granted lease together with its state and deadlines. Its methods are safe for concurrent use.
 type Lease struct {
 	backends.Grant
 	Timing  Timing
-	AskedAt time.Duration // when the request was sent that the store granted
+	AskedAt time.Duration // when the request that acquired the lease was sent
 
-	// OnLateReport is called whenever the store has not taken the end of the job, and Release tries again. expired says that
-	// the lease has run out by now. It may be nil. Set it before Release.
+	// OnLateReport, if not nil, is called before Release retries recording the job's result. expired is true if the lease has
+	// expired by then. Set this field before calling Release.
 	OnLateReport func(err error, expired bool)
 
 	store    full.Backend
@@ -55,14 +55,14 @@ type Lease struct {
 	granted  full.Lease
 	options  Options
 	listener Listener
-	failures atomic.Int64 // of renewals
+	failures atomic.Int64 // the number of failed renewals
 	repeated atomic.Bool  // see Repeated
 	vanished atomic.Bool  // see Vanished
 
 	mu     sync.Mutex
 	state  State
-	sentAt time.Duration // when the last good request was sent
-	cause  error         // of Doubtful and Lost
+	sentAt time.Duration // when the last successful request was sent
+	cause  error         // why the state is Unconfirmed or Lost
 }
 
 func newLease(store full.Backend, req backends.Request, granted full.Lease, sentAt time.Duration, o Options) *Lease {
@@ -81,7 +81,7 @@ func newLease(store full.Backend, req backends.Request, granted full.Lease, sent
 // Files returns the files that must stay open for the lease to last.
 func (l *Lease) Files() []*os.File { return l.granted.Files() }
 
-// Interrupted returns the attempt of the same run id before this one, if that was interrupted. Otherwise it returns nil.
+// Interrupted returns the record of the run id's previous attempt if that attempt was interrupted, and nil otherwise.
 func (l *Lease) Interrupted() *backends.Record { return l.granted.Interrupted() }
 
 // FailedRenewals counts the renewals that did not succeed.
@@ -114,7 +114,8 @@ func (l *Lease) Overdue() bool {
 	return l.options.Now() >= l.Deadlines().Stop || l.State() >= Lost
 }
 
-// AwaitOverdue returns true as soon as the deadline for stopping has passed, or false if ctx ends first. It asks no store.
+// AwaitOverdue returns true as soon as the deadline for stopping the job has passed, or false if ctx ends first. It does
+// not contact the store.
 func (l *Lease) AwaitOverdue(ctx context.Context) bool {
 	for !l.Overdue() {
 		if !l.sleepUntil(ctx, l.Deadlines().Stop, time.Second) {
@@ -124,7 +125,7 @@ func (l *Lease) AwaitOverdue(ctx context.Context) bool {
 	return true
 }
 
-// Cause returns the latest reason why the lease is lost or in doubt.
+// Cause returns the latest reason why the lease is lost or unconfirmed.
 func (l *Lease) Cause() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,7 +149,7 @@ func (l *Lease) enter(s State, cause error) {
 	}
 
 	l.state = s
-	saysLess := s == Done || (cause == errExpired && l.cause != nil) // than the last answer, which tells why the time ran out
+	saysLess := s == Done || (cause == errExpired && l.cause != nil) // keep the last renewal error, which explains the expiry
 	if !saysLess {
 		l.cause = cause
 	}

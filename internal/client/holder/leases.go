@@ -16,24 +16,26 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// leases are the parts of a lease that several has taken, in order. Losing one loses all.
+// leases is a composite lease with one part per store or per key. If any part is lost, the whole lease is lost.
 type leases struct {
 	all        []heldIn
-	concurrent bool  // see several
-	gone       error // why a part is not among them: it was lost before a script's lease was attached
+	concurrent bool  // the parts may be contacted concurrently, in any order
+	gone       error // set if a part of a script's lease was already lost when Attach looked for it
 
-	// checked says that a renewal has looked for parts that are gone. A repetition would take those that were released for gone.
+	// checked is set once the release has checked for lost parts by renewing them. A retry must not repeat the check, because
+	// it would mistake the parts already released for lost ones.
 	checked   atomic.Bool
-	goneParts atomic.Pointer[[]int] // what it has found, for Report
+	goneParts atomic.Pointer[[]int] // the indexes of the lost parts, cached by findGone
 }
 
-// heldIn is the lease of one part.
+// heldIn is one part of a composite lease.
 type heldIn struct {
 	full.Lease
-	store string // its name; "" if all parts are in the same stores
+	store string // the store's name; "" if all parts are in the same stores
 }
 
-// attach adds a part of a script's lease. If that is lost, so is the whole, but a release still has to free the other parts.
+// attach adds one part to a script's lease. err is the result of looking up that part. ErrLost is saved instead of returned,
+// because a release must still free the remaining parts.
 func (l *leases) attach(part heldIn, err error) error {
 	switch {
 	case err == nil:
@@ -54,7 +56,7 @@ func (h heldIn) on(err error) error {
 	return err
 }
 
-// Grant returns the first store's grant, with the largest drift of all, and with what any of them has to warn of.
+// Grant returns the first part's grant, combined with the largest clock drift and any warning from the other parts.
 func (l *leases) Grant() backends.Grant {
 	grant := l.all[0].Grant()
 	for _, h := range l.all[1:] {
@@ -69,13 +71,13 @@ func (l *leases) Grant() backends.Grant {
 	return grant
 }
 
-// Request is that of the first part.
+// Request returns the request of the first part.
 func (l *leases) Request() backends.Request { return l.all[0].Request() }
 
-// Interrupted is that of the first part, which counts the attempts.
+// Interrupted delegates to the first part of the lease, which is where attempts are counted.
 func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
 
-// Files are those of all leases.
+// Files returns the files that must stay open, for all parts of the lease.
 func (l *leases) Files() (files []*os.File) {
 	for _, h := range l.all {
 		files = append(files, h.Files()...)
@@ -83,7 +85,8 @@ func (l *leases) Files() (files []*os.File) {
 	return files
 }
 
-// Renew renews all parts at once, so that a silent store keeps no other from being renewed. It returns as soon as one is lost.
+// Renew renews all parts concurrently, so that an unresponsive store cannot delay the others. It returns as soon
+// as any part is lost.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	if l.gone != nil {
 		return l.gone
@@ -101,7 +104,7 @@ func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	}))
 }
 
-// lossOrFailure returns the answer of all parts together. That one is lost counts for more than that another is silent.
+// lossOrFailure reduces the results of all parts to one error. ErrLost takes precedence over other errors.
 func lossOrFailure(answers []error) error {
 	if i := slices.IndexFunc(answers, func(err error) bool { return errors.Is(err, backends.ErrLost) }); i >= 0 {
 		return answers[i]
@@ -109,10 +112,10 @@ func lossOrFailure(answers []error) error {
 	return cmp.Or(answers...)
 }
 
-// Release gives all parts of a script's lease back. Unlike Report, it counts the run as lost if any part is gone.
+// Release releases all parts of a script's lease. Unlike Report, it records the run as lost if any part is lost.
 //
-// A done-mark cannot be undone if another part then turns out to be lost, and the release of a further key shows no loss at
-// all. So in these cases a renewal asks all parts first.
+// In two cases, Release first renews all parts to detect a loss: before marking a run id as done, which cannot be undone, and
+// if there are additional keys, whose release does not report a loss.
 func (l *leases) Release(ctx context.Context, end backends.End) error {
 	var lost error
 	noteLoss := func(err error) {
@@ -133,7 +136,7 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 
 	answers := releaseEach(ctx, len(l.all), l.concurrent, func(ctx context.Context, i int) error {
 		err := l.all[i].on(backends.UntilAnswered(ctx, func() error { return l.all[i].Release(ctx, end) }))
-		if !l.concurrent { // the stores that are still to come record the loss
+		if !l.concurrent { // if this part is lost, the remaining stores record the run as lost
 			noteLoss(err)
 		}
 		return err
@@ -141,11 +144,11 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 	return cmp.Or(lost, lossOrFailure(answers))
 }
 
-// Report tells all parts how the job has ended.
+// Report records the job's result in all parts of the lease, and releases them.
 //
-// A done-mark cannot be undone. So a part that an operator has broken must be known before the others hear of a success,
-// and they then record a loss. The first part comes last for that reason, and so that whoever gets it next finds the others
-// free.
+// Recording a success cannot be undone. If an operator has broken one part, Report must therefore find out first, so that the
+// other parts record a loss instead. The first part is released last, both for that reason and so that its next holder finds
+// the other parts free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
 	began := boottime.Now()
 	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
@@ -157,7 +160,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 
 		errs := concurrently(len(parts), func(j int) error {
 			i, own := parts[j], end
-			if i > 0 { // the run's record has the first store's time
+			if i > 0 { // only the first store supplies the run's end time
 				own.At = nil
 			}
 
@@ -184,7 +187,8 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	return receipt, lossOrFailure(answers)
 }
 
-// findGone returns the parts that were gone before any heard of the end, the last one first. A renewal shows that.
+// findGone returns the indexes of the parts that were lost before the release began, in reverse order. It detects them with a
+// renewal, and caches the result for retries.
 func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	if parts := l.partsToVerify(end); len(parts) > 0 && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
@@ -207,22 +211,23 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify returns the parts whose loss their own report would show too late, or not at all.
+// partsToVerify returns the parts that must be renewed before the release, because releasing them would reveal a lost lease
+// too late or not at all.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
 
 	switch {
-	case l.concurrent && endedByItself: // the report of a further key shows no loss
+	case l.concurrent && endedByItself: // releasing an additional key does not reveal a lost lease
 		return parts[:len(parts)-1]
-	case setsDoneMark(l.Request(), end): // each store sets a mark of its own
+	case setsDoneMark(l.Request(), end): // each store irreversibly marks the run id as done
 		return parts
 	}
 	return nil
 }
 
-// reportSteps returns the order in which the parts hear of an end. Those of one step hear of it at once. Among several stores,
-// those whose part is gone come first, since only such a part can have been broken.
+// reportSteps returns the order in which to release the parts. The parts within one step are released concurrently. With
+// multiple stores, the parts listed in gone come first, because only those can have been broken by an operator.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
 	if l.concurrent {
@@ -240,7 +245,7 @@ func (l *leases) lastFirst() (parts []int) {
 	return parts
 }
 
-// StopRequested looks at all parts.
+// StopRequested reports whether any part of the lease has received a stop request.
 func (l *leases) StopRequested(ctx context.Context) bool {
 	for _, h := range l.all {
 		if h.StopRequested(ctx) {
@@ -250,7 +255,7 @@ func (l *leases) StopRequested(ctx context.Context) bool {
 	return false
 }
 
-// AwaitStop obeys a request to any of the parts.
+// AwaitStop waits for a stop request on any part of the lease, and returns its reason.
 func (l *leases) AwaitStop(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

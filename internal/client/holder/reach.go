@@ -9,11 +9,11 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// AwaitingStore returns options with which a run that may wait also waits for a store that is down at its start, from now
-// on. onDown hears of each request that fails meanwhile.
+// AwaitingStore returns a copy of o that also waits for a store that is unavailable from the start, if o allows waiting at
+// all. The wait time counts from this call. onDown is called for each request that fails during the wait.
 //
-// A run with a schedule was started so long ago. The host's clock says when its next tick comes, as it decides when the
-// next run starts.
+// For a scheduled run, expr is the schedule and ago is the time since the run started. The wait ends at the next tick
+// according to the host's clock, because that clock starts the next run.
 func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error)) Options {
 	if max(o.Wait, o.Standby, o.CatchUp) == 0 {
 		return o
@@ -24,7 +24,8 @@ func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error
 	return o
 }
 
-// nextTick returns the tick after that of a run which was started so long ago, on the clock that shows now.
+// nextTick returns the time of the tick that follows the run's own tick, on the same clock as now. ago is the time
+// since the run started.
 func nextTick(expr string, ago, now time.Duration) time.Duration {
 	if expr == "" {
 		return Forever
@@ -43,7 +44,7 @@ func nextTick(expr string, ago, now time.Duration) time.Duration {
 	return now + next.Sub(wall)
 }
 
-// AwaitsStore reports whether the options come from AwaitingStore, and allow a wait.
+// AwaitsStore reports whether AwaitingStore has enabled waiting for an unavailable store.
 func (o Options) AwaitsStore() bool { return o.onDown != nil }
 
 func (o Options) policy() waiting.Policy {
@@ -56,8 +57,8 @@ func (o Options) policy() waiting.Policy {
 	return waiting.GivesUp
 }
 
-// Reach calls ask, which takes no lease, until the store answers or the wait for it is over. It returns how long it has
-// waited, which is 0 unless the store was down.
+// Reach retries ask until the store responds or the wait time is over. ask must not acquire a lease. waited is 0 unless the
+// store was unavailable.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
 	w := newWaiter(backends.Request{}, o)
 	w.seen = waiting.ResolvingTick()
@@ -69,7 +70,7 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 	return waited, err
 }
 
-// Read is Retry for a request within Reach. The run remembers how the store has answered each try.
+// Read is like Retry, but also tracks the store's availability from the result of each try. Use it in the callback of Reach.
 func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, error)) (T, error) {
 	return Retry(ctx, o.timeout(), func(ctx context.Context) (T, error) {
 		value, err := f(ctx)
@@ -80,7 +81,7 @@ func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, err
 	})
 }
 
-// reading is an errand that takes nothing, and so has nothing to give back.
+// reading is a read-only operation. It acquires nothing, so its cleanup methods are no-ops.
 type reading func(context.Context) error
 
 func (r reading) ask(ctx context.Context, _ waiting.Step) waiting.Answer {

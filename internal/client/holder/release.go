@@ -8,10 +8,10 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Release records the end of the run, frees the lease, and returns the store's time. The end counts even if the lease is gone
-// by now, unless an operator has broken it: that gives a [*full.BrokenError].
+// Release records the run's result, releases the lease, and returns the store's time. The result is accepted even if the lease
+// has been lost, unless an operator broke the lease, in which case Release returns a [*full.BrokenError].
 //
-// If the store does not answer, Release may go on trying for long; see report.go.
+// If the store is unavailable, Release may keep retrying for a long time; see report.go.
 func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error) {
 	l.StopRenewing()
 	return newReport(l, end).deliver(ctx)
@@ -21,15 +21,15 @@ func setsDoneMark(req backends.Request, end backends.End) bool {
 	return req.RunID != "" && end.Outcome == backends.Succeeded
 }
 
-// Abandon gives back a lease that was never used. It leaves no record.
+// Abandon releases a lease that was never used, without recording a run.
 func (l *Lease) Abandon() error {
 	l.StopRenewing()
 	return abandon(l.store, l.req, AbandonTime)
 }
 
-// FindRecord looks for a run among the latest that ended with one of the outcomes.
+// FindRecord searches the key's recent history for the run with the given token and one of the given outcomes.
 func FindRecord(store full.Backend, key string, token int64, limit time.Duration, outcomes ...backends.Outcome) (backends.Record, bool) {
-	const latest = 64 // with slots, others may have ended since
+	const latest = 64 // with multiple slots, other runs may have finished after this one
 
 	records, _ := Call(context.Background(), limit, func(ctx context.Context) ([]backends.Record, error) {
 		return store.History(ctx, backends.Query{Key: key, Outcomes: outcomes, Limit: latest})

@@ -26,7 +26,8 @@ func (l *Lease) Keep(listener Listener) (cancel func()) {
 	return cancel
 }
 
-// StopRenewing returns the state until then. A renewal in flight is harmless: it cannot revive a released lease.
+// StopRenewing stops the renewals and returns the lease's previous state. A renewal in flight is harmless, because it cannot
+// revive a released lease.
 func (l *Lease) StopRenewing() State {
 	was := l.State()
 	l.enter(Done, nil)
@@ -34,7 +35,7 @@ func (l *Lease) StopRenewing() State {
 	return was
 }
 
-// relayStop passes on a request to stop.
+// relayStop waits for a stop request, and forwards it to the listener.
 func (l *Lease) relayStop(ctx context.Context) {
 	if l.listener.Stop == nil {
 		return
@@ -46,30 +47,31 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 	l.listener.Stop(reason)
 
-	// The lease says that its holder obeys a stop, and a replacer relies on that. A host of 0.2.0 drops this field whenever
-	// it writes the key, so a renewal puts it back.
+	// A run with --replace relies on the lease's Stoppable field, which lockrun 0.2.0 drops whenever it writes the key. Renew
+	// the lease to restore the field.
 	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
 		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
 		defer cancel()
-		_ = l.granted.Renew(ctx, l.Timing.TTL) // the deadlines depend on renewLoop alone
+		_ = l.granted.Renew(ctx, l.Timing.TTL) // ignore the result: only renewLoop updates the deadlines
 	}
 }
 
-// StopRequested reports whether somebody has asked the work to stop, even if it has ended before Listener.Stop heard of it.
+// StopRequested queries the store for a stop request. It finds the request even if the job finished before
+// Listener.Stop was called.
 func (l *Lease) StopRequested(ctx context.Context) bool {
 	asked, _ := Call(ctx, l.options.timeout(), func(ctx context.Context) (bool, error) { return l.granted.StopRequested(ctx), nil })
 	return asked
 }
 
-// maxRenewalDelay limits the pause after a failed renewal. A long lease is chosen to outlast an outage, so its holder must
-// notice soon that the store is back.
+// maxRenewalDelay limits the delay after a failed renewal. Users choose a long TTL to survive outages, so the holder must
+// notice quickly when the store recovers.
 const maxRenewalDelay = 5 * time.Second
 
-// renewLoop renews when it is time, until the state is final or ctx ends.
+// renewLoop renews the lease at each heartbeat, until the lease is lost or released, or ctx ends.
 func (l *Lease) renewLoop(ctx context.Context) {
 	every := l.Timing.Heartbeat
 
-	// Retries start early, so that several fit in before the work must stop.
+	// Start with a short delay, so that several retries fit in before the job must stop.
 	firstDelays := backends.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
 	delays := firstDelays
 
@@ -77,7 +79,8 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	for l.sleepUntil(ctx, due, max(every/4, time.Second)) && l.State() < Lost {
 		ctx := l.withDeadlines(ctx)
 
-		// The limit counts from before the request, because a request that times out has used up the delay already.
+		// Compute the latest time for a retry before sending the request, so that time spent in the request
+		// counts towards the delay.
 		latest := l.options.Now() + backoff.Limit(ctx, l.Timing.TTL)
 		err := l.renew(ctx)
 
@@ -93,7 +96,8 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	}
 }
 
-// withDeadlines adds the backoff deadlines of a renewal. The expiry matters to a job that continues after the Stop deadline.
+// withDeadlines adds the lease's Stop and Expiry deadlines to ctx, so that the backoff schedules a retry before each. Expiry
+// matters for a job that continues after the Stop deadline.
 func (l *Lease) withDeadlines(ctx context.Context) context.Context {
 	deadlines, now := l.Deadlines(), l.options.Now()
 
@@ -101,8 +105,8 @@ func (l *Lease) withDeadlines(ctx context.Context) context.Context {
 	return backoff.WithDeadline(ctx, deadlines.Expiry-now)
 }
 
-// sleepUntil returns false if ctx ends first. It sleeps in steps, because Go's timers stop while the host is suspended and the
-// lease does not.
+// sleepUntil sleeps until due, and returns false if ctx ends first. It rechecks the clock after each step, because Go's timers
+// stop while the host is suspended, whereas the lease can still expire.
 func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 	for {
 		left := due - l.options.Now()
@@ -115,7 +119,8 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 	}
 }
 
-// renew sends one renewal. The new deadlines count from before the request, because the store may count from any later moment.
+// renew sends one renewal. The new deadlines count from just before the request is sent, because the store may restart the TTL
+// at any time after that.
 func (l *Lease) renew(ctx context.Context) error {
 	sentAt := l.options.Now()
 	limit := l.renewalTimeout(sentAt)
@@ -127,7 +132,7 @@ func (l *Lease) renew(ctx context.Context) error {
 		l.failures.Add(1)
 	}
 
-	// The last tries before the deadline are too short to show what is wrong.
+	// Renewals near the deadline have shortened timeouts. Such a timeout must not replace an earlier, more informative error.
 	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
 
 	switch {
@@ -146,7 +151,7 @@ func (l *Lease) renew(ctx context.Context) error {
 	return err
 }
 
-// renewalTimeout limits one renewal, so that a lost request leaves time for another before the work must stop.
+// renewalTimeout returns the timeout of one renewal, chosen so that a lost request can be retried before the job must stop.
 func (l *Lease) renewalTimeout(now time.Duration) time.Duration {
 	deadlines := l.Deadlines()
 
@@ -158,7 +163,8 @@ func (l *Lease) renewalTimeout(now time.Duration) time.Duration {
 	return min(l.options.timeout(), max(left, 20*time.Millisecond))
 }
 
-// extend moves the deadlines, unless the answer came after the expiry. By then the work is being killed.
+// extend advances the deadlines after a successful renewal. It returns false if the response arrived after the lease expired,
+// because the job is then already being killed.
 func (l *Lease) extend(sentAt time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,22 +12,23 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// A job with a tick or run id must not run again just because the store was down when it ended. Without its record, a waiter
-// or a later catch-up would take it for crashed. So the holder goes on reporting for as long as those may come, also after the
-// lease has run out. They in turn give it a few seconds once the store is back; see package waiting.
+// A job with a tick or run id must not run again merely because the store was unavailable when it finished. Without a recorded
+// result, a waiter or a later catch-up would assume that the job had crashed. The holder therefore retries its report for as
+// long as such a run could start, even after the lease has expired. Those runs in turn wait a few seconds after the store
+// recovers; see package waiting.
 //
-// The same goes for a job with --pause-after, whose key would otherwise be paused for a crash that never was.
+// The report is also retried with --pause-after, because an assumed crash could pause the key.
 
 const (
 	shortestReport = 2 * time.Minute
 	longestReport  = 24 * time.Hour
 
-	// quickTry limits the requests that are sent beside a slow one. A request that was lost in the outage would otherwise
-	// use up the seconds that a standby waits.
+	// quickTry is the timeout of the short retries that run concurrently with the normal retries of a report. Without them,
+	// one hanging request could outlast the few seconds that a standby waits after an outage.
 	quickTry = 1500 * time.Millisecond
 )
 
-// report tells the store how one job has ended.
+// report delivers the result of one job to the store.
 type report struct {
 	*Lease
 	end     backends.End
@@ -36,7 +37,7 @@ type report struct {
 	passwordRejected atomic.Bool
 }
 
-// delivery is the result of a try.
+// delivery is the result of one try to deliver a report.
 type delivery struct {
 	at time.Time // the end of the run by the store's clock
 	full.Receipt
@@ -51,9 +52,9 @@ func newReport(l *Lease, end backends.End) *report {
 	return r
 }
 
-// deliver returns when the store has answered, the time for the report is over, or ctx ends.
+// deliver sends the report, and retries until the store responds, the retry period is over, or ctx ends.
 func (r *report) deliver(ctx context.Context) (time.Time, error) {
-	if r.end.Outcome == backends.Lost { // whoever repeats the job is right to, so this is only worth a moment
+	if r.end.Outcome == backends.Lost { // a lost run may be repeated anyway, so try only briefly
 		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
 		return result.at, result.err
 	}
@@ -68,7 +69,8 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	return result.at, result.err
 }
 
-// repeat tries again and again, with the whole timeout each time. Beside that it sends quick tries, and the first answer counts.
+// repeat retries the report in two concurrent loops, one with the full timeout and one with a short timeout. The
+// first response wins.
 func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -96,7 +98,8 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly sends short requests from the moment at which a standby could take the lease.
+// tryQuickly retries the report with a short timeout. It starts when the lease expires, because a standby
+// could then take over.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -110,7 +113,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	}
 }
 
-// try repeats the request until it is answered, within the limit.
+// try sends the report, and retries until the store responds or limit has elapsed.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	result, err := retryAnyError(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
@@ -129,7 +132,8 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	return result
 }
 
-// withDeadlines adds the backoff deadlines of a try that lasts for limit: the lease's expiry, and the end of the report.
+// withDeadlines adds two deadlines to ctx, so that the backoff schedules a retry before each: the lease's expiry, and the end
+// of the retry period. limit is the timeout of the current try.
 func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
 	if r.decidesRepeat() {
 		limit = max(limit, r.timeLeft())
@@ -139,14 +143,15 @@ func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context
 	return backoff.WithDeadline(ctx, r.Deadlines().Expiry-r.options.Now())
 }
 
-// mayBeLate reports whether harm could come of it if the store never heard of this end.
+// mayBeLate reports whether the result is worth delivering even after the lease has expired, because a missing result could
+// repeat the job or pause its key.
 func (r *report) mayBeLate() bool {
 	return (r.req.RunID != "" || r.req.PauseAfter > 0) && r.end.Outcome.Started()
 }
 
 func (r *report) expired() bool { return r.options.Now() >= r.Deadlines().Expiry }
 
-// worthRepeating reports whether to go on after a try that has ended with err.
+// worthRepeating reports whether to retry the report after err.
 func (r *report) worthRepeating(ctx context.Context, err error) bool {
 	if !isUnanswered(err) || panics.Is(err) || ctx.Err() != nil {
 		return false
@@ -157,17 +162,17 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 
 // decidesRepeat reports whether another host could repeat the job only because this report is missing.
 func (r *report) decidesRepeat() bool {
-	// After a signal, a standby takes over from a failure in any case.
+	// If the job failed after a shutdown signal, a standby repeats it whether or not the report arrives.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
 	return r.mayBeLate() && !shutDown
 }
 
-// leaving reports whether somebody waits for this process to exit.
+// leaving reports whether this process has received a shutdown signal, and so should exit soon.
 func (r *report) leaving() bool { return r.end.Signal != "" }
 
-// timeLeft returns how much longer to report.
+// timeLeft returns how much longer the report may be retried.
 func (r *report) timeLeft() time.Duration {
-	// Other hosts have the same options. So this is how long one of them may be there to repeat the job.
+	// Assuming that other hosts use the same options, limit is the period in which one of them could repeat the job.
 	o := r.options
 	limit := min(max(o.Standby, o.CatchUp, o.Wait, shortestReport), longestReport)
 
@@ -176,7 +181,7 @@ func (r *report) timeLeft() time.Duration {
 		limit = o.Timeout
 	case r.leaving() || !r.mayBeLate():
 		limit = min(shortestReport, r.Deadlines().Expiry-r.endedAt)
-	case r.passwordRejected.Load(): // after an attempt just before the expiry, the next one is not due within shortestReport
+	case r.passwordRejected.Load(): // the authentication backoff can postpone the next try beyond shortestReport
 		limit = max(limit, shortestReport+backoff.Postponement)
 	}
 
@@ -186,5 +191,5 @@ func (r *report) timeLeft() time.Duration {
 // Repeated reports whether another attempt of the run id had begun when a late report reached the store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
 
-// Vanished reports whether the store no longer had the lease at the release, although that had not run out.
+// Vanished reports whether the release found the lease missing from the store even though it had not expired.
 func (l *Lease) Vanished() bool { return l.vanished.Load() }

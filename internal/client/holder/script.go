@@ -11,13 +11,13 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// This file renews and releases a detached lease: one that another process has taken for a script.
+// This file renews and releases detached leases, which another process has acquired on behalf of a script.
 
-// longestAttach is how long a success looks for its detached lease. Only the store knows whether that has a run id, and how
-// long it lasts. This is enough for a restart or an election.
+// longestAttach is how long the release of a successful script waits for an unavailable store. The limit is fixed, because the
+// lease's run id and TTL are unknown until the store responds. It is long enough for a server restart or a leader election.
 const longestAttach = 20 * time.Second
 
-// RenewDetached restarts the TTL of a detached lease, and returns it. If ttl is 0, that stays as it was.
+// RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps the current TTL.
 func RenewDetached(ctx context.Context, store full.Backend, key string, token int64, ttl time.Duration, o Options) (time.Duration, error) {
 	return firstContact(ctx, o, o.timeout(), func(ctx context.Context) (time.Duration, error) {
 		granted, err := Attach(ctx, store, key, token)
@@ -56,8 +56,8 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 	return end.Duration, err
 }
 
-// firstContact is persist for the first request of a process, whose command line may be wrong. So a person at a terminal
-// hears of an error at once, and so does everybody if the store is of another version.
+// firstContact is like retryAnyError, but for a process's first request, when the configuration may still be wrong. It returns
+// a permanent error immediately if the run is interactive, or if the store's data has an incompatible version.
 func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

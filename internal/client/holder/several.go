@@ -15,22 +15,22 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// several takes a lease that has several parts: one in each of a job's stores (stores.go), or one for each of its keys
-// (keys.go). It takes all or none.
+// several acquires a composite lease, which has one part per store (stores.go) or per key (keys.go). It acquires
+// either all parts or none.
 //
-// Until every part has granted, nobody knows whether the job will run. So the parts are provisional at first: other runs do
-// not skip because of them, and they end soon if this host dies. A renewal confirms them. If one part refuses, the others
-// are abandoned, so that no run holds one part while it waits for another.
+// Until every part is granted, the job may still not run, so the parts are provisional: other runs retry instead of skipping,
+// and the parts expire quickly if this host dies. A renewal then confirms them. If one part is refused, the others are
+// released, so a run never holds one part while waiting for another.
 //
-// Token, status and history come from the first part. A several serves one run at a time.
+// The token, status and history come from the first part. Only one run may use a value of this type at a time.
 type several struct {
 	full.Backend // the first part
 	parts        []full.Backend
-	concurrent   bool         // the parts may be asked side by side, in any order
-	refuser      atomic.Int32 // the index of the part that has refused last
+	concurrent   bool         // the parts may be requested concurrently, in any order
+	refuser      atomic.Int32 // the index of the part that was refused most recently
 }
 
-// share gives one of n stores its part of the time, so that a silent store leaves some for the others.
+// share returns a context with 1/n of the time remaining in ctx, so that an unresponsive store leaves time for the others.
 func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -39,7 +39,7 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return dial.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// provisionalTTL returns how long the other parts can take to answer.
+// provisionalTTL returns how long a provisional lease must last so that the requests for the remaining parts can complete.
 func provisionalTTL(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -48,7 +48,7 @@ func provisionalTTL(ctx context.Context) time.Duration {
 	return max(time.Until(deadline), 0) + time.Second
 }
 
-// concurrently calls do for n parts at once, and returns their errors.
+// concurrently calls do in parallel for each index below n, and returns the errors by index.
 func concurrently(n int, do func(i int) error) []error {
 	errs := make([]error, n)
 	_ = backends.Each(n, func(i int) error {
@@ -61,8 +61,8 @@ func concurrently(n int, do func(i int) error) []error {
 	return errs
 }
 
-// releaseEach calls do for n parts, and returns their errors. Unless they may be asked at once, it goes in reverse order, so
-// that whoever gets the first part finds the others free.
+// releaseEach calls do for each of the n parts of a lease, and returns the errors by index. Unless concurrent is set, it works
+// in reverse order, so that the next holder of the first part finds the other parts free.
 func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx context.Context, i int) error) []error {
 	if concurrent {
 		return concurrently(n, func(i int) error { return do(ctx, i) })
@@ -77,8 +77,8 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 	return errs
 }
 
-// confirm makes one lease of the parts that were granted. The first few of them are provisional, and are renewed. If one is
-// gone already, the request has to be repeated.
+// confirm combines the granted parts into one lease, and renews granted[:provisional] to their full TTL. If one of those parts
+// has already expired, confirm returns an error, and the caller must retry the request.
 func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
@@ -89,11 +89,11 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 		held.all = append(held.all, part)
 	}
 
-	if r.Provisional > 0 { // this lease is itself a part of another, which confirms it
+	if r.Provisional > 0 { // this lease is part of a larger composite lease, which will confirm it
 		return held, nil
 	}
 
-	if hasAdvisoryPart(held) { // acquiring that part may have outlasted ctx
+	if hasAdvisoryPart(held) { // acquiring the advisory store's lease may have used up the time in ctx
 		var cancel context.CancelFunc
 		ctx, cancel = withAtLeast(ctx, advisoryTime/2)
 		defer cancel()
@@ -112,47 +112,47 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 	return held, nil
 }
 
-// refused withdraws from all parts but the one that has refused, where the run may wait. If the run gives up, the first part
-// records that.
+// refused handles a refusal of part i by abandoning all other parts. The run may then wait in the queue of part i. If the
+// refusal ends the run, it is recorded in the first part's history.
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 
 	others := &several{parts: slices.Delete(slices.Clone(s.parts), i, i+1), concurrent: s.concurrent}
-	_ = abandon(others, r, quickAbandon) // if this fails, they expire
+	_ = abandon(others, r, quickAbandon) // if this fails, the provisional leases expire
 
-	// The history has the refusal that ends a run, unless the host is drained or the request itself was wrong.
+	// Record a refusal that ends the run, unless the host is drained or the request was invalid.
 	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
 	if i > 0 && endsRun(r, refusal) && recordable {
-		_ = s.Record(ctx, r.Refused(refusal, time.Time{})) // the refusal stands, recorded or not
+		_ = s.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	}
 	return refusal
 }
 
-// endsRun reports whether a refusal is the run's last answer: waiting cannot change it, or the run waits no longer.
+// endsRun reports whether a refusal ends the run, either because waiting cannot help or because r was the final request.
 func endsRun(r backends.Request, refusal error) bool {
 	kind := waiting.KindOf(refusal)
 	return kind == waiting.Final || (kind == waiting.Taken && r.Last)
 }
 
-// waitingAt returns the part that has refused last.
+// waitingAt returns the store or key that refused the run most recently.
 func (s *several) waitingAt() full.Backend { return s.parts[s.refuser.Load()] }
 
-// Enqueue takes a place at the part that has refused.
+// Enqueue joins the queue of the store or key that refused the run.
 func (s *several) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
 	return s.waitingAt().Enqueue(ctx, r)
 }
 
-// LastSeen asks the part at which the run waits.
+// LastSeen delegates to the store or key that the run is waiting for.
 func (s *several) LastSeen(r backends.Request) *backends.HeldError { return s.waitingAt().LastSeen(r) }
 
-// Abandon gives all parts back.
+// Abandon releases all parts of the lease without recording a run.
 func (s *several) Abandon(ctx context.Context, r backends.Request) error {
 	return errors.Join(releaseEach(ctx, len(s.parts), s.concurrent, func(ctx context.Context, i int) error {
 		return s.parts[i].Abandon(ctx, r)
 	})...)
 }
 
-// CloseIdleConnections reaches all parts.
+// CloseIdleConnections closes the idle connections of all parts.
 func (s *several) CloseIdleConnections() {
 	for _, part := range s.parts {
 		part.CloseIdleConnections()

@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/jitter"
 )
 
-// stores are the stores of one run. All of them must grant the lease, with the same slot, and each of them can refuse a
-// run id as done.
+// stores is a backend that combines the stores of one run. Every store must grant the lease with the same slot number, and any
+// store can refuse a run id that has already succeeded.
 type stores struct{ several }
 
 // Combine returns a backend whose leases are held on all the stores. It serves one run at a time.
@@ -25,8 +25,8 @@ func Combine(all ...full.Backend) full.Backend {
 	return &stores{several{Backend: all[0], parts: all}}
 }
 
-// Acquire asks the stores in order, because each has to grant the slot of the one before. After an unknown answer, the
-// caller asks again or abandons all.
+// Acquire requests the lease from each store in turn, because each must grant the same slot as the previous store. After a
+// store failure, the caller must retry or call Abandon.
 func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	var granted []full.Lease
 	last := len(s.parts) - 1
@@ -74,8 +74,9 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 	return s.confirm(ctx, r.Request, granted, last)
 }
 
-// acquireInTime asks one store, and keeps a tenth of the time back. Otherwise a slow store could answer at the last moment, and
-// the next request would time out instead. A run that may go on without a store would then leave out the wrong one.
+// acquireInTime requests the lease from one store, and reserves a tenth of the remaining time for later requests.
+// Otherwise a slow store could respond at the last moment and make the next store time out, and --on-unavailable would
+// exclude the wrong store.
 func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (backends.Lease, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -85,7 +86,8 @@ func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (bac
 	return store.Acquire(ctx, r)
 }
 
-// acquireFrom starts again with a higher slot, because the stores that were asked have granted different ones.
+// acquireFrom releases the leases granted so far, and restarts the acquisition from slot. It is used when the stores have
+// granted different slots.
 func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, asked []full.Backend) (backends.Lease, error) {
 	if err := Combine(asked...).Abandon(ctx, r.Request); err != nil {
 		return nil, err
@@ -95,8 +97,9 @@ func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, aske
 	return s.Acquire(ctx, r)
 }
 
-// Wait waits at the store that refused, and then for a random moment: two runs that name the stores in different orders would
-// otherwise come back together, and refuse each other for ever. Stores that have different slots free would not wait at all.
+// Wait waits in the queue of the store that refused the run, and then adds jitter where needed. Without jitter, two runs that
+// list the stores in different orders could retry in lockstep and block each other indefinitely. A run would also busy-loop if
+// each store had a different slot free.
 func (s *stores) Wait(ctx context.Context, r full.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
@@ -106,7 +109,7 @@ func (s *stores) Wait(ctx context.Context, r full.Request) error {
 	return err
 }
 
-// Probe asks the store at which the run waits.
+// Probe probes the store that the run is waiting for.
 func (s *stores) Probe(ctx context.Context, r full.Request) error {
 	return probe(ctx, s.waitingAt(), r, backends.DefaultTimeout)
 }
@@ -126,7 +129,7 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 	return s.attachEach(ctx, states[i])
 }
 
-// attachEach finds the leases that the stores still have of the run described by like.
+// attachEach finds a run's remaining leases in all stores. The parameter like identifies the run.
 func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {
@@ -142,7 +145,7 @@ func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Leas
 	return held, nil
 }
 
-// attachLike finds the lease that a store gave to the run described by like.
+// attachLike finds the lease in store that has the same key, owner and process as like.
 func attachLike(ctx context.Context, store full.Backend, like backends.State) (full.Lease, error) {
 	if combined, ok := store.(*stores); ok {
 		return combined.attachEach(ctx, like)
@@ -179,7 +182,7 @@ func (s *stores) Break(ctx context.Context, key string, token int64, by string) 
 	return broken, failure
 }
 
-// tokenIn returns the token that a store gave to the run described by like, or ErrLost.
+// tokenIn returns the token of the lease in store that has the same key, owner and process as like, or ErrLost.
 func tokenIn(ctx context.Context, store full.Backend, like backends.State) (int64, error) {
 	states, err := store.Status(ctx, like.Key)
 	if err != nil {
@@ -187,7 +190,7 @@ func tokenIn(ctx context.Context, store full.Backend, like backends.State) (int6
 	}
 
 	i := slices.IndexFunc(states, func(st backends.State) bool {
-		samePID := st.Host == like.Host && st.PID == like.PID // for a lease of 0.1.0, which has no owner
+		samePID := st.Host == like.Host && st.PID == like.PID // needed for leases of lockrun 0.1.0, which have no owner ID
 		return st.State == backends.Held && st.Owner == like.Owner && samePID
 	})
 	if i < 0 {

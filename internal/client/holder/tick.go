@@ -10,28 +10,30 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Tick is the point of a schedule that a run is named after.
+// Tick is the scheduled time that a run belongs to. It determines the run id.
 type Tick struct {
 	At, Next time.Time
 	Started  time.Time // when the run was started, by the store's clock
-	Zone     string    // in which the schedule was read
+	Zone     string    // the time zone in which the schedule was evaluated
 }
 
-// RunID returns the name of the run.
+// RunID returns the tick's run id, which is its time in UTC.
 func (t Tick) RunID() string { return t.At.UTC().Format(time.RFC3339) }
 
-// BetweenTicks reports whether the run was started so long after its tick that no scheduler can have meant that one.
+// BetweenTicks reports whether the run started too long after its tick to have been triggered by a scheduler for that tick.
 func (t Tick) BetweenTicks() bool {
 	return t.Started.Sub(t.At) > min(15*time.Minute, t.Next.Sub(t.At).Abs()/2)
 }
 
-// FindTick returns the tick of a run that was started so long ago. The store's clock decides, so that hosts agree.
+// FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the run started. FindTick uses
+// the store's clock, so that all hosts agree.
 func FindTick(ctx context.Context, store full.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
 	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, ago, o)
 	return tick, err
 }
 
-// FindTickWith is FindTick for a caller that has to read from the store anyway. timeOf finds the clock in the answer.
+// FindTickWith is like FindTick, but saves a request if the caller has to read from the store anyway. ask performs that read,
+// and timeOf extracts the store's time from the response.
 func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, error), timeOf func(T) time.Time,
 	expr string, ago time.Duration, o Options) (_ Tick, answer T, _ error) {
 	s, err := schedule.Parse(expr)
@@ -54,13 +56,14 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.Now() - sent}, nil
 	}
 
-	if !o.AwaitsStore() { // such a run has one deadline
+	if !o.AwaitsStore() { // if the run does not wait for the store, both reads below share one timeout
 		var cancel context.CancelFunc
 		ctx, cancel = dial.WithTimeout(ctx, o.timeout())
 		defer cancel()
 	}
 
-	// A slow answer may show the clock at any moment of the wait, and so lead to the next tick.
+	// The store may have read its clock at any time during the request. If a slow response makes the tick ambiguous,
+	// read the clock again.
 	r, err := Read(ctx, o, read)
 	earliest := r.started.Add(-r.took)
 

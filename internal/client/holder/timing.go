@@ -16,21 +16,21 @@ const (
 	MinTTL = 100 * time.Millisecond
 )
 
-// ForTTL returns o with the heartbeat and the grace that go with a TTL, unless they are set.
+// ForTTL returns a copy of o in which an unset Heartbeat or Grace has its default for ttl.
 func (o Options) ForTTL(ttl time.Duration) Options {
 	o.Heartbeat = cmp.Or(o.Heartbeat, ttl/3)
 	o.Grace = cmp.Or(o.Grace, min(DefaultGrace, ttl/6))
 	return o
 }
 
-// Deadlines are instants on the clock of package boottime, which goes on during suspend.
+// Deadlines are instants on the clock of package boottime, which keeps running while the host is suspended.
 type Deadlines struct {
-	Stop   time.Duration // the work must be told to stop
-	Kill   time.Duration // its grace is over
-	Expiry time.Duration // another run may get the lease
+	Stop   time.Duration // when the job must be asked to stop
+	Kill   time.Duration // when the grace period ends and the job must be killed
+	Expiry time.Duration // when another run may acquire the lease
 }
 
-// Timing is what the deadlines of one lease are computed from.
+// Timing holds the parameters from which a lease's deadlines are computed.
 type Timing struct {
 	TTL       time.Duration // as granted by the store
 	Drift     time.Duration // subtracted for clocks that run at different rates
@@ -38,20 +38,21 @@ type Timing struct {
 	Grace     time.Duration
 }
 
-// NewTiming computes the timing of a lease. If an explicit grace fills the lease, it is shortened by the clock drift.
+// NewTiming computes the timing of a lease. It shortens the grace period if the TTL would otherwise leave no
+// room for clock drift.
 func NewTiming(g backends.Grant, o Options) Timing {
 	o = o.ForTTL(g.TTL)
 
 	t := Timing{TTL: g.TTL, Drift: g.Drift, Heartbeat: o.Heartbeat}
 	t.Grace = min(o.Grace, t.TTL-t.Drift-t.Heartbeat)
 
-	// A renewal that is sent only when the work must stop would come too late whatever its answer.
+	// Renew well before the Stop deadline, or even a successful renewal would be too late to keep the job running.
 	t.Heartbeat = min(t.Heartbeat, t.Deadlines(0).Stop*3/4)
 
 	return t
 }
 
-// Deadlines counts from sentAt, the moment at which the last successful request was sent.
+// Deadlines computes the deadlines from sentAt, the time at which the last successful request was sent.
 func (t Timing) Deadlines(sentAt time.Duration) Deadlines {
 	expiry := sentAt + t.TTL - t.Drift
 	kill := expiry - t.margin()
@@ -59,8 +60,8 @@ func (t Timing) Deadlines(sentAt time.Duration) Deadlines {
 	return Deadlines{Stop: kill - t.Grace, Kill: kill, Expiry: expiry}
 }
 
-// margin is the gap between the kill and the expiry, because killed processes take time to stop on a busy host. It is a
-// twentieth of the lease and at most a second, or less if an explicit grace leaves no room.
+// margin returns the gap between killing the job and the lease's expiry, which is needed because killed processes take time to
+// exit on a busy host. It is TTL/20, between 20 ms and a second, or less if an explicit grace period leaves no room.
 func (t Timing) margin() time.Duration {
 	usual := min(max(t.TTL/20, 20*time.Millisecond), time.Second)
 	room := (t.TTL - t.Drift - t.Grace - t.Heartbeat) / 2

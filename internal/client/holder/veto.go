@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Veto looks at all stores at once, and returns the refusal of one in which the host is drained, the run id is done or
-// the key is paused. It takes no lease. A store that does not answer within half of the timeout has no say.
+// Veto probes all stores concurrently, and returns a refusal if any of them shows that the host is drained, the run id is done
+// or the key is paused. It acquires no lease. A store that does not respond within half of the timeout is ignored.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
 	ctx, cancel := dial.WithTimeout(ctx, o.timeout()/2)
 	defer cancel()
@@ -41,7 +41,7 @@ func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Op
 			return err
 		case held && refusal.Paused && paused == nil:
 			paused = on(stores[i], refusal)
-		case errors.Is(err, backends.ErrVersion) && req.RunID != "": // it may have the done-mark
+		case errors.Is(err, backends.ErrVersion) && req.RunID != "": // the unreadable data may show that the run id is done
 			otherVersion = err
 		}
 	}
@@ -49,27 +49,27 @@ func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Op
 	return cmp.Or(otherVersion, paused)
 }
 
-// pauseProbe returns a request that learns of a pause even if the key is also held. A store names the holder first to
-// everybody but a replacer, so the request poses as one.
+// pauseProbe adapts req so that a probe reports a pause even if the key is also held. It sets Replace, because for any other
+// request the store reports the holder rather than the pause.
 func pauseProbe(req backends.Request) backends.Request {
 	req.Standby, req.Attempts, req.Replace = false, 0, true
 	return req
 }
 
-// on adds to a refusal that it comes from a further store.
+// on appends the name of the refusing store to the refusal's reason.
 func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 	refusal.Reason = strings.TrimPrefix(refusal.Reason+"; on "+store.Name(), "; ")
 	return refusal
 }
 
-// consult returns the veto of the other stores. If the run's own store refuses too, that counts instead: it may know that the
-// run id is done, and it has the queue.
+// consult checks whether the job's other stores veto the run. If the run's own store also refuses, consult returns that
+// refusal instead, because that store has the queue and may know that the run id is done.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil
 	}
 
-	half, cancelHalf := share(ctx, 2) // a last request has less than the timeout
+	half, cancelHalf := share(ctx, 2) // a final request may have less time left than the full timeout
 	defer cancelHalf()
 
 	veto := Veto(half, a.Others, a.req, a.Options)
@@ -84,7 +84,7 @@ func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 
 	refusal, held := errors.AsType[*backends.HeldError](own)
 	neverLifts := errors.As(own, new(*backends.DoneError)) || backends.IsDrained(own)
-	pausedHereToo := held && refusal.Paused && !a.req.Replace // a replacer stays out of the queue while it cannot run
+	pausedHereToo := held && refusal.Paused && !a.req.Replace // a run with --replace does not queue during a pause
 	if neverLifts || pausedHereToo {
 		return false, own
 	}

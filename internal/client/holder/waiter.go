@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/dial"
 )
 
-// waiter is the one loop in which a run waits. Package waiting chooses each step, and the waiter carries it out.
+// waiter runs the loop in which a run waits for its key or its store. Package waiting chooses each step, and the
+// waiter executes it.
 type waiter struct {
 	Options
 	run  waiting.Run
@@ -22,24 +23,25 @@ type waiter struct {
 	outageReported bool
 }
 
-// errand is what a waiter is sent for: a tick or a lease. It has the steps that reach a store.
+// operation is the task that a waiter retries: resolving a tick or acquiring a lease. Its methods perform the store requests.
 type operation interface {
 	ask(ctx context.Context, step waiting.Step) waiting.Answer
 	queue(ctx context.Context, step waiting.Step) waiting.Answer
 
-	// keyBusy hears of each refusal after which the run waits.
+	// keyBusy is called for each refusal after which the run waits.
 	keyBusy(context.Context, *backends.HeldError)
 
-	// lastSeen is waiting.Answer.LastSeen.
+	// lastSeen returns the value for waiting.Answer.LastSeen.
 	lastSeen() *backends.HeldError
 
-	// leave frees whatever the requests have taken. giveUp does that for good, and withdraw because ctx has ended.
+	// These three methods release anything that the requests have acquired. leave is called before a retry, giveUp when the
+	// run stops waiting, and withdraw when the context is cancelled.
 	leave()
 	giveUp(why error)
 	withdraw() error
 }
 
-// newWaiter returns a waiter for a request that has waited so long already.
+// newWaiter returns a waiter for req. The time in req.Waited counts towards the limit on waiting for the key.
 func newWaiter(req backends.Request, o Options) *waiter {
 	if o.contact == nil {
 		o.contact = new(contact)
@@ -55,10 +57,10 @@ func newWaiter(req backends.Request, o Options) *waiter {
 	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
-// loop returns nil if the errand has succeeded. Otherwise it returns the latest answer.
+// loop executes steps until op succeeds or the run gives up. It returns nil on success, and otherwise the latest error.
 func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	var answer waiting.Answer
-	retryCtx := ctx // after a failure, it has the deadline at which the run gives up
+	retryCtx := ctx // after a failure, retryCtx tells the backoff when the run will give up
 
 	for {
 		step := w.next(answer, op)
@@ -100,7 +102,7 @@ func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	}
 }
 
-// withdrawn ends an errand whose context has ended, and returns the first error that there is.
+// withdrawn cleans up a cancelled operation. It returns the cleanup error, or else the first non-nil error in errs.
 func withdrawn(op operation, errs ...error) error {
 	return cmp.Or(op.withdraw(), cmp.Or(errs...))
 }
@@ -118,13 +120,13 @@ func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
 	return step
 }
 
-// caution returns what the run has to doubt in a request that it sends now.
+// caution returns the restrictions of the settling period that apply to a request sent now.
 func (w *waiter) caution() backends.Caution {
 	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
 	return waiting.Caution(w.run, w.seen, w.Now())
 }
 
-// tell passes on the news of a step.
+// notify invokes the callback that corresponds to step.Notice.
 func (w *waiter) notify(ctx context.Context, step waiting.Step, op operation) {
 	switch step.Notice {
 	case waiting.KeyBusy:
@@ -142,14 +144,14 @@ func (w *waiter) notify(ctx context.Context, step waiting.Step, op operation) {
 	}
 }
 
-// within carries out a step, and ends it in time.
+// within calls do with a context that expires at the step's deadline.
 func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.Context, waiting.Step) waiting.Answer) waiting.Answer {
 	if step.Until == Forever {
 		return do(ctx, step)
 	}
 
 	withTimeout := context.WithTimeout
-	if step.Do == waiting.Ask { // DNS lookups extend a request, but not the wait for a key
+	if step.Do == waiting.Ask { // time spent on DNS lookups extends a request's timeout, but not the wait for a key
 		withTimeout = dial.WithTimeout
 		usedBefore := dial.AllowanceUsed(ctx)
 		defer func() { w.seen.ExtendTimeout(dial.AllowanceUsed(ctx) - usedBefore) }()
@@ -161,7 +163,7 @@ func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.
 	return do(ctx, step)
 }
 
-// contact guards what a run knows about its store. A try that hangs may end after the next has begun.
+// contact protects a waiting.Contact with a mutex, because a hanging try may finish after the next try has begun.
 type contact struct {
 	mu    sync.Mutex
 	store waiting.Contact
@@ -184,5 +186,5 @@ func (c *contact) hasFailed() (failed bool) {
 	return failed
 }
 
-// isUnanswered reports whether err leaves open what the store has done.
+// isUnanswered reports whether err is a failure that leaves it unknown whether the request took effect.
 func isUnanswered(err error) bool { return waiting.KindOf(err) == waiting.Unanswered }

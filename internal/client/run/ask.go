@@ -15,15 +15,15 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// InterruptedError ends a run whose process was asked to end before the job could start. Nothing is held.
+// InterruptedError means that a shutdown was requested before the job could start. The run holds no lease.
 type InterruptedError struct {
-	Request error // see Shutdown
+	Request error // describes the shutdown request; see Shutdown
 }
 
 func (e *InterruptedError) Error() string { return e.Request.Error() }
 func (e *InterruptedError) Unwrap() error { return e.Request }
 
-// NestedError is a refusal because of a lease that an enclosing run holds.
+// NestedError means that a nested run was refused because an enclosing run holds the key.
 type NestedError struct {
 	Refusal error
 	Key     string
@@ -38,8 +38,8 @@ type Preparer interface {
 	Prepare()
 }
 
-// Ask takes the lease, and waits for it if the run may. Without an error the job may start: under Lease, or else without a
-// lock. With one, call [Run.Refused].
+// Ask acquires the lease, waiting for it if the options allow. If Ask returns nil, the job may start; r.Lease is then nil only
+// if the job runs without a lock. If Ask returns an error, pass it to [Run.Refused].
 func (r *Run) Ask(job Preparer) error {
 	request, err := r.shutdown.Interrupt(func(ctx context.Context) error { return r.ask(ctx, job) })
 	if request != nil {
@@ -50,14 +50,15 @@ func (r *Run) Ask(job Preparer) error {
 	}
 
 	if r.Lease != nil {
-		job.Prepare() // the last store may have been a fallback that is down
+		job.Prepare() // Prepare may not have been called yet if the last store was an unavailable fallback
 	}
 	r.Listener.Granted()
 	r.emitOutage()
 	return nil
 }
 
-// withdraw gives back a lease that was granted as the request to end came. err is what asking has returned.
+// withdraw handles a shutdown request that interrupted the acquisition, and releases the lease if one was granted. err is the
+// result of the acquisition.
 func (r *Run) withdraw(request, err error) error {
 	if r.Lease != nil {
 		err = r.Lease.Abandon()
@@ -73,7 +74,7 @@ func (r *Run) withdraw(request, err error) error {
 func (r *Run) ask(ctx context.Context, job Preparer) error {
 	splayed := r.splay(ctx)
 	asking := r.acquisition(job, splayed)
-	if r.Spec.BackendTimeout == 0 { // an explicit timeout is a hard limit
+	if r.Spec.BackendTimeout == 0 { // allow extra time for DNS lookups, unless the user has set a timeout
 		ctx = dial.WithAllowance(ctx)
 	}
 
@@ -98,12 +99,12 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 	return err
 }
 
-// acquisition returns the way of this run through its stores. It was started so long ago.
+// acquisition returns the Acquisition that obtains this run's lease from its stores. ago is the time since the run started.
 func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition {
 	o := r.Spec.options()
 	o.Clock = r.clock
 	o.OnFront, o.OnFree, o.OnOutage = job.Expect, job.Prepare, r.Listener.StoreLost
-	if !r.Spec.Script { // that has no hooks, and leaves a crash to the next run
+	if !r.Spec.Script { // a script's lease has no hooks, so the next run reports the crash instead
 		o.OnCrash = r.emitCrash
 	}
 	if r.Listener.FollowsWait() {
@@ -119,8 +120,8 @@ func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition
 	return asking
 }
 
-// completeRequest adds to the request what depends on the store. It returns a key in which the runs around this one leave no
-// room, or "".
+// completeRequest fills in the request fields that depend on the store. It returns the name of a key whose slots are all held
+// by enclosing runs, or "" if there is none.
 func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition) (blocked string) {
 	if r.Spec.AutoTTL != nil {
 		asking.Request.TTL = r.Spec.AutoTTL(ctx, asking.Store)
@@ -138,15 +139,16 @@ func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition)
 		return ""
 	}
 
-	// The run still asks once. The store has the last word, since the enclosing run may use another one.
+	// Waiting for an enclosing run would deadlock. Still send one request, because the enclosing run may be
+	// using a different store.
 	asking.Options.Wait, asking.Options.Standby = 0, 0
 	asking.Request.Replace = false
 	return keys[i].Name
 }
 
-// splay waits as long as --splay says, and returns how long that was.
+// splay sleeps for this host's --splay delay, and returns the time slept.
 func (r *Run) splay(ctx context.Context) time.Duration {
-	splayedBefore := r.Series != nil && r.Series.Begun() // an earlier run of this catch-up
+	splayedBefore := r.Series != nil && r.Series.Begun() // only the first run of a catch-up series sleeps
 	if r.Spec.Splay == 0 || splayedBefore {
 		return 0
 	}
@@ -159,7 +161,7 @@ func (r *Run) splay(ctx context.Context) time.Duration {
 	return r.clock() - began
 }
 
-// splayOf returns a part of d that differs from host to host, but not from run to run.
+// splayOf returns a delay shorter than d that varies between hosts, but is constant for a given key and host.
 func splayOf(key, host string, d time.Duration) time.Duration {
 	sum := sha256.Sum256([]byte(key + "\x00" + host))
 	return time.Duration(binary.BigEndian.Uint64(sum[:]) % uint64(d))

@@ -11,23 +11,24 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Ending is how a run has ended.
+// Ending describes how a run ended.
 type Ending struct {
 	Outcome backends.Outcome
-	Reason  string // for people; "" if the outcome and the exit code say all
+	Reason  string // a human-readable explanation; "" if the outcome and exit code are sufficient
 	Exit    Exit
 
-	Refusal error  // why the run got no lease; nil if it did, or did not ask
+	Refusal error  // why the lease was not granted; nil if it was granted or never requested
 	Job     Result // zero if the job was not tried
 
 	ReleasedAt time.Time // by the store's clock; zero without a release
 	ReleaseErr error
 
 	unlocked    bool // an operator broke the lease
-	needsRecord bool // the run has no lease, no request has recorded it, and the main store can
+	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun is said of a run that has succeeded. It is no advice, since that would be to do the work twice.
+// OnlyRerun ends messages about a run id that has already succeeded. It is deliberately not phrased as advice, because --rerun
+// would do the work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
 // CutShort reports whether a signal, a stop, the timeout or a lost lease has made the job fail.
@@ -35,7 +36,7 @@ func (e Ending) CutShort() bool {
 	return e.Job.Failed && (e.Job.Cause != NotStopped || e.Job.Signalled)
 }
 
-// Taken reports whether the run was refused because another run has, or has had, its tick or run id.
+// Taken reports whether the run was refused because another run is executing, or has executed, the same tick or run id.
 func (e Ending) Taken() bool {
 	if held, ok := errors.AsType[*backends.HeldError](e.Refusal); ok && !held.Paused {
 		return held.SameRun
@@ -43,7 +44,7 @@ func (e Ending) Taken() bool {
 	return e.Outcome == backends.Done
 }
 
-// IsRun reports false if a signal or a wrong option has ended the run before there was anything to record.
+// IsRun reports whether there is a run to record. It is false if a signal or an invalid option ended the run beforehand.
 func (e Ending) IsRun() bool { return e.Exit != Interrupted && e.Exit != Usage }
 
 func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
@@ -51,11 +52,11 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 	return e
 }
 
-// judge decides what the end of a job means. It stops the renewals.
+// classify stops the renewals, and determines the run's outcome from the job's result.
 //
-// The job's own account decides. If it was stopped for the lease's sake, it is lost, even with exit code 0. If it reached its
-// end in any other way, that counts, whatever has become of the lease meanwhile: to call it lost would have it run again.
-// A job that was never started costs no attempt, whatever has kept it from starting.
+// A job that was stopped because of a lost lease has the outcome Lost, even if it exited with 0. Any other job keeps its
+// result even if the lease has expired meanwhile, because discarding the result would make the job run again. A job that never
+// started does not use up an attempt.
 func (r *Run) classify(job Result) Ending {
 	if job.RanOn {
 		job.Cause, job.Detail = NotStopped, ""
@@ -77,7 +78,7 @@ func (r *Run) classify(job Result) Ending {
 			"look for processes of another user, or in state D"))
 	case job.Cause == LeaseLost:
 		return r.lost(e, fmt.Sprintf("%s, because the lease was lost: %s", fate, r.whyLost()))
-	case leaseLost && r.Lease.Panicked(): // the store must not be used again, so nothing can be reported
+	case leaseLost && r.Lease.Panicked(): // the store is unusable after a panic, so the result cannot be recorded
 		return r.lost(e, fmt.Sprintf("the lease was lost, but %s went on: %s", noun, r.whyLost()))
 	case job.Cause == TimeIsUp:
 		return e.as(backends.TimedOut, Timeout, r.about(fate+" after "+job.Detail))
@@ -92,7 +93,7 @@ func (r *Run) classify(job Result) Ending {
 	return e
 }
 
-// ownEnd judges a job that lockrun has not stopped.
+// ownEnd classifies the result of a job that lockrun did not stop.
 func (r *Run) ownEnd(e Ending) Ending {
 	switch job := e.Job; {
 	case job.Failed && job.Detail != "":
@@ -106,7 +107,7 @@ func (r *Run) ownEnd(e Ending) Ending {
 	return e.as(backends.Succeeded, JobsOwn, "")
 }
 
-// withoutLease adds to the reason of an end that counts that the lease was gone by then.
+// withoutLease adds a warning to e.Reason that the lease was lost before the job finished. The outcome is unchanged.
 func (r *Run) withoutLease(e Ending) Ending {
 	note := fmt.Sprintf("%s has %s, but its lease was gone by then, so another run may have overlapped", r.Spec.Noun, e.Outcome)
 
@@ -118,7 +119,7 @@ func (r *Run) withoutLease(e Ending) Ending {
 	return e
 }
 
-// whyLost returns what the renewals have shown.
+// whyLost describes why the lease was lost, based on the latest renewal error.
 func (r *Run) whyLost() string {
 	cause := r.Lease.Cause()
 	if errors.Is(cause, backends.ErrLost) {
@@ -127,7 +128,8 @@ func (r *Run) whyLost() string {
 	return cause.Error()
 }
 
-// unlocked ends a run whose lease an operator has broken. Even a success does not count then: the operator has said so.
+// unlocked returns the ending of a run whose lease an operator has broken with `lockrun unlock`. The job's result is
+// discarded, even if it succeeded.
 func (r *Run) unlocked(e Ending, broken *full.BrokenError) Ending {
 	what := "the lease was gone when " + r.Spec.Noun + " ended (" + broken.By + "); another run may have overlapped"
 	if e.Job.Cause == LeaseLost {
@@ -135,7 +137,7 @@ func (r *Run) unlocked(e Ending, broken *full.BrokenError) Ending {
 	}
 
 	_, ofAdditionalKey := errors.AsType[*holder.LostKeyError](e.ReleaseErr)
-	e.unlocked = !ofAdditionalKey // the job's own key has recorded a loss
+	e.unlocked = !ofAdditionalKey // if only an additional key was unlocked, the job's own key records the run as lost
 	return r.lost(e, what)
 }
 

@@ -7,40 +7,42 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Event is something that a hook can hear of. Each outcome but not-started and unlocked is one too, under its own name.
+// Event names something that can trigger a hook. Every outcome except not-started and unlocked is also an
+// event of the same name.
 type Event string
 
-// The names are those of --hook.
+// These values are the event names that --hook accepts.
 const (
 	EventStarted     Event = "started"
 	EventFallback    Event = "fallback"
 	EventUnavailable Event = "unavailable"
 	EventLost        Event = "lost"
 	EventFailed      Event = "failed"
-	EventProblem     Event = "problem"   // the run has gone wrong in any way
+	EventProblem     Event = "problem"   // accompanies every outcome that indicates a problem
 	EventRecovered   Event = "recovered" // the first success after a problem
 	EventSlow        Event = "slow"      // the run was skipped because of a holder that is slow or may be dead
 )
 
-// Observer hears of a run's events. It must not block, and cannot change how the run ends.
+// Observer receives a run's events. It must not block, and cannot change the run's outcome.
 type Observer interface {
-	// Hears reports whether anybody is interested in an event. To know of a recovery costs a request.
+	// Hears reports whether an event has a subscriber. The run checks this first if detecting the event
+	// needs an extra request.
 	Hears(Event) bool
 
-	// Event is one that stands alone. Any goroutine may call it.
+	// Event reports an event other than the run's outcome. It may be called from any goroutine.
 	Event(Event, backends.Record)
 
-	// Crash is the problem of another run, which this one has found. Any goroutine may call it.
+	// Crash reports that this run has detected the crash of another run. It may be called from any goroutine.
 	Crash(backends.Record)
 
-	// Outcome is the end of the run, with the events that follow from it. If the report to the store is late, it is called
-	// before that and again after it. The second call has only the events that are new.
+	// Outcome reports the end of the run and the resulting events. If recording the result in the store is delayed, Outcome is
+	// called twice: when the delay begins and when it ends. The second call omits the events of the first.
 	Outcome(Ending, backends.Record, []Event)
 }
 
 func (r *Run) started() { r.Observer.Event(EventStarted, r.SoFar()) }
 
-// emitOutage fires the event of a job that starts although a backend is down.
+// emitOutage emits EventFallback or EventUnavailable if the job is starting despite an unavailable backend.
 func (r *Run) emitOutage() {
 	switch {
 	case r.Outage == nil:
@@ -51,8 +53,8 @@ func (r *Run) emitOutage() {
 	}
 }
 
-// emitCrash hears of the crashes that this run finds. Each store of a job has its own record of a crash, so only those of
-// the main store count.
+// emitCrash notifies the observer that this run has detected another run's crash. Each of the job's stores records the crash
+// separately, so only the main store's record is forwarded.
 func (r *Run) emitCrash(crash backends.Record) {
 	if crash.Backend == r.Stores.Name() {
 		r.foundCrash.Store(true)
@@ -60,7 +62,8 @@ func (r *Run) emitCrash(crash backends.Record) {
 	}
 }
 
-// conclude passes an ending on. It comes last, so that it can neither change the ending nor delay a kill.
+// conclude reports the ending to the listener, the record store and the observer. It runs last, so that it can neither change
+// the outcome nor delay killing the job.
 func (r *Run) conclude(e Ending) Ending {
 	r.Listener.Ended(e)
 	if e.needsRecord {
@@ -89,11 +92,11 @@ func (r *Run) emitOutcome(e Ending) {
 	r.Observer.Outcome(e, r.Record(e), events)
 }
 
-// eventsOf returns the events that follow from an ending.
+// eventsOf returns the events that an ending triggers.
 func eventsOf(e Ending) []Event {
 	event := Event(e.Outcome)
 	switch {
-	case e.Exit == Lost: // also if the lease came too late to start the job
+	case e.Exit == Lost: // includes a lease that was granted too late to start the job
 		event = EventLost
 	case e.Outcome == backends.NotStarted:
 		event = EventFailed

@@ -7,13 +7,13 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Exit names lockrun's own answer to its caller. The command has a number for each.
+// Exit is the symbolic name of one of lockrun's own exit statuses. The command maps each name to an exit code.
 type Exit string
 
-// The names are those of --exit-code, except for the first three.
+// Except for the first three, these values are the names that --exit-code accepts.
 const (
 	JobsOwn     Exit = ""            // the job's exit code is passed on
-	No          Exit = "no"          // what was asked for is not so, or did not happen
+	No          Exit = "no"          // a negative result: the condition is false, or the action did not happen
 	Interrupted Exit = "interrupted" // see InterruptedError
 
 	Usage         Exit = "usage"
@@ -28,7 +28,7 @@ const (
 	NotFound      Exit = "not-found"
 )
 
-// ExitOf returns the exit for an error. Only a definite refusal is a skip; an unknown answer never is.
+// ExitOf returns the exit status for err. Only a definite refusal counts as a skip; a store failure never does.
 func ExitOf(err error) Exit {
 	switch {
 	case err == nil:

@@ -13,10 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// This file finds out what a run has changed about its job's health: a recovery, or a pause by --pause-after.
+// This file detects changes in a job's health that a run has caused: a recovery, or an automatic pause by --pause-after.
 
-// startHealthCheck reads, while the job starts, whether it counts as failed, if somebody wants to hear of a recovery. The release
-// may drop the record that says so. So wasFailed has to return before a success is released.
+// startHealthCheck reads in the background whether the job was failing before this run, if the observer subscribes to
+// EventRecovered. Call r.wasFailed before releasing the lease of a successful run, because the release may delete the
+// record of the failure.
 func (r *Run) startHealthCheck() {
 	if r.Lease == nil || !r.Observer.Hears(EventRecovered) {
 		return
@@ -40,7 +41,8 @@ func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
 	return entries[0], nil
 }
 
-// recovered reports whether a success has ended a problem, if somebody wants to know. The success of a backfill need not.
+// recovered reports whether to emit EventRecovered, that is, whether this run's success has made a failing job healthy. A
+// successful backfill of an old tick does not necessarily do so.
 func (r *Run) recovered(e Ending) bool {
 	if e.Outcome != backends.Succeeded || r.wasFailed == nil {
 		return false
@@ -50,11 +52,11 @@ func (r *Run) recovered(e Ending) bool {
 	}
 
 	key, err := queryAfterRun(r, r.readKey)
-	return err != nil || health.Judge(key).Health != health.Failed // if in doubt, an alert must not stay open
+	return err != nil || health.Judge(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
 }
 
-// followsBadRun reports whether a run has gone wrong since the last success. A run that somebody stopped has not. But it
-// makes the job healthy without closing the alert of a failure before it.
+// followsBadRun reports whether any run since the last success had a bad outcome. The job's health alone does not show this:
+// if a failure is followed by a run that an operator stops, the job counts as healthy, but the failure's alert is still open.
 func (r *Run) followsBadRun() bool {
 	if r.Lease.Failures == 0 {
 		return false
@@ -63,14 +65,15 @@ func (r *Run) followsBadRun() bool {
 	q := backends.Query{Key: r.Spec.Key, Outcomes: backends.Runs, Limit: r.Lease.Failures + 1}
 
 	records, err := r.History(q)
-	if err != nil || len(records) < q.Limit { // most runs without success are problems, and an alert must not stay open
+	if err != nil || len(records) < q.Limit {
+		// The history is incomplete. Assume a bad run, which is the usual case, so that no alert stays open.
 		return true
 	}
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })
 }
 
-// pausedItself returns why --pause-after has paused the key, or "". Only one run says so: the one that has failed, or has found
-// the crash. The runs that are skipped afterwards are silent.
+// pausedItself returns the reason why --pause-after has paused the key, or "". Only the run that failed or detected the crash
+// gets a reason, so that the runs skipped afterwards do not repeat the warning.
 func (r *Run) pausedItself(e Ending) (why string) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
@@ -89,13 +92,13 @@ func (r *Run) pausedItself(e Ending) (why string) {
 	return health.PauseOf(key).Reason
 }
 
-// History asks the run's store after the run has ended.
+// History queries the store's history. It is meant for use after the run has ended.
 func (r *Run) History(q backends.Query) ([]backends.Record, error) {
 	return queryAfterRun(r, func(ctx context.Context) ([]backends.Record, error) { return r.Store.History(ctx, q) })
 }
 
-// FirstToWarn reports whether no other run of the key has warned of this subject, or is about to. Without an answer it reports
-// true, since one warning too many is better than none.
+// FirstToWarn reports whether this run is the first run of its key to warn about subject. It returns true if the store fails,
+// because a duplicate warning is better than none.
 func (r *Run) FirstToWarn(subject string) bool { return r.firstToWarnOn(r.Spec.Key, subject) }
 
 func (r *Run) firstToWarnOn(key, subject string) bool {
@@ -105,7 +108,8 @@ func (r *Run) firstToWarnOn(key, subject string) bool {
 	return first || err != nil
 }
 
-// queryAfterRun sends a request at the end of a run. Neither a silent store nor a shutdown has to wait long for it.
+// queryAfterRun sends a request after the run has ended. The request is limited by the backend timeout, and is
+// cancelled early on shutdown.
 func queryAfterRun[T any](r *Run, ask func(context.Context) (T, error)) (answer T, _ error) {
 	err := r.shutdown.Hurry(func(ctx context.Context) (err error) {
 		answer, err = holder.Call(ctx, r.Spec.Timeout(), ask)

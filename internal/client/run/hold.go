@@ -8,14 +8,14 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// hold is the background work that keeps a lease.
+// hold controls the goroutines that renew a lease in the background.
 type hold struct {
-	timer  *time.Timer   // starts it; nil unless Spec.KeepAfter delays that
-	begun  chan struct{} // closed when the timer has done so
-	finish func()        // nil until it has begun
+	timer  *time.Timer   // starts the renewals after Spec.KeepAfter; nil if they start immediately
+	begun  chan struct{} // closed once the timer has started the renewals
+	finish func()        // stops the goroutines; nil until they have started
 }
 
-// hold renews the lease, if there is one, and tells the job what becomes of it.
+// hold starts renewing the lease, if there is one, and notifies job of new deadlines, stop requests and the loss of the lease.
 func (r *Run) hold(job Job) *hold {
 	h := &hold{}
 	if r.Lease == nil {
@@ -36,14 +36,14 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle returns when the background work has begun, or never will. It must come before the release.
+// settle cancels a delayed start of the renewals, or waits for it if the timer has already fired. Call it before the release.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun
 	}
 }
 
-// cancel ends the background work. It must come after the release.
+// cancel stops the background goroutines. Call it after the release.
 func (h *hold) cancel() {
 	if h.finish != nil {
 		h.finish()

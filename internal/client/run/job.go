@@ -6,70 +6,71 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Job is the work that a run guards. The run never stops it: it says when, and the job enforces that alone, so that no store
-// can delay a kill.
+// Job is the work that runs under the lease. The Run only supplies deadlines and stop requests. The Job enforces them itself,
+// so that a slow store cannot delay killing the job.
 type Job interface {
-	// Check returns why the job cannot start, as far as that is known before the lease is taken.
+	// Check is called before the lease is acquired. It returns an error if it is already clear that the job cannot start.
 	Check() error
 
-	// Expect says that the run is next in the queue, and Prepare that the write which takes the lease is next, or has
-	// happened. Both may be called many times, promise no lease, and must not block.
+	// Expect is called when the run reaches the front of the queue. Prepare is called just before or after the write that
+	// acquires the lease. Both are only hints: they may be called repeatedly, do not guarantee a lease, and must not block.
 	Expect()
 	Prepare()
 
-	// Deadlines says by when the job must have stopped, at the start and after each renewal. Stop says that it has to stop now.
-	// Any goroutine may call them, also before Work. They must not block.
+	// Deadlines sets the times by which the job must stop, and is called initially and after each renewal. Stop requests an
+	// immediate stop. Both may be called from any goroutine, even before Work, and must not block.
 	Deadlines(holder.Deadlines)
 	Stop(cause Cause, why error)
 
-	// Work runs the job. It calls started once the job runs, and ended exactly once, when nothing of it is left.
+	// Work runs the job. It calls started when the job is running, and calls ended exactly once, after the job
+	// has fully terminated.
 	Work(started func(), ended func(Result))
 }
 
-// Cause is why a job was told to stop.
+// Cause is the reason why lockrun stopped a job.
 type Cause int
 
-// A signal is no such cause: whether a job obeys that is its own affair.
+// A forwarded signal is not a Cause, because the job itself decides whether to exit in response.
 const (
 	NotStopped Cause = iota
-	LeaseLost        // or about to be
-	StopAsked        // by lockrun stop, or a run with --replace
-	TimeIsUp         // the job's own limit
-	NoNewStart       // the lease is lost, and the job may go on; but it must not be tried again
+	LeaseLost        // the lease is lost or about to expire
+	StopAsked        // `lockrun stop` or a run with --replace requested the stop
+	TimeIsUp         // the job exceeded its timeout
+	NoNewStart       // the lease is lost; the job may continue, but must not be retried
 )
 
-// Result is what a job knows about its end.
+// Result describes how a job ended.
 type Result struct {
-	Tries     int           // how often it was started
-	StartedAt time.Duration // the last time, on the run's clock
-	Duration  time.Duration // since then
+	Tries     int           // how many times the job was started
+	StartedAt time.Duration // the start of the last try, on the run's clock
+	Duration  time.Duration // measured from StartedAt
 
-	ExitCode *int // nil if it has none
+	ExitCode *int // nil if the job has no exit code
 	Failed   bool
 	Panicked bool
 	Cause    Cause
 
-	// Signal says what has asked this process to end while the job ran, like "TERM". It is the one mark of an interrupted job.
-	// A failure with it is the host's and not the job's, so a standby takes over.
+	// Signal names the shutdown request that this process received while the job ran, such as "TERM". It alone marks the job
+	// as interrupted. The failure of an interrupted job is attributed to the host, so a standby takes over.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal
 
-	// Detail explains a failure that the exit code does not, or names the limit for TimeIsUp.
+	// Detail explains a failure if the exit code is not sufficient. If Cause is TimeIsUp, Detail names the timeout.
 	Detail string
 
-	// Exit, unless it is empty, takes the place of a failed job's own exit code.
+	// Exit, if set, overrides the exit code of a failed job.
 	Exit Exit
 
-	RanOn     bool // it could not be stopped, and has ended by itself, so Cause and Detail do not count
-	Survivors bool // a part of it could not be killed, so the lease must not be released
+	RanOn     bool // the job could not be stopped and finished on its own, so Cause and Detail are ignored
+	Survivors bool // some of the job's processes could not be killed, so the lease must not be released
 
 	KeepsOutput bool
-	Output      string // the end of what it printed
-	OutputFile  string // where its output went instead; "" if not known
+	Output      string // the tail of the job's output
+	OutputFile  string // the file to which the job's output was redirected; "" if unknown
 }
 
-// StartError is why a job cannot be started. Check may return one.
+// StartError explains why a job cannot be started. Job.Check may return it.
 type StartError struct {
 	Err  error
 	Exit Exit
@@ -77,10 +78,10 @@ type StartError struct {
 
 func (e *StartError) Error() string { return e.Err.Error() }
 
-// Result returns that of a job which has got no further.
+// Result returns the Result of a job that failed to start with this error.
 func (e *StartError) Result() Result { return Result{Failed: true, Detail: e.Error(), Exit: e.Exit} }
 
-// Unprepared is a part of a Job that needs nothing before its start.
+// Unprepared provides no-op Check, Expect and Prepare methods. Embed it in a Job that needs no preparation.
 type Unprepared struct{}
 
 func (Unprepared) Check() error { return nil }

@@ -7,51 +7,52 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Listener follows a run, to tell a person about it. Waiting and Renewal may be called from any goroutine, and must not block.
+// Listener receives a run's progress in order to display it. Waiting and Renewal may be called from any goroutine,
+// and must not block.
 type Listener interface {
 	Splaying(time.Duration)
 
-	// FollowsWait reports whether anybody reads what Waiting says. That costs a look at the whole queue each minute.
+	// FollowsWait reports whether the listener wants calls to Waiting, which require reading the whole queue once a minute.
 	FollowsWait() bool
 	Waiting(*backends.HeldError)
 
-	// StoreDown says that the run waits for a store that is down at its start, and StoreLost that it goes on waiting although
-	// the store has gone down. Each is called once.
+	// StoreDown is called if the run waits for a store that is unavailable from the start. StoreLost is called if the store
+	// fails while the run is waiting for its key. Each is called at most once.
 	StoreDown(error)
 	StoreLost(error)
 
-	// Granted says that the job may start: under Run.Lease, or else without a lock.
+	// Granted is called when the job may start. Run.Lease is nil if the job runs without a lock.
 	Granted()
 
 	Renewal(s holder.State, cause error)
 
-	// Reporting is called whenever the store has not taken the end of the job, and the run tries again.
+	// Reporting is called before each retry when the job's result could not be recorded in the store.
 	Reporting(err error, leaseExpired bool)
 
-	// Ended is called once, when the stores of the lease have been told.
+	// Ended is called once at the end of the run, after the release of any lease.
 	Ended(Ending)
 
-	// PausedItself says that --pause-after has paused the key, because of this run or a crash that it has found.
+	// PausedItself is called if --pause-after has paused the key, because this run failed or detected a crash.
 	PausedItself(why string)
 
-	// Missed says that a step has failed which changes nothing about the run's outcome.
+	// Missed is called when an optional step fails. The run's outcome is not affected.
 	Missed(Step, error)
 }
 
-// Step is something that a run can do without.
+// Step identifies an optional operation, whose failure does not affect the run's outcome.
 type Step int
 
-// The steps are named by what they try.
+// These are the steps whose failure Listener.Missed reports.
 const (
-	HoldFallback Step = iota // beside the backends' lease
-	Abandon                  // a lease that was not used
-	WriteRecord              // of a run that no release has recorded
-	CopyRecord               // to the record store
-	ShareTicks               // between the job's stores
-	SaveSnapshot             // or delete old snapshots; reported from any goroutine
+	HoldFallback Step = iota // hold the fallback's lease in addition to the backends' leases
+	Abandon                  // release a lease that was never used
+	WriteRecord              // record a run that had no lease
+	CopyRecord               // copy the run's record to the record store
+	ShareTicks               // synchronise completed ticks between the job's stores
+	SaveSnapshot             // save an output snapshot or delete old ones; reported from any goroutine
 )
 
-// Silent is a Listener and an Observer that does nothing. Embed it to hear only a part.
+// Silent is a no-op Listener and Observer. Embed it to implement only some of the methods.
 type Silent struct{}
 
 func (Silent) Splaying(time.Duration)                   {}

@@ -15,7 +15,8 @@ import (
 // SoFar returns the record of a run that has not ended.
 func (r *Run) SoFar() backends.Record { return r.record("", "") }
 
-// record returns a record without an end. Its time is the store's if there is a lease, and this host's otherwise.
+// record returns the run's record without the job's result or end time. StartedAt comes from the store's clock if the run has
+// a lease, and from this host's clock otherwise.
 func (r *Run) record(outcome backends.Outcome, why string) backends.Record {
 	req := &r.Request
 	rec := backends.Record{
@@ -39,7 +40,7 @@ func (r *Run) record(outcome backends.Outcome, why string) backends.Record {
 	return rec
 }
 
-// endOf returns what the history is to say of an ending.
+// endOf converts an Ending to the form that is stored in the history.
 func (r *Run) endOf(e Ending) backends.End {
 	job := e.Job
 	end := backends.End{
@@ -82,12 +83,13 @@ func (r *Run) Record(e Ending) backends.Record {
 
 	rec.Failures = backends.FailuresAfter(r.Lease.Failures, rec.Outcome)
 
-	// On a busy host, the job starts long after the grant.
+	// Without a release time, estimate the end. Include the delay between the grant and the job's start, which can be
+	// long on a busy host.
 	rec.EndedAt = cmp.Or(e.ReleasedAt, rec.StartedAt.Add(started-r.Lease.AskedAt+job.Duration))
 
 	expired := rec.StartedAt.Add(r.Lease.Deadlines().Expiry - r.Lease.AskedAt)
 	if rec.Outcome == backends.Lost && !r.Spec.ContinueIfLost && rec.EndedAt.After(expired) {
-		rec.EndedAt = expired // the guard killed the job in time, but a frozen lockrun learns it later
+		rec.EndedAt = expired // the guard killed the job before the expiry, even if a frozen lockrun noticed later
 	}
 
 	return rec
@@ -98,7 +100,7 @@ func (r *Run) FellBack() bool {
 	return r.Outage != nil && r.Lease != nil && r.Stores.One(storeset.Fallback) != nil
 }
 
-// withOutage adds to a reason why the run did not have the backend's lease.
+// withOutage appends an explanation to why if an outage made the job run without a backend's lease.
 func (r *Run) withOutage(why string) string {
 	if r.Outage == nil {
 		return why
@@ -125,7 +127,8 @@ func (r *Run) writeRecord(e Ending) {
 	}
 }
 
-// copiesRecord reports whether the run goes to the record store. If that is the fallback too, it may have the run already.
+// copiesRecord reports whether the run's record must be copied to the record store. No copy is needed if that store is also
+// the fallback and has already recorded the run in that role.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
 	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file ends a run that has no lease, and whose job does not start.
+// This file handles runs that end without acquiring a lease or starting the job.
 
 // Refused ends a run for which [Run.Ask] has returned an error.
 func (r *Run) Refused(err error) Ending { return r.conclude(r.refused(err)) }
@@ -27,7 +27,7 @@ func (r *Run) refused(err error) Ending {
 
 	switch {
 	case e.Exit == Interrupted, e.Exit == Skipped && !errors.Is(err, catchup.ErrNotOwed):
-	case e.Exit == Skipped: // a start between ticks that has nothing to do
+	case e.Exit == Skipped: // --catch-up was started between ticks, and no tick needs to run
 		e.Exit = Done
 	case e.Exit == Done:
 		e.Outcome = backends.Done
@@ -39,11 +39,13 @@ func (r *Run) refused(err error) Ending {
 	return e
 }
 
-// howToRunAgain is the advice for a run id whose earlier attempts are in the way. It may be followed after another attempt
-// has succeeded, so it has to leave the done-mark in force.
+// howToRunAgain returns advice for a run that was refused because of earlier attempts of its run id. It never recommends
+// --rerun, because another attempt may succeed before the user follows the advice.
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
-	case spent: // a job may fail half-way too, and the store may no longer know how the attempt has ended
+	case spent:
+		// Always advise checking the job's work. Even an ordinary failure can leave it half done, and the store may no longer
+		// know how the attempt ended.
 		return fmt.Sprintf("look at what it has done, before you allow one more with --attempts %d (--rerun would also repeat a success)",
 			refusal.Attempts+1)
 	case r.Series != nil:
@@ -52,14 +54,14 @@ func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	return "to run it again, use --standby 0"
 }
 
-// unavailable ends a run whose store has given no answer.
+// unavailable completes the ending of a run whose store was unavailable.
 func (r *Run) unavailable(e Ending) Ending {
 	e.Outcome = backends.Unavailable
 	if storeset.IsOutage(e.Refusal) && r.Spec.OnUnavailable == Skip {
 		e.Exit = Skipped
 	}
 
-	// Of several stores, the first can still record that another one is down.
+	// If the unavailable store is not the main store, the main store can still record the run.
 	down, named := errors.AsType[*backends.Error](e.Refusal)
 	askedSeveral := len(r.Stores.With(storeset.Backend)) > 1 && r.Store != nil && r.Outage == nil
 	if askedSeveral && named && down.Backend != r.Store.Name() && !r.Spec.Script {
@@ -69,7 +71,8 @@ func (r *Run) unavailable(e Ending) Ending {
 	return e
 }
 
-// cannotStart ends a run whose job has failed its check. On a drained host that is no failure: the program may be under repair.
+// cannotStart returns the ending of a run whose Job.Check failed. On a drained host the run is skipped instead of failing,
+// because the program may be missing during maintenance.
 func (r *Run) cannotStart(why error) Ending {
 	store, answer := r.Stores.Main().Open()
 	if answer == nil {

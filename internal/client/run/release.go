@@ -10,13 +10,14 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// release tells the stores how the job has ended, and so frees the lease. The ending changes if an operator has broken it.
+// release records the job's result in the stores and releases the lease. It returns e, updated if the lease turns out to have
+// been lost or broken by an operator.
 func (r *Run) release(e Ending) Ending {
 	if r.Lease == nil || e.Job.Survivors || r.Lease.Panicked() {
 		return e
 	}
 	if e.Outcome == backends.Succeeded && r.wasFailed != nil {
-		r.wasFailed() // it has returned long ago, unless the job was very short
+		r.wasFailed() // wait for the health check, which is still running only if the job was very short
 	}
 
 	e.ReleaseErr = r.shutdown.Hurry(func(ctx context.Context) error {
@@ -46,14 +47,14 @@ func (r *Run) release(e Ending) Ending {
 	return e
 }
 
-// onLateReport returns what to do while the store does not take the end of the job. That may last for hours, so nothing else
-// waits for it. The observers hear of the outcome at once. And the record store gets its copy, because its done-mark keeps
-// other hosts from repeating the job too.
+// onLateReport returns the callback for failed attempts to record the job's result. Because the retries can last for hours,
+// the first call notifies the observer of the outcome immediately. It also copies the record to the record store, where a
+// recorded success prevents other hosts from repeating the job.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
 		r.emitOutcome(e)
 		if r.copiesRecord(e) {
-			_ = r.Stores.Copy(ctx, r.Record(e)) // it is copied again in the end
+			_ = r.Stores.Copy(ctx, r.Record(e)) // ignore the error: conclude copies the record again
 		}
 	})
 
@@ -63,7 +64,7 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks lets the job's stores tell each other which ticks have run. If that fails, the next run does it.
+// shareTicks synchronises the completed ticks between the job's stores. If it fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

@@ -1,14 +1,15 @@
-// Package run runs one run, from its request to its last event. It is the only code that does:
+// Package run implements the life cycle of one run, from the request for its lease to its last event:
 //
-//	ask       name the run after its tick, request the lease, and wait for it     ask.go
-//	hold      renew the lease, and tell the job when it has to stop               hold.go
-//	work      let the job run                                                     job.go
-//	judge     decide what the end means                                           ending.go
-//	release   tell the stores                                                     release.go
-//	events    say which hooks follow                                              events.go
+//	ask       resolve the tick, request the lease, and wait for it    ask.go
+//	hold      renew the lease, and pass its deadlines to the job      hold.go
+//	work      run the job                                             job.go
+//	classify  determine the outcome                                   ending.go
+//	release   record the result, and release the lease                release.go
+//	events    emit the events that trigger hooks                      events.go
 //
-// Only the [Job] differs. The command gives this package a process tree, package lock a Go function, and the simulator a
-// simulated job. So the package knows nothing of flags, processes or printing, and it builds on every system.
+// All callers share this code, and differ only in the [Job]: a process tree for the command, a Go function for package
+// lock, and a simulated job for the simulator. The package therefore does not deal with flags, processes or printing, and
+// builds on every platform.
 package run
 
 import (
@@ -23,22 +24,22 @@ import (
 	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
-// Run is one run. [New] makes it, and it is used once.
+// Run is a single execution of a job under a lease. Create it with [New], and do not reuse it.
 type Run struct {
 	Spec   Spec
 	Stores *storeset.Set
 
-	// Replace these before the run begins. By default nobody listens, and there is no catch-up.
+	// Set these optional fields before the run begins. By default, events are discarded and catch-up is disabled.
 	Listener Listener
 	Observer Observer
 	Series   *catchup.Series // chooses the tick with --catch-up
 
 	LiveOutput *LiveOutput // nil disables output snapshots
 
-	// The rest is what the run has asked for, and what it got. Listeners and the job may read it.
+	// The run fills in the following fields while it acquires the lease. Listeners and the job may read them.
 	Request backends.Request
 	Tick    holder.Tick   // zero without a schedule
-	Store   full.Backend  // the stores that were asked, as one; nil if none could be opened
+	Store   full.Backend  // the stores in use, combined into one backend; nil if none could be opened
 	Lease   *holder.Lease // nil if there is none
 	Outage  error         // why the job runs without the lease of a backend
 	Asked   time.Duration // how long the stores took to grant or refuse, waiting included
@@ -46,19 +47,19 @@ type Run struct {
 	clock    Clock
 	shutdown Shutdown
 
-	panicked    bool    // a store has a bug, and must not be used again
+	panicked    bool    // a store client panicked, and must not be used again
 	unanswered  bool    // the run has given up on a store
-	emitted     []Event // of the outcome, so far
+	emitted     []Event // the outcome events that have already been emitted
 	foundCrash  atomic.Bool
-	stopRequest atomic.Pointer[string] // who has asked the job to stop
-	wasFailed   func() bool            // see startHealthCheck; nil if nobody hears of a recovery
+	stopRequest atomic.Pointer[string] // describes who requested that the job stop
+	wasFailed   func() bool            // waits for the result of startHealthCheck; nil if no check was started
 	snapshots   *snapshot.Writer       // nil unless the job has started with LiveOutput
 }
 
-// Clock returns the time on the clock of the lease's deadlines, like boottime.Now.
+// Clock returns the current time on the clock used for lease deadlines, normally boottime.Now.
 type Clock func() time.Duration
 
-// New returns a run that has done nothing yet.
+// New returns a Run for spec. It does not contact the stores.
 func New(spec Spec, stores *storeset.Set, clock Clock, shutdown Shutdown) *Run {
 	return &Run{
 		Spec: spec, Stores: stores, Listener: Silent{}, Observer: Silent{},
@@ -66,7 +67,7 @@ func New(spec Spec, stores *storeset.Set, clock Clock, shutdown Shutdown) *Run {
 	}
 }
 
-// Do runs the job under the lease, or says why not.
+// Do acquires the lease, runs the job and releases the lease. If the job did not run, the Ending gives the reason.
 func (r *Run) Do(job Job) (e Ending) {
 	if err := job.Check(); err != nil {
 		return r.conclude(r.cannotStart(err))
@@ -75,7 +76,8 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// Once hold has begun, a late lease tells the job to stop. A quick renewal must not hide that, and let the job start.
+	// Check the deadline before starting the renewals. If the lease was granted too late, hold tells the job to stop, and the
+	// job must then not start even if a quick renewal extends the deadline.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)
@@ -106,13 +108,14 @@ func (r *Run) Do(job Job) (e Ending) {
 // Overdue reports whether a job would have to be stopped as soon as it starts: the lease is lost, or this process was frozen.
 func (r *Run) Overdue() bool { return r.Lease != nil && r.Lease.Overdue() }
 
-// Close closes the stores, unless one has panicked: that may have left a mutex locked. It releases nothing.
+// Close closes the stores without releasing any lease. It does nothing after a store client has panicked, because the panic
+// may have left a mutex locked.
 func (r *Run) Close() {
 	switch {
 	case r.panicked, r.Lease != nil && r.Lease.Panicked():
-	case r.unanswered: // a goodbye may hang as well, and the run has used up its time
+	case r.unanswered: // do not wait: closing an unresponsive store may hang, and the timeout is used up
 		go r.Stores.Close()
 	default:
-		_ = r.Stores.Close() // all that matters has been answered
+		_ = r.Stores.Close() // ignore the error: all important requests have completed
 	}
 }

@@ -11,15 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// A script's run is spread over several processes. The first calls Ask. A later one knows only the key and the token, and
-// renews or ends the run with this file.
+// When a script manages its own lease, the run spans several lockrun processes. The first process calls Ask. Later processes
+// know only the key and the token, and use the methods in this file to renew or release the lease.
 
-// RenewScript restarts the script's lease with this token, and returns the TTL. If ttl is 0, that stays as it was.
+// RenewScript renews the script's lease identified by token, and returns its TTL. A ttl of 0 keeps the current TTL.
 func (r *Run) RenewScript(store full.Backend, token int64, ttl time.Duration) (time.Duration, error) {
 	return holder.RenewDetached(context.Background(), store, r.Spec.Key, token, ttl, r.Spec.options())
 }
 
-// ReleaseScript ends the script's lease with this token, and returns how long it was held. store is all of the backends.
+// ReleaseScript releases the script's lease identified by token, and returns how long it was held. store must combine all of
+// the job's backends.
 func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (time.Duration, error) {
 	r.Store = store
 
@@ -34,8 +35,8 @@ func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (
 	return held, nil
 }
 
-// CopyScriptRecord copies the record of a script to the record store, if there is one. Only the lease's store knows how that
-// run began.
+// CopyScriptRecord copies the record of a script's run to the record store, if there is one. It reads the record from the
+// store that granted the lease, because another process started the run.
 func (r *Run) CopyScriptRecord(token int64, outcome backends.Outcome) error {
 	if r.Stores.One(storeset.Record) == nil {
 		return nil

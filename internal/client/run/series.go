@@ -8,9 +8,10 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// With --catch-up, one start is a series of runs. Package catchup has the loop, and this file is a run's part in it.
+// With --catch-up, one invocation performs a series of runs, one per tick. This file connects a Run to the
+// loop in package catchup.
 
-// take asks for the lease. In a series, that chooses the tick.
+// take acquires the lease. With --catch-up, r.Series chooses the tick to run.
 func (r *Run) take(ctx context.Context, asking *storeset.Acquisition) error {
 	if r.Series == nil {
 		return asking.Take(ctx)
@@ -20,13 +21,13 @@ func (r *Run) take(ctx context.Context, asking *storeset.Acquisition) error {
 	return r.Series.Take(ctx, asking)
 }
 
-// Behind reports whether the run makes up for a tick.
+// Behind reports whether the run is catching up on an earlier tick.
 func (r *Run) Behind() bool { return r.Series != nil && r.Series.Behind() }
 
-// EndOfTurn returns what the series has to know of an ending, and whether somebody has asked this run to stop.
+// EndOfTurn converts an Ending for the catch-up loop, and reports whether this run has received a stop request.
 func (r *Run) EndOfTurn(e Ending) (_ catchup.End, stopAsked bool) {
 	stopAsked = r.Series.StopRequested(r.Lease)
-	byTerminal := e.CutShort() && e.Outcome == backends.Failed // Ctrl-C goes to the job alone
+	byTerminal := e.CutShort() && e.Outcome == backends.Failed // Ctrl-C signals only the job, not lockrun
 
 	return catchup.End{Outcome: e.Outcome, Refusal: e.Refusal, Halt: stopAsked || r.shutdown.Requested() || byTerminal}, stopAsked
 }

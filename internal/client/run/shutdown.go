@@ -5,29 +5,33 @@ import (
 	"time"
 )
 
-// ShutdownGrace is how long a step after the job's end may go on, once the process is asked to end.
+// ShutdownGrace is how long a cleanup step, such as the release, may continue after a shutdown request.
 const ShutdownGrace = time.Second
 
-// Shutdown is how a run learns that its process is asked to end. While the job runs, that is the job's business.
+// Shutdown notifies a run of requests to terminate the process, before and after the job. While the job is running, the Job
+// handles such requests itself.
 type Shutdown interface {
-	// Interrupt calls ask, and ends its context at such a request. It returns an error for that request, or nil, and ask's error.
+	// Interrupt calls ask, and cancels its context if a shutdown is requested. request describes the shutdown request, or is
+	// nil if there was none. err is the result of ask.
 	Interrupt(ask func(context.Context) error) (request, err error)
 
-	// Hurry calls a step after the job's end. If a request has come since that end, the step's context ends after ShutdownGrace.
+	// Hurry runs a cleanup step after the job has ended. A shutdown request that arrives after the job's end cancels the
+	// step's context, with a delay of ShutdownGrace.
 	Hurry(step func(context.Context) error) error
 
-	// Requested reports whether any request has come.
+	// Requested reports whether a shutdown has been requested.
 	Requested() bool
 }
 
-// ContextShutdown takes the end of a context for the request.
+// ContextShutdown is a Shutdown that treats the cancellation of Context as the shutdown request.
 type ContextShutdown struct {
 	Context context.Context
 
 	jobKnew bool
 }
 
-// TellJob reports whether the request has come while the job ran. Call it when the job has ended.
+// TellJob reports whether a shutdown was requested while the job ran, in which case Hurry ignores that request. Call it
+// when the job has ended.
 func (s *ContextShutdown) TellJob() bool {
 	s.jobKnew = s.Requested()
 	return s.jobKnew

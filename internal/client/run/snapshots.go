@@ -15,7 +15,8 @@ type LiveOutput struct {
 	FinalTimeout time.Duration // limits the final snapshot and the cleanup after the release
 }
 
-// startSnapshots does nothing unless the run has the main store's token, which names the snapshot.
+// startSnapshots starts saving snapshots of the job's output. It does nothing without a lease from the main store, because
+// snapshots are stored under that lease's token.
 func (r *Run) startSnapshots() {
 	if r.LiveOutput == nil || r.Lease == nil || r.Outage != nil {
 		return

@@ -10,16 +10,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Spec says what a run is. A field without a comment is the command's option of that name.
+// Spec configures a run. Fields without a comment correspond to the command-line option of the same name.
 type Spec struct {
 	Key   string
 	With  []holder.Key
 	Slots int
 	About string
 
-	Owner   string // "": a new one
+	Owner   string // the owner ID of the lease; generated if empty
 	Holder  string
-	Host    string // only shown to people, like PID
+	Host    string // Host and PID are informational
 	PID     int
 	TraceID string
 
@@ -27,61 +27,64 @@ type Spec struct {
 	HoldAtLeast, LockDelay time.Duration
 
 	RunID, Schedule      string
-	Zone                 string // of a schedule that comes with a RunID
+	Zone                 string // the time zone of Schedule, if RunID is also set
 	Attempts, PauseAfter int
 	Rerun, Replace       bool
 
 	Wait, Standby, CatchUp, Splay time.Duration
 
-	BackendTimeout time.Duration // 0 unless the user has chosen one, which also limits a late report
+	BackendTimeout time.Duration // 0 for the default; an explicit value also limits retries of the release
 	OnUnavailable  OnUnavailable
 	ContinueIfLost bool // --on-lost continue
 
-	// Script says that another process has the job, and may renew and release the lease with its token. With AutoRenewed,
-	// this process renews it too.
+	// Script means that the job runs in another process, which may renew and release the lease by its token. AutoRenewed means
+	// that this process also renews that lease.
 	Script, AutoRenewed bool
 
-	// OnTerminal says that a person waits for the run, and is to hear of a mistake at once.
+	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
 	OnTerminal bool
 
 	// Noun is what messages call the job, like "the command".
 	Noun string
 
-	// KeepAfter is how long the job runs before its lease is looked after. A job that ends sooner costs no goroutines.
+	// KeepAfter delays the start of the goroutines that renew the lease, so that a shorter job avoids their cost.
 	KeepAfter time.Duration
 
-	// AutoTTL, unless it is nil, chooses the TTL once the store is open. Heartbeat and grace follow, unless they are set.
+	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived from that TTL
+	// unless they are set.
 	AutoTTL func(ctx context.Context, store full.Backend) time.Duration
 
-	// Enclosure is nil unless this run may be part of another run's job.
+	// Enclosure is set if this run may have been started by another run's job.
 	Enclosure Enclosure
 }
 
-// OnUnavailable is what a run does if a store gives no answer. A fallback needs only to be among the stores.
+// OnUnavailable selects what a run does if a store is unavailable. There is no value for fallback, which is enabled by adding
+// a fallback store to the run's stores.
 type OnUnavailable string
 
-// The values are those of the option. The empty one is Fail.
+// These are values of --on-unavailable. The empty string means Fail.
 const (
 	Fail      OnUnavailable = "fail"
 	Skip      OnUnavailable = "skip"
 	RunAnyway OnUnavailable = "run"
 )
 
-// Enclosure knows the runs around a nested run.
+// Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.
 type Enclosure interface {
-	// Runs returns those that still have their leases, or nil. A pause that covers one of them does not refuse this run.
+	// Runs returns the enclosing runs that still hold their leases, or nil. A pause that covers one of them does not
+	// block the nested run.
 	Runs(ctx context.Context, store full.Backend) *backends.EnclosingRun
 
-	// Blocks reports whether they leave no room in this key. To wait for it would never end.
+	// Blocks reports whether the enclosing runs hold every slot of key, in which case waiting for key would deadlock.
 	Blocks(ctx context.Context, store full.Backend, key holder.Key) bool
 }
 
-// Keys returns the run's own key, and then the further ones.
+// Keys returns the run's own key, followed by its additional keys.
 func (s Spec) Keys() []holder.Key {
 	return append([]holder.Key{{Name: s.Key, Slots: s.Slots}}, s.With...)
 }
 
-// Timeout limits one request.
+// Timeout returns the timeout of one store request.
 func (s Spec) Timeout() time.Duration { return cmp.Or(s.BackendTimeout, backends.DefaultTimeout) }
 
 func (s Spec) request() backends.Request {

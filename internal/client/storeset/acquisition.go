@@ -16,42 +16,45 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Acquisition is one run's way to its lease, through all stores of its job.
+// Acquisition acquires one run's lease from all of the job's stores.
 type Acquisition struct {
 	Set     *Set
-	Request backends.Request // Take completes it
+	Request backends.Request // Take fills in the run id and the time waited
 	Options holder.Options
-	Anyway  bool          // --on-unavailable run; a fallback needs only to be in the set
+	Anyway  bool          // set by --on-unavailable run; not needed if Set has a fallback
 	Delay   time.Duration // how long before Take the run was started
 
-	// Name, unless it is nil, chooses the tick of a scheduled run that was started so long ago. It sets Tick and the run id,
-	// and may change Request and Options, or refuse. It is called once Store is open, and again after an outage.
+	// Name, if not nil, chooses the tick of a scheduled run. ago is the time since the run started. Name must set Tick
+	// and the run id or return a refusal, and may change Request and Options. It is called once Store is open, and
+	// again after an outage.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
-	// Prepare may ask the store, and change Request and Options. It is called once Store is open and the run has its name.
-	// It may be nil.
+	// Prepare, if not nil, is called once Store is open and the tick is resolved. It may query the store, and change
+	// Request and Options.
 	Prepare func(context.Context)
 
-	// OnStoreDown hears once that a run which may wait waits for a store that is down at its start. If it is nil, no run does.
+	// OnStoreDown is called once if the run waits for a store that is unavailable from the start. If OnStoreDown is nil, the
+	// run does not wait for such a store.
 	OnStoreDown func(error)
 
-	// OnFallbackDown hears that the run goes on without the fallback's lease. It may be nil.
+	// OnFallbackDown, if not nil, is called when the fallback store fails and the run continues without its lease.
 	OnFallbackDown func(error)
 
-	// The rest is set by Take.
+	// Take sets the following fields.
 
 	Tick   holder.Tick   // zero without a schedule
-	Store  full.Backend  // the stores that were asked last, as one; nil if none could be opened
+	Store  full.Backend  // the stores used for the last request, combined; nil if none could be opened
 	Lease  *holder.Lease // nil if there is none
 	Outage error         // why the run lacks the lease of a backend
 
 	began          time.Duration
 	outageReported bool      // OnStoreDown was called
-	asked          []*Member // for their leases
+	asked          []*Member // the stores from which the lease is requested
 }
 
-// IsOutage reports whether --on-unavailable applies. It never gets past another version, which may be running the job,
-// past a lease or pause that may still last, or past a mistake on this host.
+// IsOutage reports whether --on-unavailable applies to err. It does not apply if the job may be running elsewhere: when
+// the store holds data of an incompatible lockrun version, a lease or pause seen earlier may still be in effect, or only
+// this host is misconfigured.
 func IsOutage(err error) bool {
 	unanswered := err != nil && !backends.Positive(err) && !panics.Is(err)
 	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, waiting.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
@@ -59,10 +62,10 @@ func IsOutage(err error) bool {
 	return unanswered && !jobMayRunElsewhere
 }
 
-// Take returns nil if the job may start. That is under Lease, or else without a lock.
+// Take acquires the lease, and returns nil if the job may start. c.Lease is then nil only if the job runs without a lock.
 //
-// If a backend is down and the job may run all the same, it is left out, and the others are asked again. So their leases,
-// pauses and done-marks still count.
+// If a backend is unavailable and --on-unavailable lets the job run anyway, Take retries without that backend. The leases,
+// pauses and recorded successes in the remaining stores therefore still apply.
 func (c *Acquisition) Take(ctx context.Context) error {
 	c.began = c.Options.Now() - c.Delay
 	fallback := c.Set.One(Fallback)
@@ -91,11 +94,12 @@ func (c *Acquisition) Take(ctx context.Context) error {
 		c.asked = slices.DeleteFunc(c.asked, func(m *Member) bool { return m == down })
 	}
 
-	// No store with leases is left, so the job would run without a lock. A done-mark or a pause in the record store still counts.
+	// Every store that grants leases is unavailable, so the job would run without a lock. A pause or a recorded success in the
+	// record store can still prevent that.
 	return holder.Veto(ctx, c.others(ctx), c.Request, c.Options)
 }
 
-// check is Set.Check, unless ctx ends first.
+// check calls Set.Check, but returns early if ctx ends.
 func (c *Acquisition) check(ctx context.Context) error {
 	if len(c.Set.Members) == 1 {
 		return nil
@@ -105,13 +109,13 @@ func (c *Acquisition) check(ctx context.Context) error {
 	return err
 }
 
-// ask names the run, and asks for the lease. With an error it returns the store that is to blame.
+// ask resolves the run's tick and requests the lease. On error, it also returns the store that caused the error.
 func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	unnamed := c.Request
 	c.Options.Spent = 0
 
 	waited, err := holder.Reach(ctx, c.Options, func(ctx context.Context) (err error) {
-		c.Request = unnamed // Name may have failed half-way
+		c.Request = unnamed // undo any changes made by a failed call to Name
 		down, err = c.reach(ctx)
 		return err
 	})
@@ -133,8 +137,8 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	return c.blame(err), err
 }
 
-// prepare calls Prepare. A run that does not wait for its store has one timeout for everything, and keeps half of what is left
-// for the lease.
+// prepare calls c.Prepare. If the run does not wait for an unavailable store, all its requests share one timeout, so Prepare
+// gets only half of the remaining time and leaves the rest for acquiring the lease.
 func (c *Acquisition) prepare(ctx context.Context) {
 	if c.Options.AwaitsStore() {
 		c.Prepare(ctx)
@@ -154,7 +158,7 @@ func (c *Acquisition) timeoutClock(ctx context.Context) time.Duration {
 	return c.Options.Now() - dial.AllowanceUsed(ctx)
 }
 
-// reach opens the stores, and names the run. With an error it returns the store that is to blame.
+// reach opens the stores and resolves the run's tick. On error, it also returns the store that caused the error.
 func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 	if down, err := c.open(ctx); err != nil {
 		return down, err
@@ -162,13 +166,15 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// Prepare does not wait for a store that is down. So ask the store here, unless naming the run has just done that.
+	// Prepare does not wait for an unavailable store, so check here that the store responds, unless resolving the
+	// tick has just done so.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
 	}
 
-	// To read the store's clock is only the first step of taking the lease, and would sound like a fault of the clock.
+	// Report the error as a failure to acquire the lease. A message about reading the store's clock would wrongly
+	// suggest a clock problem.
 	if failure, ok := err.(*backends.Error); ok {
 		reworded := *failure
 		reworded.Op = "take the lease"
@@ -184,10 +190,10 @@ func (c *Acquisition) storeDown(err error) {
 	}
 }
 
-// open makes Store of the members that are asked.
+// open opens the stores in c.asked, and combines them into c.Store.
 //
-// While the backends work, the fallback's lease is held beside theirs. Otherwise a run that has fallen back and one that has
-// not would know nothing of each other. But until it is needed, a fallback that is down stops nothing.
+// The run acquires the fallback's lease even while the backends are available, to ensure mutual exclusion with runs that have
+// fallen back. Failures of the fallback are ignored until a backend fails.
 func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	var stores []full.Backend
 
@@ -210,7 +216,7 @@ func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	return nil, nil
 }
 
-// openWithin gives up when ctx ends. Opening takes long if the embedded store has to be migrated.
+// openWithin opens m, but returns early if ctx ends. Opening can be slow if the embedded store has to be migrated.
 func openWithin(ctx context.Context, m *Member) (full.Backend, error) {
 	if store := m.opened(); store != nil {
 		return store, nil
@@ -224,7 +230,7 @@ func (c *Acquisition) fallbackDown(err error) {
 	}
 }
 
-// others returns the stores that have a veto: all that are asked but the first, and the record store.
+// others returns the stores that can veto the run: the record store, and every store in c.asked except the first.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)
@@ -241,7 +247,8 @@ func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	return all
 }
 
-// nameRun names a scheduled run after the tick of its start, however long ago that was. The first store that answers decides.
+// nameRun sets a scheduled run's id to the tick at which the run started, however long it has waited since. It uses the clock
+// of the first available store.
 func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 	switch {
 	case c.Request.Schedule == "" || c.Request.RunID != "":
@@ -262,7 +269,7 @@ func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 	return nil
 }
 
-// Probe returns the refusal that a request would get from the stores that are asked. It changes nothing. Store must be open.
+// Probe returns the refusal that r would currently receive, without modifying any store. c.Store must be open.
 func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	if done := holder.Veto(ctx, c.others(ctx), r, c.Options); errors.As(done, new(*backends.DoneError)) {
 		return done
@@ -270,7 +277,7 @@ func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	return holder.Probe(ctx, c.Store, r, c.Options)
 }
 
-// blame returns the store that an error names, or else the first.
+// blame returns the store named in err, or the first store if err names none.
 func (c *Acquisition) blame(err error) *Member {
 	failure, named := errors.AsType[*backends.Error](err)
 	i := slices.IndexFunc(c.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })
@@ -285,7 +292,7 @@ func (c *Acquisition) closeUnused() {
 	}
 }
 
-// Combined returns the backends as one, for a lease that another process has taken.
+// Combined returns the backends combined into one, for renewing or releasing a lease that another process acquired.
 func (s *Set) Combined() (full.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err

@@ -13,31 +13,31 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// DoneRequest says which run an operator declares to have succeeded.
+// DoneRequest identifies the run that an operator marks as succeeded.
 type DoneRequest struct {
 	Key    string
-	RunID  string // a tick may have any offset
+	RunID  string // a run id, or a tick's time with any UTC offset
 	Reason string
 
 	By, Host string
 	PID      int
 }
 
-// Marked is what [Set.MarkDone] has done.
+// Marked is the result of [Set.MarkDone].
 type Marked struct {
-	RunID    string // as the job's runs name it
-	Schedule string // of which it is a tick; "" if the stores know none
+	RunID    string // normalised to the form that the job's runs use
+	Schedule string // the schedule of which RunID is a tick; "" if none is known
 
 	NeverStarted bool                // RunID is not a tick, and no attempt of it is known
-	Ahead        bool                // the tick has not come yet
-	Already      *backends.DoneError // not nil if each store had it as done, so that nothing has changed
+	Ahead        bool                // the tick is in the future
+	Already      *backends.DoneError // set if the run id was already done in every store, so nothing changed
 }
 
-// MarkDone marks a run id as succeeded in all stores. It refuses with *backends.HeldError while that run holds the key, and
-// with *backends.UsageError if the job has a schedule without such a tick.
+// MarkDone marks a run id as succeeded in all stores. It returns a *backends.HeldError while that run holds the key, and a
+// *backends.UsageError if the job's schedule has no such tick. All backends must be available.
 //
-// It needs the backends, and looks at all stores first. Then it begins with the main one. Its mark keeps every later run out,
-// so no other store can refuse afterwards, unless a run goes on without the main one.
+// MarkDone checks all stores before writing, and writes to the main store first. From then on the run id cannot start, so the
+// other stores cannot refuse the mark, unless a run bypasses the main store with --on-unavailable.
 func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	v := s.Visit(Backend)
 
@@ -65,7 +65,7 @@ func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	return marked, err
 }
 
-// entriesOf returns what each store that answers knows of a key.
+// entriesOf returns the entry for key from each available store.
 func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entry) {
 	v.Each(Any, func(_ *Member, b full.Backend) error {
 		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
@@ -75,7 +75,8 @@ func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entr
 	return all
 }
 
-// holderOf returns the run that has a slot with this run id in any store, and has not succeeded. Otherwise it returns nil.
+// holderOf describes the run with the given run id if it holds a lease in any store and has not succeeded yet.
+// Otherwise it returns nil.
 func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -91,7 +92,8 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	return nil
 }
 
-// markEverywhere writes the mark to each store that lacks it. If none does, it returns when the run has succeeded.
+// markEverywhere writes mark to each store in which the run id is not done yet. If the run id was done in every store, the
+// result already describes the earlier success.
 func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (already *backends.DoneError, _ error) {
 	changed := false
 
@@ -115,7 +117,7 @@ func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (alrea
 			already = done
 		case isHeld && !changed:
 			return nil, held
-		case isHeld: // not a refusal any more, so it must not be wrapped
+		case isHeld: // do not wrap held, or callers would treat this partial failure as a refusal
 			return nil, fmt.Errorf("marked it in some stores, but not on %s: %v; run lockrun done again", m.Name(), held)
 		case v.Err() != nil && changed:
 			return nil, fmt.Errorf("marked it in some stores, but not in all: %w; then run lockrun done again", v.Err())

@@ -12,19 +12,22 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A mark stops only a run with the very same id. So what an operator has typed must become the name that the job's runs use.
-// If it cannot, a mark would make the job look healthy, and leave the run that was meant undone.
+// `lockrun done` affects only runs with exactly the same run id, so this file normalises the operator's input to the id that
+// the job's runs use. Input that cannot be normalised is rejected, because marking it would make the job look healthy without
+// affecting the intended run.
 
-// runName is how the runs of a job name one piece of work.
+// runName is a normalised run id, together with its schedule if the id is a tick.
 type runName struct {
 	id             string
-	schedule, zone string    // "" unless it is a tick
-	tick           time.Time // zero unless it is one
+	schedule, zone string    // "" unless id is a tick
+	tick           time.Time // zero unless id is a tick
 }
 
-// nameRun finds the name for a run id. entries are what the stores know of the key, the main store first.
+// nameRun normalises a run id that an operator has entered. entries holds the key's entry from each store, starting
+// with the main store.
 func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string) (runName, error) {
-	at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1)) // RFC 3339 allows both
+	// RFC 3339 also allows lower case, and a space instead of the T.
+	at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1))
 	isTime := err == nil
 
 	known := namesIn(entries)
@@ -48,7 +51,7 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	return runName{id: id}, nil
 }
 
-// namesIn returns the names of the leases and the last runs, and then the schedules that the key has had.
+// namesIn returns the run ids of the current leases and recent runs, followed by the schedules that the key has had.
 func namesIn(entries []*backends.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -64,7 +67,8 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory looks for an older run with an id that is no tick of today's schedule. Without one, it returns refusal.
+// nameInHistory searches the history for an id that is not a tick of the current schedule. If no run has that id,
+// it returns refusal.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 
@@ -76,7 +80,7 @@ func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) 
 	return runName{}, refusal
 }
 
-// noSuchTick names the ticks that may have been meant. at is zero if the id is no time.
+// noSuchTick returns a usage error that suggests valid ticks. at is id parsed as a time, or zero if id is not a valid time.
 func noSuchTick(e *backends.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
 	name := func(tick time.Time) string { return tick.UTC().Format(time.RFC3339) }
 

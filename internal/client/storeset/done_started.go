@@ -10,9 +10,10 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// neverStarted reports whether no attempt of a run id is known. It reports false if the main store does not respond.
+// neverStarted reports whether runID has no known attempt. It returns false if the main store does not respond.
 //
-// entries have only the last few runs. The count of attempts outlives them, and a probe that permits one attempt returns it.
+// entries contains only the last few runs, but the store keeps attempt counts for longer. To detect an older attempt,
+// neverStarted checks whether the store would refuse a request that is limited to one attempt.
 func (s *Set) neverStarted(ctx context.Context, entries []*backends.Entry, key, runID string) bool {
 	isAttempt := func(r backends.Record) bool { return r.RunID == runID && health.JobRan(&r) }
 	for _, e := range entries {

@@ -11,13 +11,14 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// headStart is how long Expire waits for one store before it asks the next too.
+// headStart is how long Expire waits for one store before it also contacts the next.
 const headStart = 300 * time.Millisecond
 
-// Expire ends the leases of a run that is dead with all its work, also those of its further keys. It keeps trying a store that is down until the limit has
-// passed, and that lease then expires by itself.
+// Expire ends the leases of a run whose processes are all dead, including the leases of its additional keys. It retries an
+// unavailable store until limit has elapsed, and then leaves that lease to expire on its own.
 //
-// Like a release it goes in reverse order, so that whoever gets the first lease finds the others free.
+// Like a release, Expire visits the stores in reverse order, so that the next holder of the first store's lease
+// finds the others free.
 func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, additional ...string) error {
 	owners := map[string]string{key: owner}
 	for _, name := range additional {

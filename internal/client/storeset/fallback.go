@@ -11,16 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// fallback is the part of a fallback that belongs to one main store; see fallback_keys.go. It embeds nothing, so that no
-// method can pass on a key without mapping it.
+// fallback is a view of a fallback store that contains only the keys of one main store; see fallback_keys.go. It deliberately
+// does not embed the store, so that no method can forward a key without mapping it.
 type fallback struct {
 	store full.Backend
 	keys  keyMap
 	main  *Member
-	asked sync.Map // from an owner to the name that it has asked for, so that a run stays with one
+	asked sync.Map // caches the mapped name by owner and key, so that it cannot change during a run
 }
 
-// fallbackOf returns the part of b that belongs to main.
+// fallbackOf returns a view of the fallback store b that contains only the keys of main.
 func fallbackOf(main *Member, b full.Backend) full.Backend {
 	f := &fallback{store: b, keys: newKeyMap(b, cmp.Or(main.Place, main.Name())), main: main}
 	if initer, ok := b.(backends.Initer); ok {
@@ -34,7 +34,8 @@ type fallbackIniter struct {
 	backends.Initer
 }
 
-// Whole returns all of a member's store. For a fallback, that includes what belongs to other main stores.
+// Whole returns the underlying store of a fallback view, including the keys of other main stores. It returns any
+// other store unchanged.
 func Whole(b full.Backend) full.Backend {
 	if part, ok := b.(interface{ whole() full.Backend }); ok {
 		return part.whole()
@@ -51,7 +52,7 @@ func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store
 func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
 func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
 
-// Claim and Claims are refused, because the part of one main store cannot be shared out again.
+// Claim and Claims are unsupported, because one main store's view of a fallback cannot be subdivided further.
 func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
 	return backends.Claim{}, errors.ErrUnsupported
 }
@@ -60,7 +61,7 @@ func (f *fallback) Claims(context.Context, ...string) ([]backends.Claim, error) 
 	return nil, errors.ErrUnsupported
 }
 
-// refusedAs puts the job's key into a refusal.
+// refusedAs replaces the mapped key name in a refusal with the job's original key.
 func refusedAs(key string, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok {
 		held.Key = key
@@ -72,7 +73,7 @@ func refusedAs(key string, err error) error {
 	return err
 }
 
-// with calls do with the name that a key has in the fallback. It claims nothing.
+// with calls do with the name under which key is stored in the fallback. It does not claim that name for the main store.
 func (f *fallback) with(ctx context.Context, key string, do func(name string) error) error {
 	name, err := f.keys.name(ctx, key)
 	if err != nil {
@@ -81,7 +82,7 @@ func (f *fallback) with(ctx context.Context, key string, do func(name string) er
 	return refusedAs(key, do(name))
 }
 
-// repeated returns r with the name that its owner has asked for, if it has.
+// repeated maps r.Key to the name that an earlier request by the same owner used. found is false if there was no such request.
 func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool) {
 	r.Main = f.keys.main
 
@@ -92,7 +93,7 @@ func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool)
 	return r, found
 }
 
-// claimed returns r with the name that its key has in the fallback.
+// claimed maps r.Key to its name in the fallback, and claims that name for the main store if necessary.
 func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Request, error) {
 	if mapped, found := f.repeated(r); found {
 		return mapped, nil
@@ -143,7 +144,7 @@ func (f *fallback) FirstToWarn(ctx context.Context, key, subject, owner string) 
 }
 
 func (f *fallback) Abandon(ctx context.Context, r backends.Request) error {
-	mapped, _ := f.repeated(r) // an owner that has not asked has nothing under any name
+	mapped, _ := f.repeated(r) // without an earlier request there is nothing to abandon, so the name does not matter
 	return f.store.Abandon(ctx, mapped)
 }
 
@@ -231,7 +232,8 @@ func (f *fallback) Retire(ctx context.Context, key, holder string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Retire(ctx, name, holder) })
 }
 
-// Prune also leaves alone the jobs that use no other store, since their retention may differ.
+// Prune prunes only the main store's keys. In particular, it skips jobs that use the fallback as their only store, because
+// their retention periods may differ.
 func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
 	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
 	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, ours)

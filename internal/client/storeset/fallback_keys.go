@@ -11,16 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Several main stores can share a fallback, and by default they do. What it holds must count only for the same one.
+// Several main stores can share one fallback store, and do so by default. Their keys must be kept separate in the fallback.
 //
-// The first main store that writes to a key claims it, with all that is there. So the data of earlier releases still counts,
-// and a job that names the fallback with -b shares the key. Any other main store gets an alias. Once that exists it is used
-// for good, so that nobody moves if the plain key is forgotten.
+// The first main store to write a key claims the plain name, together with any existing data. Data from earlier releases
+// therefore remains valid, and a job that uses the fallback directly with -b shares the key. Every other main store gets an
+// alias. An alias stays in use once it exists, even if the plain key is later removed.
 
-// keyMap finds the keys of one main store in a fallback.
+// keyMap maps the keys of one main store to their names in a fallback store.
 type keyMap struct {
 	store full.Backend
-	main  string // a hash, so that the fallback shows nothing of the URL
+	main  string // identifies the main store by a hash, so that the fallback does not reveal its URL
 }
 
 func newKeyMap(store full.Backend, place string) keyMap {
@@ -29,7 +29,7 @@ func newKeyMap(store full.Backend, place string) keyMap {
 
 func digest(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
 
-// stem returns as much of a key or a prefix as an alias has room for.
+// stem truncates a key or prefix to leave room for the suffix of an alias.
 func stem(key string) string {
 	const room = 255 - len("~") - 16
 	return strings.ToValidUTF8(key[:min(len(key), room)], "")
@@ -63,7 +63,7 @@ func (k keyMap) find(ctx context.Context, keys ...string) (names []string, claim
 	return names, claimed, nil
 }
 
-// name is find for one key.
+// name returns the name under which key is stored in the fallback, without claiming it.
 func (k keyMap) name(ctx context.Context, key string) (string, error) {
 	names, _, err := k.find(ctx, key)
 	if err != nil {
@@ -72,7 +72,8 @@ func (k keyMap) name(ctx context.Context, key string) (string, error) {
 	return names[0], nil
 }
 
-// claim is name for somebody who is about to write.
+// claim returns the name under which key is stored in the fallback, and reserves that name for this main store. Call it before
+// writing to the key.
 func (k keyMap) claim(ctx context.Context, key string) (string, error) {
 	if err := backends.CheckKey(key); err != nil {
 		return "", err
@@ -102,8 +103,8 @@ func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
 	return k.alias(key), err
 }
 
-// list returns the keys that begin with a prefix, by their names in the fallback. It has those of this main store, and
-// those without a claim that adopt accepts.
+// list returns a map from names in the fallback to the original keys, for keys that begin with sel.Prefix. It includes the
+// keys claimed by this main store, and the unclaimed keys for which adopt returns true.
 func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*backends.Entry) bool) (map[string]string, error) {
 	keys := map[string]string{}
 	for e, err := range k.store.Survey(ctx, backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped}) {
@@ -129,19 +130,21 @@ func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*ba
 
 func anyEntry(*backends.Entry) bool { return true }
 
-// The reason in a fallback's record says why the run had that lease. The name of a store follows each note.
+// These phrases are stored in a record's reason to explain why the run held the fallback's lease.
 const (
-	BesideNote   = "beside the lease of "             // the main store, which answered
-	FellBackNote = "under the lease of the fallback " // the fallback
+	BesideNote   = "beside the lease of "             // followed by the name of the main store, which was available
+	FellBackNote = "under the lease of the fallback " // followed by the name of the fallback
 )
 
-// belongsTo reports whether a key that the member shows is a job of the set. Only a fallback shows others too.
+// belongsTo reports whether the entry e from this store belongs to a job that uses s. Only a fallback can
+// contain unrelated keys.
 func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
 	return m.Roles != Fallback || usesFallback(e, s.Name())
 }
 
-// usesFallback reports whether a key that the fallback shows belongs to a job of this main store. The default fallback also
-// has the keys of the jobs that use no other store. Earlier releases claimed nothing, so there only the records tell.
+// usesFallback reports whether the fallback's entry e belongs to a job of the given main store, rather than to a job
+// that uses the fallback as its only store. Earlier releases did not claim keys, so their jobs are recognised by the
+// reasons in their records.
 func usesFallback(e *backends.Entry, main string) bool {
 	noted := func(r backends.Record) bool {
 		return strings.Contains(r.Reason, FellBackNote) || strings.Contains(r.Reason+";", BesideNote+main+";")

@@ -24,7 +24,8 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob keeps a pause of many keys from adopting a job that uses no other store, and only has the same key.
+// spareLocalJob protects an unrelated job that has the same key and uses the fallback as its only store. It claims an alias
+// for the key, so that a bulk pause does not pause that job.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
 		if err != nil {
@@ -39,14 +40,15 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	return nil
 }
 
-// heldInMainToo recognises the first run of an earlier release, which claims nothing and has left no record yet.
+// heldInMainToo reports whether a run that holds e in the fallback also holds the key in the main store. This identifies a
+// job's first run under an earlier release, which has neither claimed the key nor written a record yet.
 func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
 	main, err := f.main.Open()
 	if err != nil || len(e.Running()) == 0 {
 		return false
 	}
 
-	states, _ := main.Status(ctx, e.Key) // without an answer, the job may be a local one
+	states, _ := main.Status(ctx, e.Key) // on error, assume that the job uses only the fallback store
 	return slices.ContainsFunc(states, func(s backends.State) bool {
 		return slices.ContainsFunc(e.Running(), func(here backends.State) bool { return SameRun(s, here) })
 	})
@@ -68,13 +70,14 @@ func (f *fallback) CopyPauseRules(ctx context.Context, key string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CopyPauseRules(ctx, name) })
 }
 
-// PauseRules has the drains of this main store only.
+// PauseRules returns the fallback's pause rules, without the host drains of other main stores.
 func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error) {
 	rules, err := f.store.PauseRules(ctx)
 	return f.ownRules(rules), err
 }
 
-// ownRules leaves out the drains that do not apply to the runs of this main store, and gives the others their plain scopes.
+// ownRules removes the host drains that do not apply to this main store, and strips the main store's identifier from the
+// scopes of the remaining drains.
 func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRule) {
 	ours := string(backends.HostScope("").Under(f.keys.main))
 
@@ -89,7 +92,8 @@ func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRul
 	return own
 }
 
-// errSharedRules refuses to change a rule of many keys, which would count for all who use the fallback.
+// errSharedRules is returned for changes to a pause rule that covers multiple keys, because such a rule would affect every job
+// that shares the fallback.
 var errSharedRules = fmt.Errorf("a fallback pauses only single keys and hosts: %w", errors.ErrUnsupported)
 
 func (f *fallback) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// The reports of a fallback include the keys without a claim, since a run would adopt them.
+// A fallback's reports include keys that no main store has claimed, because a run would claim them with their existing data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
 	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}) {
@@ -28,7 +28,8 @@ func (f *fallback) History(ctx context.Context, q backends.Query) ([]backends.Re
 	return survey.Collect(f.Records(ctx, q, backends.Selection{Outputs: true}))
 }
 
-// selected returns the names of the selected keys in the order of a survey, and the key for each name.
+// selected returns the names that the selected keys have in the fallback, in the order that Survey yields them. keys maps each
+// name back to the original key.
 func (f *fallback) selected(ctx context.Context, sel backends.Selection) (names []string, keys map[string]string, err error) {
 	if len(sel.Keys) == 0 {
 		keys, err = f.keys.list(ctx, sel, anyEntry)
@@ -100,7 +101,7 @@ func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.S
 		if len(names) == 1 {
 			mapped.Key = names[0]
 		} else {
-			mapped.Limit = 0 // the records of other main stores would use it up
+			mapped.Limit = 0 // apply the limit below, after filtering out the records of other main stores
 		}
 
 		yielded := 0
@@ -118,7 +119,7 @@ func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.S
 	}
 }
 
-// entryAs returns a copy of e under the job's key.
+// entryAs returns a copy of e in which key replaces the name used in the fallback.
 func entryAs(key string, e *backends.Entry) *backends.Entry {
 	mapped := *e
 	mapped.Key = key

@@ -9,14 +9,14 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// ForgetRequest says what to forget.
+// ForgetRequest specifies what [Set.Forget] removes.
 type ForgetRequest struct {
 	Key      string
-	RunID    string                                  // only this done-mark; "": the whole key
+	RunID    string                                  // remove only this run id's done-mark; if empty, remove the whole key
 	Progress func(store string, sum backends.Pruned) // may be nil
 }
 
-// InUse refuses to forget something that a run holds or waits for. Nothing has changed.
+// InUse is the error that Forget returns if a run holds or is waiting for the key. Nothing has been removed.
 type InUse struct {
 	Store string
 	By    *backends.HeldError
@@ -25,11 +25,12 @@ type InUse struct {
 // Error names the store and the run.
 func (e *InUse) Error() string { return fmt.Sprintf("cannot forget it on %s: %v", e.Store, e.By) }
 
-// Forget removes a key or a done-mark from all stores. It refuses with *InUse, or with ErrNotHeld if no store has it.
+// Forget removes a key, or the done-mark of one run id, from all stores. It returns *InUse if a run is using it, and
+// ErrNotHeld if no store has it.
 //
-// It needs every store, since a done-mark that stays in one still counts. If one is down, it removes nothing.
+// If any store is unavailable, Forget removes nothing, because a done-mark left in one store would still prevent the run.
 func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
-	if len(s.Members) > 1 { // one store looks and removes in a single step
+	if len(s.Members) > 1 { // a single store needs no separate check, because it checks and removes atomically
 		if err := s.checkUnused(ctx, r); err != nil {
 			return err
 		}
@@ -44,7 +45,7 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 		case err == nil:
 			found = true
 		case errors.Is(err, backends.ErrNotHeld):
-		case found: // not a refusal any more, so it must not be wrapped
+		case found: // do not wrap err, or callers would treat this partial failure as a refusal
 			return fmt.Errorf("forgot it in some stores, but not on %s: %v; run lockrun forget again", m.Name(), err)
 		case refused:
 			return &InUse{Store: m.Name(), By: held}
@@ -59,7 +60,7 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 	return nil
 }
 
-// checkUnused returns the reason why one of the stores would refuse or fail.
+// checkUnused returns an error if any store is unavailable, or shows that the key or run id is in use.
 func (s *Set) checkUnused(ctx context.Context, r ForgetRequest) (refusal error) {
 	v := s.Visit(Any)
 	v.Each(Any, func(_ *Member, b full.Backend) error {
@@ -76,7 +77,7 @@ func (s *Set) checkUnused(ctx context.Context, r ForgetRequest) (refusal error) 
 	return v.Err()
 }
 
-// userIn returns the run that is in the way, or nil.
+// userIn returns the holder or waiter that prevents the removal, or nil.
 func (r ForgetRequest) userIn(states []backends.State) *backends.HeldError {
 	for _, s := range states {
 		runsThisID := r.RunID == s.RunID && !s.Ended

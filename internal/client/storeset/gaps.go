@@ -11,10 +11,11 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Only the main store knows the gaps of a key: a further one may hear of just this host's runs. But a tick that ran while
-// the main store was down is not missed, if another store has seen it start.
+// A key's gaps (ranges of missed ticks) come only from the main store, because an additional store may see just this
+// host's runs. However, a tick that ran during an outage of the main store does not count as missed if another store
+// recorded its start.
 
-// fillGaps takes the ticks out of an entry's gaps that the further store m has seen start.
+// fillGaps removes from the missed ticks of e those whose start is recorded in the additional store m.
 func fillGaps(ctx context.Context, e *backends.Entry, m *Member) error {
 	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
 	if len(gaps) == 0 {
@@ -30,7 +31,7 @@ func fillGaps(ctx context.Context, e *backends.Entry, m *Member) error {
 	return err
 }
 
-// without takes some ticks, which are in order, out of the gaps.
+// without removes ticks from the stretches of missed ticks in all, splitting stretches as needed. ticks must be sorted.
 func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch) {
 	for _, s := range all {
 		cron := schedule.Recorded(s.Schedule, s.Zone)
@@ -60,7 +61,8 @@ func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch
 	return left
 }
 
-// recordsAndGaps is allRecords with the gaps that q asks for. Those of single stores must not use up its limit.
+// recordsAndGaps is like allRecords, but computes missed ticks from the merged view of all stores. It excludes each store's
+// own records of missed ticks, so that they do not count towards q.Limit.
 func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
 	if !q.AsksFor(backends.Missed) {
 		return r.allRecords(ctx, q, sel)
@@ -81,7 +83,7 @@ func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backen
 		keys.Keys = []string{q.Key}
 	}
 
-	quiet := *r.Set // it has just said what it leaves out
+	quiet := *r.Set // disable the warnings that allRecords has just issued
 	quiet.LeftOut, quiet.Skipped = nil, nil
 
 	for e, err := range (Report{Set: &quiet}).Survey(ctx, keys) {

@@ -8,17 +8,17 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// runLeases is one run with its leases, in the order of the stores.
+// runLeases lists the leases of one run, in the order of the stores.
 type runLeases []lease
 
-// lease is what one store has granted.
+// lease is the state of a lease, together with the store that granted it.
 type lease struct {
 	backends.State
 	member *Member
 }
 
-// holders returns the runs that hold a key in any store. With a token other than 0, it returns the run that has this
-// token in one of them.
+// holders returns the runs that hold key in any store. If token is not 0, it returns only the run that has this
+// token in some store.
 func (v *Visit) holders(ctx context.Context, key string, token int64) (all []runLeases) {
 	v.Each(Leases, func(m *Member, b full.Backend) error {
 		var states []backends.State

@@ -10,14 +10,14 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// withRosters selects all keys, with what says who asks for them.
+// withRosters selects all keys, together with the data that shows which hosts request each key.
 var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
 
-// PauseHost drains a host in every store that answers: no run with this holder starts. It needs the backends, and reports
-// whether any of the stores has seen the holder lately.
+// PauseHost drains a host in every available store, so that no new run with this holder name starts. It fails if a backend is
+// unavailable. seen reports whether any store has recently seen the holder.
 //
-// Afterwards it writes each key, as Pause does. That wakes the host's waiters, and fails a request for a lease that was
-// decided before the drain. So AwaitHost misses no job.
+// After writing the rule, PauseHost rewrites every key, as Pause does. This wakes the host's waiters, and makes acquisitions
+// already in progress fail their compare-and-swap, so that AwaitHost cannot miss a job.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
 	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
@@ -48,13 +48,13 @@ func hasAsked(e *backends.Entry, holder string) bool {
 	return r != nil && slices.ContainsFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 }
 
-// AwaitHost is Await for the jobs of one holder.
+// AwaitHost is like Await, but waits for the jobs of one holder.
 func (s *Set) AwaitHost(ctx context.Context, holder string, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, Keys{}, func(e *backends.Entry) bool { return runsOn(e, holder) }, limit, waiting)
 }
 
-// ResumeHost ends a drain, and reports whether there was one. It needs the backends. No key has to hear of it, since
-// nobody waits for a drain to end.
+// ResumeHost ends the drain of a host, and reports whether the host was drained. It fails if a backend is unavailable. Unlike
+// PauseHost, it does not rewrite the keys, because runs never wait for a drain to end.
 func (s *Set) ResumeHost(ctx context.Context, holder string) (ended bool, _ error) {
 	v := s.Visit(Backend)
 	return v.endDrain(ctx, holder), v.Err()
@@ -69,7 +69,7 @@ func (v *Visit) endDrain(ctx context.Context, holder string) (ended bool) {
 	return ended
 }
 
-// Drains returns the drains that are in force in any store that answers.
+// Drains returns the host drains that are in effect in any available store.
 func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
 	r.Visit(0).eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		inForce, err := rules.PauseRules(ctx)
@@ -84,14 +84,14 @@ func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
 	return all
 }
 
-// Retired is what RetireHost did.
+// Retired is the result of RetireHost.
 type Retired struct {
-	Keys    []string // the jobs for which the host had asked
-	Drained bool     // its drain has ended
+	Keys    []string // the keys that the host had requested
+	Drained bool     // the host was drained, and the drain has been removed
 }
 
-// RetireHost takes a holder off the rosters of all jobs, and ends its drain. It needs every store, and changes nothing if
-// one is down.
+// RetireHost removes a holder from the host rosters of all jobs, and ends its drain. If any store is unavailable,
+// it changes nothing.
 func (s *Set) RetireHost(ctx context.Context, holder string) (done Retired, _ error) {
 	v := s.Visit(Any)
 

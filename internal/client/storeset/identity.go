@@ -8,15 +8,15 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// A run has another token in each store, but the same owner. Earlier releases wrote no owner into their records, so
-// there the run has to be guessed from its process and its times.
+// A run has a different token in each store, but the same owner ID. Records from earlier releases have no owner ID, so they
+// are matched heuristically by process and timestamps.
 
-// identity is what a lease or a record says about its run.
+// identity holds the fields of a lease or record that identify its run across stores.
 type identity struct {
 	owner          string
 	process        process
 	token          int64
-	started, ended time.Time // zero for a lease, whose process lives
+	started, ended time.Time // zero for a lease, because its process is still running
 }
 
 type process struct {
@@ -37,7 +37,8 @@ func (a identity) same(b identity) bool {
 		return a.owner == b.owner
 	}
 
-	apart := min(a.started.Sub(b.started).Abs(), a.ended.Sub(b.ended).Abs()) // in containers a pid comes again soon
+	// Compare the times as well as the process, because containers reuse process IDs quickly.
+	apart := min(a.started.Sub(b.started).Abs(), a.ended.Sub(b.ended).Abs())
 	sameToken := a.token != 0 && a.token == b.token
 
 	return a.process == b.process && (sameToken || apart < survey.ClocksApart)
@@ -52,7 +53,7 @@ func SameRun(a, b backends.State) bool {
 	return held && (certain || sameSlot) && leaseIdentity(&a).same(leaseIdentity(&b))
 }
 
-// unite adds the records of runs that first does not have, and sorts them all.
+// unite merges the records in more into first, combining those of the same run, and sorts the result newest first.
 func unite(first, more []backends.Record) []backends.Record {
 	if len(more) == 0 {
 		return first
@@ -82,13 +83,14 @@ func unite(first, more []backends.Record) []backends.Record {
 	return first
 }
 
-// complete adds what only another store has heard about a run.
+// complete fills in details that own lacks from other, which is another store's record of the same run.
 func complete(own *backends.Record, other backends.Record) {
-	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed { // the run could not reach this store
+	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
+		// The run did not crash, but could not report its result to the first store.
 		*own = backends.Complete(*own, other)
 	}
 
-	if own.RunID == "" && other.RunID != "" && own.Token == other.Token { // 0.1.0 told only the record store
+	if own.RunID == "" && other.RunID != "" && own.Token == other.Token { // lockrun 0.1.0 wrote the run id only to the record store
 		own.RunID, own.Attempt = other.RunID, other.Attempt
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// merger adds what the further stores know to the entries of the main one. All stores yield their keys in the same order.
+// merger merges the entries of the additional stores into those of the main store. All stores yield their
+// keys in the same order.
 type merger struct {
 	set     *Set
 	named   bool // the keys were asked for by name
@@ -17,7 +18,7 @@ type merger struct {
 	fillGaps func(*backends.Entry, *Member) error
 }
 
-// cursor walks through the survey of a further store.
+// cursor iterates over the entries of an additional store.
 type cursor struct {
 	*Member
 	entry  *backends.Entry // nil at the end
@@ -39,10 +40,10 @@ func (g *merger) add(m *Member, next func() (*backends.Entry, error, bool), fail
 	g.cursors = append(g.cursors, c)
 }
 
-// afterAllKeys is greater than any UTF-8.
+// afterAllKeys sorts after every valid UTF-8 string.
 const afterAllKeys = "\xff"
 
-// yieldBefore yields the keys before end, which the main store does not know.
+// yieldBefore yields the keys that sort before end and exist only in the additional stores.
 func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool) bool {
 	for {
 		e := &backends.Entry{Key: end}
@@ -67,7 +68,8 @@ func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool
 	}
 }
 
-// merge adds what the further stores know about a key. Health is judged afterwards, so all reports agree.
+// merge adds the additional stores' data for the same key to e. Health is evaluated on the merged entry, so
+// that all reports agree.
 func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	for _, c := range g.cursors {
 		if c.entry == nil || c.entry.Key != e.Key {
@@ -93,7 +95,7 @@ func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	return e
 }
 
-// mergeStates shows a key as held or paused if it is so in any store, since no run would get it.
+// mergeStates shows a key as held or paused if it is held or paused in any store, because one store is enough to block a run.
 func mergeStates(own []backends.State, m *Member, other []backends.State) []backends.State {
 	pause := pauseIn(own)
 	if pause == nil && pauseIn(other) != nil {
@@ -131,7 +133,7 @@ func pauseIn(states []backends.State) *backends.State {
 	return states[0].Pause
 }
 
-// addPause notes on a lease the pause that another store has.
+// addPause attaches a pause from another store to the lease l, unless l already has one.
 func addPause(l, pause *backends.State) {
 	if pause == nil || l.Pause != nil {
 		return
@@ -146,7 +148,7 @@ func addPause(l, pause *backends.State) {
 	l.AlsoPaused(why)
 }
 
-// noted adds to the reason of a state which store has it.
+// noted returns s with the store's name appended to its reason.
 func (m *Member) noted(s backends.State) backends.State {
 	where := "on "
 	if m.Is(Fallback) {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Keys selects keys by name. Without names it selects all that begin with Prefix.
+// Keys selects the keys in Names or, if Names is empty, all keys that begin with Prefix.
 type Keys struct {
 	Names  []string
 	Prefix string
@@ -20,14 +20,14 @@ type Keys struct {
 
 func (k Keys) scope() backends.PauseScope { return backends.PrefixScope(k.Prefix) }
 
-// Paused is what Pause did.
+// Paused is the result of Pause.
 type Paused struct {
-	Keys  []string // those that were named, or else those that the stores know
-	Known bool     // a store had seen one of them before
+	Keys  []string // the named keys, or the existing keys that match the prefix
+	Known bool     // at least one of the keys already existed in a store
 }
 
-// Pause pauses keys in every store that answers, so that the pause holds whichever of them goes down. It needs the
-// backends. Without names, it also covers the keys that no store has seen yet.
+// Pause pauses keys in every available store, so that the pause survives an outage of any one store. It fails if a backend is
+// unavailable. A pause by prefix also covers keys that do not exist yet.
 func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, error) {
 	v := s.Visit(Backend)
 
@@ -39,7 +39,7 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 		return Paused{Keys: keys.Names, Known: len(known) > 0}, v.Err()
 	}
 
-	// The rule comes first. So a key that the listing misses has met the rule at its first run.
+	// Write the rule before listing the keys, so that a key created after the listing sees the rule on its first run.
 	p.Bulk, p.Scope = true, keys.scope()
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error { return rules.SetPauseRule(ctx, p.Scope, p) })
 
@@ -57,15 +57,16 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 
 func isKnown(e *backends.Entry) bool { return e.Known }
 
-// keepsRules is false for a mere fallback. A rule there would also pause the jobs that have it as their only store.
+// keepsRules reports whether prefix pause rules are written to this store. A store that serves only as a fallback gets none,
+// because a rule there would also pause unrelated jobs that use it as their only store.
 func (m *Member) keepsRules() bool { return m.Roles != Fallback }
 
-// eachWithRules sends one request to each store that keeps rules of many keys.
+// eachWithRules calls do for each store that keeps prefix pause rules.
 func (v *Visit) eachWithRules(ctx context.Context, do func(context.Context, backends.RulePauser) error) {
 	v.eachPauserOf(ctx, (*Member).keepsRules, do)
 }
 
-// eachPauser sends one request to each store.
+// eachPauser calls do for each store, including the fallback.
 func (v *Visit) eachPauser(ctx context.Context, do func(context.Context, backends.RulePauser) error) {
 	v.eachPauserOf(ctx, func(*Member) bool { return true }, do)
 }
@@ -80,15 +81,15 @@ func (v *Visit) eachPauserOf(ctx context.Context, chosen func(*Member) bool, do 
 	})
 }
 
-// Resumed is what Resume did.
+// Resumed is the result of Resume.
 type Resumed struct {
-	Ended  bool                  // there was such a pause
-	Keys   []string              // can run again
-	Left   []string              // are still paused in another way
-	Scopes []backends.PauseScope // of the rules that still cover some of the selected keys, known or not
+	Ended  bool                  // a matching pause existed and was ended
+	Keys   []string              // the keys that can run again
+	Left   []string              // the keys that another pause still blocks
+	Scopes []backends.PauseScope // the scopes of the remaining pause rules that overlap the selection
 }
 
-// Resume ends the pauses that Pause has set for the same selection, and no others. It needs the backends.
+// Resume ends only the pauses that Pause has set for the same selection of keys. It fails if a backend is unavailable.
 func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	v := s.Visit(Backend)
 
@@ -112,8 +113,8 @@ func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	return done, v.Err()
 }
 
-// resumeMany goes through the keys even if there was no rule. An earlier release may have paused them, or an earlier
-// resume may have been interrupted.
+// resumeMany removes a prefix pause rule, and resumes each matching key. It visits the keys even if there was no rule, because
+// an earlier release may have paused them, or an earlier resume may have been interrupted.
 func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, ended bool) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		err := rules.EndPauseRule(ctx, keys.scope())
@@ -160,7 +161,8 @@ func (k Keys) meet(scope backends.PauseScope) bool {
 	return coversAll || coversSome
 }
 
-// RecordAct adds what an operator did to the history of the main store and of the record store. It needs both.
+// RecordAct writes an operator's action to the audit log of the main store and the record store. It fails if
+// either is unavailable.
 func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	v := s.Visit(Any)
 	v.Each(Any, func(m *Member, b full.Backend) error {
@@ -174,8 +176,8 @@ func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	return v.Err()
 }
 
-// Await waits until no job of these keys runs in any store, or the limit has passed. It returns the keys that still run,
-// and tells waiting whenever their number has changed. It needs the backends.
+// Await waits until none of the selected keys has a running job in any store, or until limit has elapsed. It returns the keys
+// that are still running, and calls waiting whenever their number changes. It fails if a backend is unavailable.
 func (s *Set) Await(ctx context.Context, of Keys, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, of, func(e *backends.Entry) bool { return len(e.Running()) > 0 }, limit, waiting)
 }
@@ -202,21 +204,21 @@ func (s *Set) await(ctx context.Context, of Keys, busy func(*backends.Entry) boo
 	}
 }
 
-// pollDelays are those of an operator who waits for a job to end.
+// pollDelays returns the backoff with which operator commands poll for the end of a job.
 func pollDelays() backends.Backoff {
 	return backends.Backoff{First: 50 * time.Millisecond, Most: time.Second}
 }
 
-// find returns those of the keys that match in any store with one of the roles, in order.
+// find returns, sorted, the selected keys for which match is true in any store that has one of the roles.
 func (v *Visit) find(ctx context.Context, roles Role, keys Keys, match func(*backends.Entry) bool) []string {
 	return v.findIn(ctx, roles, backends.Selection{Keys: keys.Names, Prefix: keys.Prefix}, match)
 }
 
-// findIn is find for any selection.
+// findIn is like find, but accepts any backends.Selection.
 func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, match func(*backends.Entry) bool) []string {
 	sel.Skipped = v.set.Skipped
 
-	matches := map[string]bool{} // has all keys of the job's stores
+	matches := map[string]bool{} // also has an entry for each key that was seen but did not match
 	v.Each(roles, func(m *Member, b full.Backend) error {
 		for e, err := range b.Survey(ctx, sel) {
 			if err != nil {
@@ -236,7 +238,8 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// change calls do for each key and store. It returns the keys for which there was something to do, in order.
+// change calls do for each key in each store, and returns the changed keys, sorted. do returns ErrNotHeld if there
+// was nothing to change.
 func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, full.Backend, string) error) []string {
 	const concurrency = 8
 

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// PruneRequest says what to prune. The functions may be nil.
+// PruneRequest specifies what to prune. The callbacks may be nil.
 type PruneRequest struct {
 	backends.PruneOptions
 
@@ -15,8 +15,8 @@ type PruneRequest struct {
 	End   func(store string, sum backends.Pruned)
 }
 
-// Prune removes what is past its retention in each store. It needs the backends and the record store. If one of them is
-// down, it removes nothing.
+// Prune deletes data that is past its retention period from each store. If a backend or the record store is unavailable,
+// it deletes nothing.
 func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 	v := s.Visit(Backend | Record)
 

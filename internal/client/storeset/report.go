@@ -10,18 +10,18 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// Report reads all stores as if they were one. It needs only the main store.
+// Report is a merged, read-only view of all stores. Only the main store has to be available.
 type Report struct {
 	*Set
 
-	// StandIn lets the record store and the fallback answer if the main store is down, as far as they know something.
-	// It is not for a report that judges: they cannot say that all is well.
+	// StandIn allows partial results from the record store and the fallback when the main store is unavailable. Do not set it
+	// for health checks, because those stores cannot prove that a job is healthy.
 	StandIn bool
 }
 
 var _ survey.Source = Report{}
 
-// Now returns the main store's clock, or that of a stand-in.
+// Now returns the main store's time. If that fails and StandIn is set, it uses the record store or the fallback.
 func (r Report) Now(ctx context.Context) (time.Time, error) {
 	now, err := r.clockOf(ctx, r.Main())
 	if err == nil || !r.StandIn {
@@ -45,7 +45,7 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 	return backends.Within(ctx, r.Timeout, b.Now)
 }
 
-// Survey yields each key once, with the leases, the pause and the runs that any of the stores has.
+// Survey yields each key once, with its leases, pause and runs merged from all stores.
 func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
 	sel.Skipped = r.Skipped
 	entries := func(s backends.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }
@@ -74,8 +74,9 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 	}
 }
 
-// surveyWithoutMain yields what the fallback holds if that answers the question, and otherwise the main store's error.
-// Nobody knows then that a key is free.
+// surveyWithoutMain handles an unavailable main store. With StandIn, it yields the keys that are held in the fallback. If no
+// key is held there, or a key requested by name is not, it yields the error down instead, because only the main store can show
+// that a key is free.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
 	if r.StandIn {
@@ -101,8 +102,8 @@ func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error
 	}
 }
 
-// Records yields each run once, as the first store that knows it has it. With several stores it reads all that was asked
-// for before it yields.
+// Records yields one record per run, taken from the first store that has the run. With multiple stores, it reads all matching
+// records before yielding any.
 func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
 	sel.Skipped = r.Skipped
 	if len(r.Members) == 1 {
@@ -152,7 +153,7 @@ func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.S
 	return all, nil
 }
 
-// read returns a sequence from a member. If that cannot be opened, the sequence has only the error.
+// read opens m and returns the sequence that from produces for it. If m cannot be opened, the sequence yields only that error.
 func read[T any](m *Member, from func(backends.Surveyor) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	b, err := m.Open()
 	if err == nil {

@@ -17,31 +17,34 @@ type StopRequest struct {
 	Token  int64 // 0: all runs of the key
 	Reason string
 	Wait   time.Duration
-	Asked  func(job backends.State) // hears of each job that was asked; it may be nil
+	Asked  func(job backends.State) // if not nil, called for each job that was sent a stop request
 }
 
 // Fate is what became of a job that was asked to stop.
 type Fate int
 
-// Only after Ended and Crashed is the job known to be gone.
+// Only Ended and Crashed guarantee that the job is no longer running.
 const (
-	Running     Fate = iota // when the wait was over
-	Unstoppable             // it does not look for requests to stop
-	Vanished                // the store has lost its lease, and no record says that it has ended
-	Unlocked                // somebody broke its lease meanwhile
+	Running     Fate = iota // the job was still running when the wait ended
+	Unstoppable             // the holder does not check for stop requests
+	Vanished                // the lease is missing from the store, but no record shows that the job ended
+	Unlocked                // an operator broke the lease during the wait
 	Crashed
 	Ended
 )
 
-// Stopped is a job with its fate.
+// Stopped is the result of a stop request for one job.
 type Stopped struct {
 	Job    backends.State
 	Fate   Fate
-	Reason string // from its record
+	Reason string // the reason in the job's record
 }
 
-// Stop asks the holders of a key to stop their jobs, and waits until they have. It reads all stores first, so that it does
-// not hit a successor. It returns the jobs that it has asked, also with an error, or ErrNotHeld. It needs the backends.
+// Stop sends a stop request to the holders of a key, and waits for their jobs to end. It identifies the holders in all stores
+// first, so that it cannot stop a run that acquires the key later.
+//
+// Stop returns ErrNotHeld if no job is running, and an error if a backend is unavailable. Even on error, it returns the jobs
+// that were sent a request.
 func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	v := s.Visit(Backend)
 
@@ -75,8 +78,9 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	return all, v.Err()
 }
 
-// askToStop leaves the request in the first store that answers, since the holder looks in all of them. It reports false if none
-// does, or if that store knows of no job: it has just ended, or its run still lacks a key or a store.
+// askToStop writes the stop request to the first available store, which is enough because the holder watches all of its
+// stores. It returns false if no store responds or the job is not running, which means that it has just ended or is still
+// acquiring its leases.
 func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
 	for _, l := range h {
 		tries := 0
@@ -84,7 +88,7 @@ func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (aske
 			return v.set.retry(ctx, func(ctx context.Context) error {
 				_, err := b.RequestStop(ctx, l.Key, l.Token, reason)
 				tries++
-				asked = err == nil || tries > 1 // the job may have obeyed a try whose answer was lost
+				asked = err == nil || tries > 1 // an earlier try whose response was lost may have stopped the job
 				return answered(err)
 			})
 		}
@@ -96,8 +100,9 @@ func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (aske
 	return false
 }
 
-// awaitStop waits for a record of the job. That its lease is gone proves nothing: if the store has lost it, the job runs
-// on until its next heartbeat. Then it writes a record, so none is to be expected after one more TTL.
+// awaitStop waits for a record that shows that the job has ended. A missing lease is not proof: if the store has lost the
+// lease, the job continues until its next heartbeat and only then writes a record. awaitStop therefore waits up to one more
+// TTL after the lease disappears.
 func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	ttl := h[0].ExpiresAt.Sub(*h[0].RenewedAt)
 
@@ -116,7 +121,7 @@ func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	}
 }
 
-// fateOf believes the first store that knows something about the job.
+// fateOf returns the job's state according to the first store that has its lease or its record.
 func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 	job := Stopped{Job: h[0].State, Fate: Running}
 
@@ -136,7 +141,7 @@ func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 }
 
 func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ error) {
-	const latest = 64 // with slots, others may have ended since
+	const latest = 64 // with multiple slots, other runs may have finished after this one
 
 	b, err := l.member.Open()
 	if err != nil {
@@ -149,7 +154,7 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	// A further key has no records. The job's own key has that of the run.
+	// An additional key has no records, so look for the run under the job's own key, l.Job.
 	isRun := func(r backends.Record) bool {
 		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
 	}

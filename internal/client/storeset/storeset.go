@@ -1,10 +1,11 @@
-// Package storeset has the stores of one job as one value: its backends, its record store and its fallback. No command
-// makes a list of its own.
+// Package storeset groups the stores of one job: its backends, its record store and its fallback. All commands access the
+// stores through a [Set].
 //
-// The operator's operations are here too, so that they agree. Each looks at all stores before it stops or removes
-// anything. visit.go has the rule for a store that is down, and identity.go says when two stores speak of the same run.
+// The package also implements the operator commands, so that they treat the stores consistently. Each command reads all stores
+// before it stops or removes anything. visit.go handles unavailable stores, and identity.go matches a run across stores.
 //
-// The package knows nothing of options, messages or drivers, and asks one store at a time. So a simulator can run it.
+// The package does not deal with options, messages or drivers, and contacts one store at a time, so that the
+// simulator can run it.
 package storeset
 
 import (
@@ -22,22 +23,22 @@ import (
 // Role is what a store does for a job. Roles can be combined with |.
 type Role uint8
 
-// The roles follow the options that name the store.
+// Each role corresponds to the option that configures the store.
 const (
-	Backend  Role = 1 << iota // a run needs its lease
-	Record                    // it gets a copy of each record
-	Fallback                  // a run takes its lease too, and goes on with that alone if a backend is down
+	Backend  Role = 1 << iota // a run must acquire a lease from this store
+	Record                    // the store receives a copy of each record
+	Fallback                  // a run also acquires this store's lease, which is sufficient if a backend is unavailable
 
 	Leases = Backend | Fallback
 	Any    = Backend | Record | Fallback
 )
 
-// Member is one store of a job. A store with two roles is one member.
+// Member is one of a job's stores. A store that has several roles is represented by a single Member.
 type Member struct {
 	Roles    Role
-	Shown    string // names it if it cannot be opened
-	Place    string // which store it is, however its URL is written; "" leaves that to its name
-	Embedded bool   // it is the default store of this host and user
+	Shown    string // the name to display if the store cannot be opened
+	Place    string // the store's identity, independent of how its URL is written; defaults to its name
+	Embedded bool   // this is the default store for this host and user
 
 	KeepsOldVersions bool // an overwritten document still takes up space on its server
 
@@ -65,7 +66,7 @@ func (m *Member) Open() (full.Backend, error) {
 		return b, nil
 	}
 
-	b, err := m.open() // without the mutex: it may hang, and Close must not wait for it
+	b, err := m.open() // do not hold the mutex: opening may hang, and must not block Close
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +75,14 @@ func (m *Member) Open() (full.Backend, error) {
 	defer m.mu.Unlock()
 
 	if m.backend != nil {
-		_ = b.Close() // another call was faster, and this one was never used
+		_ = b.Close() // a concurrent call opened the store first, so discard this unused client
 	} else {
 		m.backend = b
 	}
 	return m.backend, nil
 }
 
-// closeForNow closes a store that can be opened again.
+// closeForNow closes the store until the next call to Open. It does nothing if the store cannot be reopened.
 func (m *Member) closeForNow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,7 +93,7 @@ func (m *Member) closeForNow() {
 	}
 }
 
-// standInFor narrows a fallback to what belongs to main.
+// standInFor restricts the fallback store m to the keys that belong to main.
 func (m *Member) standInFor(main *Member) {
 	if m.backend != nil {
 		m.backend = fallbackOf(main, m.backend)
@@ -124,15 +125,15 @@ func (m *Member) Name() string {
 	return m.Shown
 }
 
-// Set is the stores of a job.
+// Set holds the stores of a job.
 type Set struct {
 	Members []*Member     // the backends in their order, then the record store, then the fallback
-	Timeout time.Duration // of one request
+	Timeout time.Duration // limits one request
 
-	// LeftOut hears of a store that is down, if the operation can do without it. It may be nil.
+	// LeftOut, if not nil, is called when an operation continues without an unavailable store.
 	LeftOut func(m *Member, why error)
 
-	// Skipped hears of a key that a listing leaves out, because a newer release wrote it. It may be nil.
+	// Skipped, if not nil, is called for each key that a listing omits because a newer release wrote it.
 	Skipped func(key string, why error)
 }
 
@@ -146,8 +147,7 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add appends a member. From then on, a fallback shows only what belongs to the main store. One that is the record store
-// too stays whole, as any record store does.
+// Add appends a member. A fallback is restricted to the keys of the main store, unless it is also the record store.
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {
@@ -174,8 +174,8 @@ func (s *Set) One(role Role) *Member {
 // Name returns the name of the main store.
 func (s *Set) Name() string { return s.Main().Name() }
 
-// Check opens all members, which does not use the network, and returns the first mistake in a URL. A member that cannot
-// be opened for another reason counts as down when it is asked.
+// Check opens all members, which does not use the network, and returns the first error caused by an invalid URL. A member that
+// cannot be opened for another reason is treated as unavailable when it is used.
 func (s *Set) Check() error {
 	for _, m := range s.Members {
 		_, err := m.Open()

@@ -10,17 +10,18 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// ShareTicks tells each backend which of the ticks that it misses have ended in another store. Call it after a scheduled run.
+// ShareTicks marks a backend's incomplete ticks as finished if another store shows that they have ended. Call it
+// after a scheduled run.
 //
-// While a job moves to another store, some hosts have only the old one. The new store takes their ticks for missed. Once
-// the old store is gone, nothing else would keep --catch-up from running those again.
+// While a job is being migrated between stores, some hosts use only the old store, so the new store considers their ticks
+// missed. Without ShareTicks, --catch-up would run those ticks again once the old store is removed.
 func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	if len(s.Members) == 1 {
 		return nil
 	}
 
 	quiet := *s
-	quiet.LeftOut = nil // a store that is down is asked again after the next run
+	quiet.LeftOut = nil // do not warn about an unavailable store, because the next run tries again
 
 	v := quiet.Visit(Backend)
 	v.Each(Backend, func(m *Member, b full.Backend) error {
@@ -39,7 +40,8 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
-// endedElsewhere returns the ticks that are open in the entry of one member, and have ended in any other.
+// endedElsewhere returns the ticks that are incomplete in e but have ended in another store. own is the
+// store that e came from.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
 	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
 		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning

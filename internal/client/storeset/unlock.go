@@ -9,8 +9,10 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Unlock breaks the leases of the run with this token, or of all runs for token 0, in every store that answers. It
-// returns one lease of each such run, also with an error, or ErrNotHeld. It needs the backends.
+// Unlock breaks the leases of the run with the given token in every available store. A token of 0 selects all holders of key.
+//
+// Unlock returns ErrNotHeld if there is no such run, and an error if a backend is unavailable. Even on error, it returns one
+// lease for each run that it unlocked.
 func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string) (broken []backends.State, _ error) {
 	v := s.Visit(Backend)
 
@@ -29,8 +31,8 @@ func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string
 	return broken, v.Err()
 }
 
-// breakLeases returns the leases that it has ended. It goes in reverse order, so that whoever gets the first store's lease
-// finds the others free.
+// breakLeases breaks a run's leases, and returns those that it broke. It visits the stores in reverse order, so that the next
+// holder of the first store's lease finds the others free.
 func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (ended runLeases) {
 	for _, l := range slices.Backward(h) {
 		v.Ask(l.member, func(b full.Backend) error {
@@ -47,7 +49,8 @@ func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (en
 	return ended
 }
 
-// breakAdditional ends the leases that a run has on further keys. If its host is dead, nobody else would before they run out.
+// breakAdditional breaks a run's leases on its additional keys. If the run's host is dead, they would otherwise stay
+// held until they expire.
 func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason string) {
 	for _, key := range run.With {
 		for _, h := range v.holders(ctx, key, 0) {
@@ -58,7 +61,8 @@ func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason 
 	}
 }
 
-// recordUnlock tells the record store of a broken lease, since its holder may be gone.
+// recordUnlock writes the record of an unlocked run to the record store, because the run's holder may be dead
+// and unable to do so.
 func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string) {
 	l := ended[0]
 	if l.Ended || l.Job != "" || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {

@@ -11,10 +11,10 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Visit is one operation's way through the stores. It has the one rule for a store that is down:
+// Visit tracks which stores have failed during one operation.
 //
-// The store is not asked again, and the others are. If the operation needs it, the operation ends with [Down].
-// Otherwise [Set.LeftOut] hears of it, and the result stands.
+// After a store fails, the operation skips it and continues with the others. If the store is required, the operation ends with
+// a [Down] error. Otherwise the failure is only reported to [Set.LeftOut].
 type Visit struct {
 	set   *Set
 	needs Role
@@ -22,10 +22,10 @@ type Visit struct {
 	errs  Down
 }
 
-// Down has the errors of the stores that an operation needed, and that did not answer.
+// Down lists the errors of the required stores that were unavailable during an operation.
 type Down []error
 
-// Error puts them on one line.
+// Error joins the error messages into one line.
 func (d Down) Error() string {
 	texts := make([]string, len(d))
 	for i, err := range d {
@@ -41,14 +41,15 @@ func (d Down) Unwrap() []error { return d }
 // Visit begins an operation that needs the stores with these roles.
 func (s *Set) Visit(needs Role) *Visit { return &Visit{set: s, needs: needs} }
 
-// Each calls do for each store that has one of the roles and is not down. An error of do means that it is.
+// Each calls do for each store that has one of the roles and has not failed yet. If do returns an error, the store is
+// marked as unavailable.
 func (v *Visit) Each(roles Role, do func(*Member, full.Backend) error) {
 	for _, m := range v.set.With(roles) {
 		v.Ask(m, func(b full.Backend) error { return do(m, b) })
 	}
 }
 
-// Ask is Each for one store. It reports whether the store has answered.
+// Ask is like Each, but for the single store m. It reports whether do was called and succeeded.
 func (v *Visit) Ask(m *Member, do func(full.Backend) error) bool {
 	if slices.Contains(v.down, m) {
 		return false
@@ -84,7 +85,7 @@ func (v *Visit) Err() error {
 	return v.errs
 }
 
-// request calls do within the timeout.
+// request calls do with a context that expires after s.Timeout.
 func (s *Set) request(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := dial.WithTimeout(ctx, s.Timeout)
 	defer cancel()
@@ -92,14 +93,14 @@ func (s *Set) request(ctx context.Context, do func(context.Context) error) error
 	return do(ctx)
 }
 
-// retry is request for something that is safe to repeat.
+// retry calls do until the store responds or the timeout expires. do must be idempotent.
 func (s *Set) retry(ctx context.Context, do func(context.Context) error) error {
 	return s.request(ctx, func(ctx context.Context) error {
 		return backends.UntilAnswered(ctx, func() error { return do(ctx) })
 	})
 }
 
-// answered treats "there was nothing to do" as the answer that it is.
+// answered converts ErrNotHeld to nil, because it means that there was nothing to do, not that the store failed.
 func answered(err error) error {
 	if errors.Is(err, backends.ErrNotHeld) {
 		return nil

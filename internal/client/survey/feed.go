@@ -12,61 +12,62 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// How long after its end something may still be written.
+// These constants bound how long after the end of a run each kind of data may still be written to the store.
 const (
 	lateRun        = 10 * time.Minute
 	lateRefusal    = 30 * time.Second
 	lateOutput     = 5 * time.Second
-	lateCorrection = 7 * 24 * time.Hour // of a run that was taken for crashed
+	lateCorrection = 7 * 24 * time.Hour // the actual result of a run that was recorded as crashed
 )
 
-// Feed polls a store, and reads only what may be new. It keeps a few words for each key and each recent record.
+// Feed polls a store for new records, reading only what may have changed. It keeps a small amount of state per key
+// and per recent record.
 type Feed struct {
 	Selection backends.Selection
 	First     func(e *backends.Entry, keys int) backends.Depth // how much to read of a key that is new to the feed
-	Rescan    time.Duration                                    // between looks for the refusals of a key that has not changed
-	Hosts     bool                                             // each entry has all that roster.Hosts needs
+	Rescan    time.Duration                                    // how often to check an unchanged key for new refusal records
+	Hosts     bool                                             // include the data that roster.Hosts needs in each entry
 
 	polls int
 	keys  map[string]progress
 	seen  map[uint64]sighting // by ID
 }
 
-// Everything is a Feed.First that reads all records.
+// Everything is a value for Feed.First that reads all records.
 func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a Feed.First that reads only what the next poll would otherwise take for new.
+// Lately is a value for Feed.First that reads only recent records, so that the next poll does not mistake them for new ones.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
 }
 
-// progress is how far a key was read. Times are Unix seconds by the store's clock.
+// progress tracks how much of a key's history the feed has read. Times are Unix seconds on the store's clock.
 type progress struct {
 	revision       uint64
 	runs, refusals int64
 	poll           int
-	newest, gone   int64 // tokens: of the last run that has ended, and of the last one that was forgotten
+	newest, gone   int64 // the tokens of the last finished run, and of the last run removed by `lockrun forget`
 
-	began, forgotten int64 // Unix microseconds: Entry.Began, and when the key was last forgotten
+	began, forgotten int64 // Entry.Began and the time of the last `lockrun forget`, in Unix microseconds
 	roster           *backends.Roster
-	silent           bool // it has a silent host
+	silent           bool // one of the key's hosts is in the state roster.Silent
 }
 
 type sighting struct {
 	outcome backends.Outcome
-	until   int64 // it may be read again before this Unix time
+	until   int64 // the Unix time until which a poll may return the record again
 }
 
-// News is a record that the feed has not delivered in this form.
+// News is a record that is new, or whose outcome has changed since the feed delivered it.
 type News struct {
 	*backends.Record
-	Correction bool // it was delivered with another outcome: crashed, then lost
+	Correction bool // the outcome has changed since the last delivery, for example from crashed to lost
 }
 
-// AllNew returns the records of an entry as news, for a reader that looks only once.
+// AllNew returns all records of e as News, for callers that read once instead of polling.
 func AllNew(e *backends.Entry) []News {
 	all := make([]News, len(e.Records))
 	for i := range all {
@@ -78,7 +79,8 @@ func AllNew(e *backends.Entry) []News {
 
 var seed = maphash.MakeSeed()
 
-// ID identifies a run within this process, whichever store the record is from. Without an owner, it holds only for one store.
+// ID returns a hash that identifies a record's run, and is valid only within this process. Records of the same run from
+// different stores have the same ID, provided that they have an Owner.
 func ID(r *backends.Record) uint64 {
 	type identity struct {
 		key, holder string
@@ -97,7 +99,7 @@ func ID(r *backends.Record) uint64 {
 	return maphash.Comparable(seed, identity{key: r.Key, holder: r.Holder, at: r.StartedAt.UnixMicro(), pid: r.PID})
 }
 
-// Poll calls deliver for each key. After an error, the next poll delivers the news that this one did not.
+// Poll calls deliver with each key and its new records. If Poll fails, the next call delivers the records that were missed.
 func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*backends.Entry, []News)) error {
 	if f.keys == nil {
 		f.keys, f.seen = map[string]progress{}, map[uint64]sighting{}
@@ -134,7 +136,7 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	return nil
 }
 
-// since returns the earliest end that a record can have which was not read yet.
+// since returns the earliest possible end time of a record that has not been read yet.
 func (p progress) since(refusal bool) time.Time {
 	if refusal {
 		return time.Unix(p.refusals, 0).Add(-lateRefusal)
@@ -142,19 +144,21 @@ func (p progress) since(refusal bool) time.Time {
 	return time.Unix(p.runs, 0).Add(-lateRun)
 }
 
-// rescan reports whether to look for refusals. They do not change a key's revision.
+// rescan reports whether to read the key's refusal records again. They must be polled periodically, because recording a
+// refusal does not change the key's revision.
 func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether to read the stored roster again. The feed sees all records, so it would only miss that a host
-// was retired.
+// needsRoster reports whether to read the key's stored host roster. After the first read, the feed updates the roster from the
+// records, and rereads it only to detect retired hosts.
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
 }
 
-// depth reads a little more than it needs, so that a copy in another store always meets its original.
+// depth returns how far back to read a key's history. It adds a margin for clock skew, so that a record and its copy in
+// another store are read together and can be deduplicated.
 func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 	p, known := f.keys[e.Key]
 	if !known {
@@ -196,8 +200,8 @@ func (f *Feed) news(e *backends.Entry) (all []News) {
 	return all
 }
 
-// lastOfEachRun leaves out a lease that ran out before its run had heard of it, if that run has ended under a later one.
-// The two would correct each other at every poll.
+// lastOfEachRun keeps only the latest record of each run. A run has two records if its first lease expired before the response
+// arrived, and it then acquired another. Keeping both would produce a spurious correction at every poll.
 func lastOfEachRun(records []backends.Record) (last []*backends.Record) {
 	places := make(map[uint64]int, len(records))
 	for i := range records {
@@ -234,21 +238,22 @@ func (f *Feed) advance(e *backends.Entry) {
 	}
 
 	if len(e.Recent) > 0 && e.Recent[0].Outcome != backends.Succeeded && e.At.Sub(e.Recent[0].EndedAt) < lateOutput {
-		p.revision++ // to read it again, with its output
+		p.revision++ // force the next poll to reread the key, because the run's output may be stored late
 	}
 	f.keys[e.Key] = p
 }
 
-// fewestRecent is how many runs Entry.Recent has at least, if the store keeps so many.
+// fewestRecent is the minimum number of runs in Entry.Recent, provided that the store has that many.
 const fewestRecent = 5
 
-// noteForgetting finds out whether the key was forgotten since the last poll, although it is there again.
+// noteForgetting detects that the key was removed by `lockrun forget` and recreated since the last poll.
 //
-// An earlier release may drop when the key began. Then only the tokens tell: all its runs are newer than those seen.
+// This normally shows as a change of Entry.Began. Older releases may drop that field, in which case the key counts as
+// recreated if all of its runs have higher tokens than those seen before.
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }
-	older := func(r backends.Record) bool { return r.EndedAt.Before(e.Began) } // a further store has kept it
+	older := func(r backends.Record) bool { return r.EndedAt.Before(e.Began) } // such a record survives in an additional store
 
 	switch {
 	case !known:
@@ -262,7 +267,7 @@ func (f *Feed) noteForgetting(e *backends.Entry) {
 	f.keys[e.Key] = p
 }
 
-// Gone reports whether the polls show that a record was removed with its key.
+// Gone reports whether r has been deleted from the store together with its key, as of the latest poll.
 func (f *Feed) Gone(r *backends.Record) bool {
 	p, known := f.keys[r.Key]
 	tokenForgotten := r.Token != 0 && r.Token <= p.gone

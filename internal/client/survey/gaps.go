@@ -7,13 +7,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Gaps finds the news among missed ticks, for a reader that cannot take back what it has shown. A gap is news when it
-// appears, and once more when it is over, if it has grown since.
+// Gaps deduplicates gaps (ranges of missed ticks) for append-only output. A gap is reported when it first appears, and again
+// when it ends if it has grown in the meantime.
 type Gaps struct {
-	told map[string]time.Time // by key, the last tick
+	told map[string]time.Time // the last missed tick that was reported, by key
 }
 
-// News returns the gaps of an entry that are news, the oldest first.
+// News returns the gaps of e that need to be reported, oldest first.
 func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
 	for _, gap := range slices.Backward(e.Missed()) {
 		told := g.told[e.Key]
@@ -27,7 +27,7 @@ func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
 	return news
 }
 
-// Told notes a record that the reader has from elsewhere.
+// Told marks the missed ticks in r as already reported.
 func (g *Gaps) Told(r backends.Record) {
 	if g.told == nil {
 		g.told = map[string]time.Time{}
@@ -37,7 +37,7 @@ func (g *Gaps) Told(r backends.Record) {
 	}
 }
 
-// isOver reports whether the key has had a run or a pause after a gap, and no tick that is due may still join it.
+// isOver reports whether a gap can no longer grow: the key has run or been paused since, and no tick is currently due.
 func isOver(e *backends.Entry, gap backends.Record) bool {
 	if slices.ContainsFunc(e.Ticks, func(s backends.Stretch) bool { return s.Fate == backends.TickDue }) {
 		return false

@@ -1,4 +1,4 @@
-// Package survey reads stores for the reports. Feed finds what is new.
+// Package survey reads keys and run records from stores for lockrun's reports. [Feed] polls for new records.
 package survey
 
 import (
@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
-// Source is a store as the reports see it.
+// Source is the read-only view of a store that reports use.
 type Source interface {
 	backends.Surveyor
 	snapshot.Reader
@@ -19,7 +19,7 @@ type Source interface {
 	Close() error
 }
 
-// Collect returns the values of a sequence up to its error.
+// Collect gathers the values of a sequence into a slice, stopping at the first error.
 func Collect[T any](values iter.Seq2[T, error]) (all []T, _ error) {
 	for v, err := range values {
 		if err != nil {
@@ -31,5 +31,5 @@ func Collect[T any](values iter.Seq2[T, error]) (all []T, _ error) {
 	return all, nil
 }
 
-// ClocksApart is how far the times that two stores give to one event may differ.
+// ClocksApart is the maximum expected difference between two stores' timestamps for the same event.
 const ClocksApart = 5 * time.Second

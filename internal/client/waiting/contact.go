@@ -8,35 +8,36 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Contact is all that a run knows about whether its store answers. The zero value has sent nothing yet.
+// Contact tracks the availability of the store as one run has observed it. The zero value means that no request has been sent.
 //
-// A request is tried again and again within its timeout. The caller notes each try, and [Next] notes each request.
+// A request consists of one or more tries within its timeout. The caller records the result of each try with Tried, and [Next]
+// records the result of the whole request.
 type Contact struct {
-	answering         bool          // the latest try was answered
-	firstUp, latestUp time.Duration // the answers since the latest failure
+	answering         bool          // the store responded to the latest try
+	firstUp, latestUp time.Duration // times of the first and latest responses since the last failure
 
-	failure  error // of the latest try that has failed
+	failure  error // the error of the latest failed try
 	failures int
 	worst    severity
 
-	passwordRejected bool // by any try
+	passwordRejected bool // the store has rejected the password at least once
 
-	downSince  time.Duration // the first of the latest requests that have failed in a row
-	inError    bool          // the latest of them had an error that is no outage, and the store has refused nothing since
-	errorSince time.Duration // when that began
+	downSince  time.Duration // when the current series of failed requests began
+	inError    bool          // the latest failure was an error other than an outage; reset by refused
+	errorSince time.Duration // when inError became true
 }
 
-// trouble says how sure it is that the store has been away.
+// severity ranks the evidence that the store has been unavailable, from weakest to strongest.
 type severity int
 
 const (
 	none        severity = iota
-	tryFailed            // a try has met an outage, but the store may only be slow or busy
-	failed               // a request has failed with all its tries, or the run has got no place in the queue
-	unreachable          // a connection was refused, so no request hangs
+	tryFailed            // one try failed, but the store may only be slow or busy
+	failed               // every try of a request failed, or the run could not create its queue entry
+	unreachable          // a connection was refused, so requests fail quickly instead of hanging
 )
 
-// Tried notes the result of one try.
+// Tried records the result of one try of a request.
 func (c *Contact) Tried(err error, now time.Duration) {
 	if KindOf(err) != Unanswered {
 		c.answered(now)
@@ -62,13 +63,14 @@ func (c *Contact) answered(now time.Duration) {
 	c.latestUp = now
 }
 
-// StopObserving notes that the run stops asking for a while, and so cannot tell whether the store would answer.
+// StopObserving records that the run will send no requests for a while. Because an outage could go unnoticed meanwhile, the
+// store's period of continuous availability restarts at the next response.
 func (c *Contact) StopObserving() { c.answering = false }
 
 // HasFailed reports whether any try has failed.
 func (c *Contact) HasFailed() bool { return c.failures > 0 }
 
-// requestFailed notes that a request has failed with all its tries. again says that the one before it has failed too.
+// requestFailed records that every try of a request has failed. again is true if the previous request failed too.
 func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	if !again {
 		c.downSince = now
@@ -82,14 +84,14 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	c.noteOutage()
 }
 
-// noteOutage notes that the run has had to wait for its store.
+// noteOutage records that the run has had to wait for an unavailable store.
 func (c *Contact) noteOutage() { c.worst = max(c.worst, failed) }
 
-// refused notes that the store has said what is in the way, so an error is over. A doubt does not show that: it comes from a
-// read, and the error may be a missing right to write.
+// refused clears the error state after the store has responded that the key is held or paused. Do not call it for a refusal
+// caused by the settling period: that response needs only a read, so the run might still lack write permission.
 func (c *Contact) refused() { c.inError = false }
 
-// answeredFor returns for how long the store has answered without a failure.
+// answeredFor returns how long the store has been responding without a failure.
 func (c *Contact) answeredFor() time.Duration {
 	if !c.answering {
 		return 0

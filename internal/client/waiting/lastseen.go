@@ -8,21 +8,21 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// With --on-unavailable run or fallback, the job starts although the store fails. It must not start beside a job that the run
-// has seen, or during a pause. So the run waits until that must be over.
+// With --on-unavailable run or fallback, the job starts even if the store is unavailable. However, if the run saw another
+// run's lease or a pause before the outage, it first waits for that lease or pause to expire.
 
-// ErrLastSeen means that a wait has ended in an outage, and that what was in the way may still last. That is no refusal, since
-// it may as well be over. But neither may the work start without a lease.
+// ErrLastSeen means that the wait ended during an outage, and that a lease or pause seen earlier may still be in effect. The
+// job must not start without a lease. The run does not count as skipped either, because the key may in fact be free.
 var ErrLastSeen = errors.New("the lease or pause that was seen last may still last")
 
-// lastSeen returns what was in the way before the store failed, and when that must be over.
+// lastSeen returns the lease or pause that blocked the run before the store failed, and the time at which it expires.
 func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
 	if m.IfDown != Continues || m.Refusal == nil {
 		return nil, noWait
 	}
 
 	seen := m.answer.LastSeen
-	if seen == nil && m.Refusal.Paused { // the store's memory lacks a pause that only a probe has shown
+	if seen == nil && m.Refusal.Paused { // LastSeen does not include a pause that was found only by a probe
 		seen = m.Refusal
 	}
 
@@ -35,13 +35,13 @@ func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
 	return seen, m.Store.downSince + seen.Left
 }
 
-// lastSeenDeadline returns until when the run waits for that.
+// lastSeenDeadline returns the time at which the run stops waiting for the lease or pause that it saw before the outage.
 func (m *moment) lastSeenDeadline() time.Duration {
 	_, over := m.lastSeen()
 	return min(over, m.keyDeadline())
 }
 
-// withLastSeen adds ErrLastSeen to the error with which a run gives up, if it applies.
+// withLastSeen adds ErrLastSeen to failure if the lease or pause seen before the outage may still be in effect.
 func (m *moment) withLastSeen(failure error) error {
 	seen, over := m.lastSeen()
 	if m.now >= over {

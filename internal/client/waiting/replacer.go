@@ -7,22 +7,25 @@ import (
 )
 
 const (
-	// replacerRecheck is how often a replacer looks whether it still waits for a holder to stop, and not for a pause to end.
+	// replacerRecheck is how often a run with --replace checks that it is still waiting for a holder to stop, rather than
+	// for a pause to end.
 	replacerRecheck = 5 * time.Second
 
-	// stopNotice is how long a replacer gives a holder to show that it obeys. It covers the stores that are polled most rarely.
+	// stopNotice is how long a run with --replace waits for the holder to confirm that it honours stop requests. It is long
+	// enough for the stores with the longest polling interval.
 	stopNotice = 25 * time.Second
 )
 
-// replacer is what a run with --replace has learnt about the holders that it has asked to stop.
+// replacer tracks, for a run with --replace, whether the current holder honours stop requests.
 type replacer struct {
-	stoppable int64 // the token of a holder that is known to obey
+	stoppable int64 // the token of a holder that is known to honour stop requests
 
-	unconfirmed      int64         // the token of a holder that may or may not obey
-	unconfirmedAfter time.Duration // how long the replacer had waited when it first saw that holder so
+	unconfirmed      int64         // the token of a holder that has not yet confirmed that it honours stop requests
+	unconfirmedAfter time.Duration // how long the run had waited when it first saw the unconfirmed holder
 }
 
-// limitFor returns how long the replacer waits for this holder in all. One that obeys stops, or its lease expires.
+// limitFor returns the total time to wait for holder. There is no limit if the holder honours stop requests, because it will
+// either stop or lose its lease.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {
 	willStop := !holder.Unstoppable || holder.Token == r.stoppable
 

@@ -7,36 +7,37 @@ import (
 	"github.com/lockrun/lockrun/internal/backoff"
 )
 
-// A run doubts a store that has answered it only for a few seconds; backends.Caution names the two doubts. The store then holds
-// the run back although the key is free.
+// A store that has responded for only a few seconds may just have recovered from an outage. During this settling period, a run
+// sends a backends.Caution with its requests, which allows the store to refuse the run even though the key is free. That gives
+// other runs time to report their results and to rejoin the queue.
 //
-// Such a refusal is no answer yet. Nobody is in the run's way, so it must never end as a skip. It also comes from a read
-// alone, and a store with a full disk would give it for ever. So the run waits until the store has answered for long
-// enough. If a request fails meanwhile, the doubt begins anew, and that is a failure like any other, with the same limits.
+// Such a refusal must never cause a skip, because no other run holds the key. Nor does it prove that the store is healthy: it
+// needs only a read, which succeeds even on a full disk. The run therefore waits until the store has responded for long
+// enough. A failed request restarts the settling period, and is subject to the usual time limits for store failures.
 
 const (
-	// ReportTime is how long a store must have answered a run before that repeats an attempt without a known end. In that
-	// time, the host of a job that has ended during an outage can report it.
+	// ReportTime is how long the store must have been responding before a run repeats an attempt whose result is unknown. If
+	// that attempt finished during an outage, its host can report the result in this time.
 	ReportTime = 4 * time.Second
 
-	// requeueTime is how long runs that have waited for the store give each other to take their places in the queue. The
-	// last request of each may have to time out first. If connections were refused, none hangs, and ReportTime is enough.
+	// requeueTime is how long waiters allow each other to rejoin the queue after an outage. It includes the time that a
+	// hanging request needs to time out. If the store refused connections, no request hangs, and ReportTime is used instead.
 	requeueTime = lateReleaseTime + time.Second
 )
 
-// Caution returns what a run has to doubt in a request that it sends now.
+// Caution returns the restrictions of the settling period that apply to a request sent at now.
 func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	caution, _ := (&moment{Run: run, Seen: seen, now: now}).caution()
 	return caution
 }
 
-// caution also returns when the first of these doubts ends.
+// caution returns the restrictions of the settling period that currently apply, and the time at which the first one expires.
 func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
 
-	// The holder's password was probably rejected at the same time. If the holder made an attempt just before its lease
-	// expired, it authenticates later than this run.
+	// If the store rejected this run's password, it probably rejected the lease holder's too. Allow extra time for the holder
+	// to report its result, because its authentication backoff may end later than this run's.
 	reportTime := ReportTime
 	if m.Store.passwordRejected {
 		reportTime += backoff.Postponement
@@ -51,7 +52,8 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 		requeue = ReportTime
 	}
 
-	// To keep its order is not worth the run. So this doubt ends with the time to wait.
+	// Give other waiters time to rejoin the queue, but only until waitDeadline: running out of order is
+	// better than not running.
 	waitedForStore := m.Store.worst >= failed && max(m.Wait, m.Standby) > 0
 	if waitedForStore && !m.hasQueued && !m.Replace && answeredFor < requeue && m.now < m.waitDeadline() {
 		c.Unordered, settledAt = true, min(settledAt, m.now+requeue-answeredFor, m.waitDeadline())
@@ -60,7 +62,7 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	return c, settledAt
 }
 
-// waitDeadline returns until when the run may wait for anything: for what is in its way, or for its store.
+// waitDeadline returns the time at which the run stops waiting, whether for the key or for the store.
 func (m *moment) waitDeadline() time.Duration {
 	if m.phase == acquiring && m.IfDown == Awaits {
 		return m.storeDeadline()
@@ -68,21 +70,22 @@ func (m *moment) waitDeadline() time.Duration {
 	return max(m.keyDeadline(), m.storeDeadline())
 }
 
-// cautionForQueue returns the doubts with which the run waits, and when it has to ask again without them. Doubts that are not
-// in its way now stay out of the wait, which may last much longer.
+// cautionForQueue returns the restrictions of the settling period that apply while the run is queued, and the time at which
+// the run must request the lease again without them. It returns none unless they currently block the run, because the wait in
+// the queue may last much longer than the settling period.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 
 	switch {
 	case m.latest != Settling && !c.Unordered:
 		return backends.Caution{}, Forever
-	case c != m.answer.Caution: // a doubt has ended since the request was sent
+	case c != m.answer.Caution: // a restriction has expired since the request was sent, so retry immediately
 		return c, m.now
 	}
 	return c, settledAt
 }
 
-// afterSettlingRefusal follows a refusal for a doubt.
+// afterSettlingRefusal returns the next step after the store has refused a free key because of the settling period.
 func (m *moment) afterSettlingRefusal() Step {
 	failedMeanwhile := m.latest == Settling && m.Store.failures > m.failuresAtSettling
 	m.failuresAtSettling = m.Store.failures

@@ -8,86 +8,86 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// This file has what goes into Next, and what comes out. A point in time is a reading of the boot clock.
+// This file defines the inputs and outputs of Next. All points in time are readings of the boot clock.
 
-// Forever is a wait without a limit, and a point in time that never comes.
+// Forever represents an unlimited duration, or a deadline that is never reached.
 const Forever = time.Duration(1<<63 - 1)
 
-// never is the limit of a run that does not wait. It has always passed.
+// noWait is a deadline that has always passed, so the run gives up immediately.
 const noWait = -Forever
 
-// Run is what a run was started with. It does not change during a wait.
+// Run holds the settings of a run, which do not change while it waits.
 type Run struct {
 	Key      string
-	HasRunID bool // or a tick
+	HasRunID bool // the run has a run id or a scheduled tick
 	Replace  bool
-	StandsBy bool // with --standby, and for a tick that --catch-up makes up for
+	StandsBy bool // set with --standby, and when --catch-up runs a missed tick
 
 	Wait, Standby, CatchUp time.Duration
-	Timeout                time.Duration // of one request, with its retries
+	Timeout                time.Duration // limits one request, including its retries
 
 	IfDown        Policy
-	OnTerminal    bool // a person waits for the result
+	OnTerminal    bool // the run is interactive
 	SeveralKeys   bool
 	SeveralStores bool
 
-	KeyWaitStart   time.Duration // from when Wait and Standby count for the key
-	StoreWaitStart time.Duration // from when they count for the store
+	KeyWaitStart   time.Duration // Wait and Standby count from this time when waiting for the key
+	StoreWaitStart time.Duration // Wait and Standby count from this time when waiting for the store
 	NextTick       time.Duration // Forever without a schedule
 }
 
-// Policy is what a run is to do about a store that is down at its start. It follows from --on-unavailable.
+// Policy determines what a run does if the store is unavailable when the run starts. It is derived from --on-unavailable.
 type Policy int
 
 const (
-	Awaits    Policy = iota // with fail, which is the default
-	GivesUp                 // with skip, and if the run may not wait at all
-	Continues               // with run or fallback: the caller starts the job all the same
+	Awaits    Policy = iota // wait for the store (--on-unavailable fail, the default)
+	GivesUp                 // give up (--on-unavailable skip, or a run that may not wait)
+	Continues               // let the caller start the job anyway (--on-unavailable run or fallback)
 )
 
-// Seen is what a run remembers from one step to the next. [Naming] or [Arriving] makes the first.
+// Seen is the state that a run carries from one step to the next. [ResolvingTick] and [Acquiring] return the initial state.
 type Seen struct {
 	Store   Contact
-	Refusal *backends.HeldError // the latest that was no doubt; nil before the first
+	Refusal *backends.HeldError // the latest refusal not caused by the settling period, or nil
 
 	phase    phase
-	step     Step          // whose answer is next
-	latest   Kind          // of the latest request
-	limit    time.Duration // how long to wait for the key in all; it depends on what is in the way
-	wokeAt   time.Duration // the end of the latest pause; the requests since then share one timeout
+	step     Step          // the step in progress
+	latest   Kind          // the result of the latest request
+	limit    time.Duration // the total time to wait for the key, which depends on the blocker
+	wokeAt   time.Duration // when the latest sleep or wait ended; all requests since then share one timeout
 	replacer replacer
 
-	waits              bool // it has begun to wait, for the key or for the store
-	hasQueued          bool // it has waited in the queue with the ticket of an ordinary arrival
+	waits              bool // the run has begun to wait for the key or the store
+	hasQueued          bool // the run has joined the queue normally, without Caution.Unordered
 	failedSince        bool // the store has failed since Refusal
-	failuresAtSettling int  // those of Store, at the latest doubt
+	failuresAtSettling int  // Store.failures at the latest refusal caused by the settling period
 }
 
-// Answer is what has come of a step.
+// Answer is the result of executing a Step.
 type Answer struct {
-	Err error // of a request or a wait in the queue; nil if the time of the wait is over
+	Err error // the error of the request or wait; nil if a wait reached its deadline
 
-	Caution backends.Caution // with which the request was sent
-	Vetoed  bool             // only a further store has refused it
-	Reserve bool             // the wait was in reserve, and so the run has not watched the store
+	Caution backends.Caution // the Caution that was sent with the request
+	Vetoed  bool             // only an additional store refused the request
+	Reserve bool             // the run waited as a reserve standby, which does not watch the store
 
-	// LastSeen is the lease or pause that the store has shown last. Only a run that goes on in an outage needs it.
+	// LastSeen is the lease or pause that the store reported most recently. It is needed only with the Continues policy.
 	LastSeen *backends.HeldError
 }
 
-// Kind is all that a run has to know about the answer to a request.
+// Kind classifies the result of a request for the lease.
 type Kind int
 
 const (
 	Granted    Kind = iota
-	Final           // waiting cannot change it: done, no attempt left, overtaken, drained, or a mistake in the request
-	Taken           // another run has the key, or it is paused
-	Transient       // it ends soon, perhaps without anybody running: a dead waiter, or a provisional lease
-	Settling        // the key is free, but the store has only just begun to answer
-	Unanswered      // nobody knows what the store has done
+	Final           // waiting cannot help: already done, out of attempts, overtaken, drained, or an invalid request
+	Taken           // the key is held by another run, or paused
+	Transient       // blocked briefly by a dead waiter or a provisional lease, which may never run the job
+	Settling        // the key is free, but the store may only just have recovered from an outage
+	Unanswered      // the request failed, and may or may not have taken effect
 )
 
-// KindOf returns the kind of an answer.
+// KindOf classifies the error that a request returned.
 func KindOf(err error) Kind {
 	refusal, held := errors.AsType[*backends.HeldError](err)
 
@@ -109,35 +109,35 @@ func KindOf(err error) Kind {
 // Step is what a run does next.
 type Step struct {
 	Do     Action
-	Until  time.Duration // the step ends by then
-	Notice Notice        // before the step
+	Until  time.Duration // the deadline of the step
+	Notice Notice        // what to report to the user before the step
 
-	Waited     time.Duration    // Ask, Queue: since Run.Began; 0 if the run has not waited
-	Last       bool             // Ask: the store records its refusal, since the run ends with it
-	Caution    backends.Caution // Queue
-	MayReserve bool             // Queue: the run can do without watching the key
-	Leave      bool             // Sleep: first give up the place in the queue, and any provisional lease
-	Err        error            // GiveUp, End: the result; Sleep: the failure to tell of
+	Waited     time.Duration    // for Ask and Queue: the time since Run.KeyWaitStart, or 0 if the run has not waited
+	Last       bool             // for Ask: this is the final request, so the store records a refusal
+	Caution    backends.Caution // for Queue: the restrictions of the settling period
+	MayReserve bool             // for Queue: the run may poll occasionally instead of watching the key
+	Leave      bool             // for Sleep: first remove the queue entry and release any provisional lease
+	Err        error            // for GiveUp and End: the result; for Sleep: the failure to report
 }
 
 // Action is the kind of a step.
 type Action int
 
 const (
-	Ask    Action = iota + 1 // send the request, and repeat it until it is answered
-	Queue                    // wait in the key's queue until it is worth asking again
-	Sleep                    // leave the store alone for a moment, of at most a second
-	GiveUp                   // free what the run may have taken, and record a refusal
-	End                      // the store has had the last word
+	Ask    Action = iota + 1 // send the request, and retry until the store responds
+	Queue                    // wait in the key's queue until the lease may be available
+	Sleep                    // sleep for up to a second
+	GiveUp                   // release anything that the run may have acquired, and record a refusal
+	End                      // return the store's response, which is final
 )
 
-// News is something that a person may want to hear. Many steps have the same.
+// Notice tells the user why the run is waiting. Consecutive steps often carry the same Notice.
 type Notice int
 
 const (
-	KeyBusy   Notice = iota + 1 // the run waits for Seen.Refusal
-	StoreDown                   // it waits for its store
-	StoreLost                   // it goes on waiting for its key, although the store fails
+	KeyBusy   Notice = iota + 1 // the run waits for the blocker described by Seen.Refusal
+	StoreDown                   // the run waits for an unavailable store
+	StoreLost                   // the store has failed while the run was waiting for the key, and the wait continues
 )
 
 // later returns the time that is d after t.

@@ -1,54 +1,57 @@
-// Package waiting decides whether a run asks for its lease, waits, or gives up. [Next] is a pure function: it sends nothing,
-// and reads no clock. Package holder carries out its steps.
+// Package waiting decides whether a run requests its lease, waits, or gives up. [Next] is a pure function that performs no I/O
+// and reads no clock. Package holder executes the steps that Next returns.
 //
 // # Phases
 //
-//	naming      it reads the store's clock to find its tick
-//	arriving    it asks for the lease, and has heard of nothing in its way that will last
-//	queued      a run or a pause is in its way, and it has time to wait
-//	closing     its time is up, so it asks a last time; the store records that refusal
-//	outwaiting  its time is up, but what is in its way will be gone in a moment
+//	resolvingTick  the run reads the store's clock to find its tick (its scheduled time)
+//	acquiring      the run requests the lease, and has encountered no lasting blocker
+//	queued         the key is held or paused, and the run has wait time left
+//	finalRequest   the wait time is over, so the run sends a last request, whose refusal the store records
+//	extendedWait   the wait time is over, but the blocker is temporary
 //
-// # How long a run waits for its key
+// # Waiting for the key
 //
-// These count from its start. Then it is skipped.
+// The limit depends on the blocker, and counts from the start of the run. A run that reaches the limit is skipped.
 //
-//	another run, or a pause       --wait
-//	a run of its own tick or id   the longer of --wait and --standby, and then also for whatever follows that run
-//	a holder that --replace asks  --wait; without that, until the holder has stopped, unless it cannot obey
-//	a dead waiter, or a lease     a minute more, also without any option, since nobody may run the job otherwise
-//	that is only provisional
+//	another run, or a pause          --wait
+//	a run of the same tick or id     the longer of --wait and --standby, which then also applies to later blockers
+//	a holder that --replace stops    --wait if set; otherwise until the holder stops, if it honours stop requests
+//	a dead waiter, or a              one extra minute regardless of options, because otherwise no host might run the job
+//	provisional lease
 //
-// # How long it waits for a store that is down
+// # Waiting during an outage
 //
-// Down means no answer, throttling, or any refusal of writes. The run then exits 69, or does what --on-unavailable says.
+// An outage means that the store does not respond, throttles requests or rejects writes. A run that reaches the limit exits
+// 69, or applies --on-unavailable.
 //
-//	without --wait or --standby   not at all
-//	with either                   the longer of the two, from its start. But it waits only until its next tick, so that the
-//	                              runs of one job do not pile up
-//	in line                       at least as long as it would wait for its key, even past its next tick
+//	without --wait or --standby      no wait
+//	with either option               the longer of the two, but only until the next tick, so that runs do not pile up
+//	once the run is queued           at least as long as it would wait for the key, even past the next tick
 //
-// So --wait 30s gives up 30 seconds after its start, and --standby 2h after two hours, or each at its next tick if that comes
-// first. The next tick does not count for the first once it is in line, or for the second once it has seen its own tick run.
+// For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the next tick if that comes first.
+// The next tick stops limiting --wait once the run is queued, and --standby once the run has seen another host run its tick.
 //
-// With --on-unavailable, only a run that is in line waits, and no longer than for its key. With run or fallback, it stops
-// waiting as soon as the lease or pause that it saw last must be over. A standby beside its own tick waits on even then.
+// With --on-unavailable, only a queued run waits for the store, and no longer than it would wait for the key. With the values
+// run and fallback, the wait ends when the last lease or pause seen has expired, unless the run is a standby whose tick is
+// running on another host.
 //
-// # How long it waits for a store with any other error
+// # Waiting after other store errors
 //
-// A refused login, a missing right or table, a bad certificate: the error does not say how long it will last. A server that
-// is starting denies its roles, and a password changes on the server before it does on the hosts. But a mistake has to reach
-// a person soon. So such an error gets two minutes from when it began, or less:
+// Rejected credentials, a missing permission or table, or a bad certificate may be temporary: a server can reject logins while
+// it starts, and a password changes on the server before it changes on the hosts. However, a configuration error must be
+// reported promptly. Such errors are therefore retried for at most two minutes, subject to these limits:
 //
-//	another version of lockrun    not at all, and neither does a wrong command line
-//	--standby or --catch-up       only until its next tick; not at all if a person at a terminal meets it at the first request
-//	a run that is waiting already no longer than for a store that is down
-//	any other run                 not at all
+//	incompatible lockrun version,    no wait
+//	or invalid command line
+//	--standby or --catch-up          until the next tick; no wait if the first request of an interactive run fails
+//	a run that is already waiting    no longer than during an outage
+//	any other run                    no wait
 //
-// # How long a request may take
+// # Request timeouts
 //
-// All requests between two pauses share one --backend-timeout. So a run that may not wait has one deadline, and any other
-// ends within one timeout of its limit. To give up on a store takes less than a second more.
+// Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that may not wait therefore
+// has a single deadline, and any other run ends within one timeout of its limit. Cleaning up after giving up on a store
+// adds less than a second.
 package waiting
 
 import (
@@ -61,7 +64,7 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// phase says how far a run has come; see above.
+// phase is the stage of waiting that a run has reached. The package comment describes each phase.
 type phase int
 
 const (
@@ -73,33 +76,35 @@ const (
 )
 
 const (
-	// errorTime is what a store gets for an error that is no outage.
+	// errorTime is the longest time for which a run retries a store error other than an outage, such as a rejected password.
 	errorTime = 2 * time.Minute
 
-	// longestTransient limits the phase outwaiting. It covers a dead waiter on any store.
+	// longestTransient limits the extendedWait phase. It is long enough for a dead waiter's queue entry to
+	// expire on any store.
 	longestTransient = time.Minute
 
-	// settling is how long a store that is back may still show the lease of a job that has ended during the outage. The
-	// holder's last request may have to time out before it sends the release again.
+	// lateReleaseTime is how long a recovered store may still show the lease of a job that finished during the outage. The
+	// holder's pending request may have to time out before the holder retries the release.
 	lateReleaseTime = backends.DefaultTimeout + time.Second
 
-	// lastRetry is the least time for a request to a store that has failed, however soon the wait for it ends.
+	// lastRetry is the minimum timeout of a retry after a store failure, even if the wait for the store is about to end.
 	lastRetry = time.Second
 
-	// shortestRequest is the least time for a request whose timeout others have used up.
+	// shortestRequest is the minimum timeout of a request when earlier requests have used up the shared timeout.
 	shortestRequest = 250 * time.Millisecond
 )
 
-// Naming returns what a run knows before it reads the store's clock.
+// ResolvingTick returns the initial state of a run that is about to read the store's clock.
 func ResolvingTick() Seen { return Seen{phase: resolvingTick} }
 
-// Arriving returns what a run knows before it asks for its lease. It has waited so long for its store, and its requests
-// since then began at askedAt.
+// Acquiring returns the initial state of a run that is about to request its lease. waited is the time already spent waiting
+// for the store, and askedAt is the time from which the request timeout counts.
 func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
 
-// Next returns the step that follows an answer, and what to remember. The first call needs no answer.
+// Next returns the updated state and the next step, given the result of the previous step. Pass a zero
+// Answer on the first call.
 func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	m := &moment{Run: run, Seen: seen, answer: answer, now: now}
 
@@ -119,7 +124,7 @@ func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	return m.Seen, step
 }
 
-// moment is one call of Next.
+// moment holds the arguments and working state of one call to Next.
 type moment struct {
 	Run
 	Seen
@@ -127,12 +132,12 @@ type moment struct {
 	now    time.Duration
 }
 
-// The limits.
+// The following methods compute the deadlines.
 
-// keyDeadline returns until when the run waits for its key.
+// keyDeadline returns the time at which the run stops waiting for its key.
 func (m *moment) keyDeadline() time.Duration { return later(m.KeyWaitStart, m.limit) }
 
-// limitFor returns how long to wait for the key in all, now that it is known what is in the way.
+// limitFor returns the total time to wait for the key, given the blocker that refusal describes.
 func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	additionalKey := m.SeveralKeys && refusal.Key != m.Key
 
@@ -145,8 +150,9 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// A standby waits for the store for as long as Standby, but for another tick's job only for the shorter Wait. That job may
-	// have ended during an outage, and its host could not say so. So after an outage the run gets its Wait anew.
+	// Restart Wait after an outage. A standby waits up to Standby for the store, so the outage may have used up the shorter
+	// Wait, which applies when another tick's job holds the key. That job may already have finished, and its host needs time
+	// to release the lease.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
 		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
@@ -154,7 +160,7 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	return m.limit
 }
 
-// storeDeadline returns until when the run waits for a store that is down, whatever is in its way.
+// storeDeadline returns the time at which the run stops waiting for an unavailable store, regardless of who holds the key.
 func (m *moment) storeDeadline() time.Duration {
 	if m.IfDown != Awaits {
 		return noWait
@@ -162,9 +168,10 @@ func (m *moment) storeDeadline() time.Duration {
 	return min(later(m.StoreWaitStart, max(m.Wait, m.Standby)), m.NextTick)
 }
 
-// outageDeadline returns until when the run waits for a store that is down, in its phase.
+// outageDeadline is like storeDeadline, but lets a run that is already waiting for its key continue until keyDeadline.
 func (m *moment) outageDeadline() time.Duration {
-	// A standby waits whatever --on-unavailable says, because it knows that another host is doing its work.
+	// A standby keeps waiting regardless of --on-unavailable, because it knows that another host is running the
+	// same tick or run id.
 	standsBy := m.StandsBy && m.blockedBySameRun()
 	waitsForKey := m.phase > acquiring && !m.waitsOnlyForStop()
 
@@ -174,7 +181,7 @@ func (m *moment) outageDeadline() time.Duration {
 	return m.storeDeadline()
 }
 
-// errorDeadline returns until when the run waits for a store with an error that is no outage.
+// errorDeadline returns the time at which the run stops retrying a store error other than an outage.
 func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 	mustRun := m.IfDown == Awaits && max(m.Standby, m.CatchUp) > 0
 
@@ -188,28 +195,31 @@ func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 	return min(m.Store.errorSince+errorTime, limit)
 }
 
-// requestDeadline returns when the next request has to end.
+// requestDeadline returns the deadline of the next request.
 func (m *moment) requestDeadline() time.Duration {
-	deadline := Forever // to name a run, a catch-up may sleep until its tick; its requests have their own timeouts
+	// Resolving the tick has no overall deadline, because --catch-up may sleep until the tick is due. The requests in that
+	// phase set their own timeouts.
+	deadline := Forever
 	if m.phase != resolvingTick {
 		deadline = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
 	}
 
-	if m.latest == Unanswered { // the step before was a pause that could last until the run gives up
+	if m.latest == Unanswered { // the previous step was a retry delay, whose Until is the time at which the run gives up
 		deadline = min(deadline, max(m.step.Until, m.now+lastRetry))
 	}
 	return deadline
 }
 
-// waitsOnlyForStop reports whether the run is a replacer without --wait. It waits for a holder that obeys, and for nothing else.
+// waitsOnlyForStop reports whether the run has --replace without --wait. Such a run waits only for a holder that
+// honours its stop request.
 func (m *moment) waitsOnlyForStop() bool { return m.Replace && m.Wait == 0 }
 
 func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.SameRun }
 
-// The steps.
+// The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// For a standby or a replacer the limit depends on what is in the way, and that may have changed during the wait.
+	// With --standby or --replace, the time limit depends on the blocker, which may have changed during the wait.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -239,7 +249,7 @@ func (m *moment) afterRequest() Step {
 	return m.afterRefusal(refusal)
 }
 
-// afterRefusal follows an answer that names what is in the way.
+// afterRefusal returns the next step after the store has responded that the key is not available.
 func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	if m.step.Last {
 		return m.extendWait(refusal)
@@ -248,7 +258,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// A run that may still stand by sends no request as its last: the store would end it with whatever is in the way by then.
+	// While standby time remains, never mark a request as final. The store would record a skip even if the blocker had changed
+	// to one that the standby should wait for.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -264,9 +275,10 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	return m.ask()
 }
 
-// awaitTurn follows a refusal while there is time.
+// awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// With several stores, a transient refusal may come from a run that waits for the one that is down.
+	// A transient refusal does not advance the run to the queued phase. With multiple stores, the blocker may merely be
+	// another run that is waiting for an unavailable store.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -274,7 +286,8 @@ func (m *moment) awaitTurn() (step Step) {
 	}
 	m.waits = true
 
-	if m.answer.Vetoed { // its place would hold up those that can run
+	if m.answer.Vetoed {
+		// Another store blocks this run, so leave the queue rather than delay waiters that could start.
 		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
 		step = m.queue(m.keyDeadline())
@@ -284,7 +297,7 @@ func (m *moment) awaitTurn() (step Step) {
 	return step
 }
 
-// queue waits until it is worth asking again, but no longer than until.
+// queue returns a step that waits in the key's queue until the lease may be available, or until the given deadline.
 func (m *moment) queue(until time.Duration) Step {
 	caution, settledAt := m.cautionForQueue()
 
@@ -296,7 +309,8 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// A run that starts its job in an outage goes by what it has seen last, so it must keep watching the key.
+	// A run that may start its job during an outage relies on the last state of the key that it saw, so it must
+	// keep watching the key.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -305,9 +319,9 @@ func (m *moment) queue(until time.Duration) Step {
 
 func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
-	m.hasQueued = m.hasQueued || m.answer.Reserve // a reserve gets no place, so it has no order to keep
+	m.hasQueued = m.hasQueued || m.answer.Reserve // a reserve standby has no queue entry, and so no position to restore
 
-	// Nothing but the time to regroup keeps the order of runs that have got no place.
+	// Treat a failure to create the queue entry as an outage, so that the settling period restores the order of the waiters.
 	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -321,17 +335,19 @@ func (m *moment) afterQueue() Step {
 		return m.ask()
 	}
 
-	// A holder that cannot write cannot release either, so a wait that has failed counts as an outage.
+	// A failed wait counts as an outage, because the same failure may have prevented the holder from releasing its lease.
 	m.failedSince = m.failedSince || hasFailed
 
-	pausedElsewhere := m.SeveralStores && m.Refusal.Paused // this store may not keep the run waiting
+	// If the pause is in another store, waiting in this store's queue may return immediately. Sleep to avoid a busy loop.
+	pausedElsewhere := m.SeveralStores && m.Refusal.Paused
 	if hasFailed || pausedElsewhere {
 		return Step{Do: Sleep, Until: m.keyDeadline()}
 	}
 	return m.ask()
 }
 
-// outwait follows a transient refusal when the time is up. What comes next may be worth a longer wait.
+// extendWait returns the next step after a transient refusal when the wait time is over. The run retries briefly, because the
+// key may become free, or pass to a holder for which a longer limit applies.
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -342,7 +358,7 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// A store that comes and goes would keep a run in doubt for ever. So those pauses bring no new timeout.
+	// Do not reset the request timeout if the store is flapping, or it could extend the settling period indefinitely.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
@@ -354,7 +370,7 @@ func (m *moment) afterSleep() Step {
 	return m.ask()
 }
 
-// afterFailure is the one rule for a store that fails.
+// afterFailure decides whether to retry or give up after a store failure. All phases use this policy.
 func (m *moment) afterFailure(err error) Step {
 	waitsAlready := m.Refusal != nil || m.latest == Settling || m.failedSince || m.Store.worst != none
 	m.Store.requestFailed(err, m.now, m.latest == Unanswered)
@@ -369,8 +385,8 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// A retry that hung until the limit says nothing about the last seconds, so one short request follows it. Ending the retry
-	// earlier instead would take that time away from a slow store.
+	// If a retry hung until the deadline, the store may have recovered meanwhile, so allow one more short request. Cancelling
+	// the retry earlier instead would give a slow store less time to respond.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 
@@ -383,10 +399,12 @@ func (m *moment) afterFailure(err error) Step {
 	if waitsForKey := m.phase > acquiring && m.now < m.keyDeadline(); waitsForKey {
 		return Step{Do: Sleep, Until: until, Notice: StoreLost, Err: err}
 	}
-	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores} // others may need only those that are up
+	// With multiple stores, release everything before sleeping, because other runs may need only the stores
+	// that are available.
+	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores}
 }
 
-// isOutage reports whether a store is down, as opposed to having an error that a person may have to mend.
+// isOutage reports whether err means that the store is unavailable, as opposed to an error that an operator may have to fix.
 func isOutage(err error) bool {
 	return !backends.IsPermanent(err) && !errors.Is(err, backends.ErrLocal)
 }

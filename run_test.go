@@ -123,7 +123,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 		"panic and --on-lost continue": {faults{"renew": panicking, "release": forbidden}, "--on-lost continue -- await goes on", 0, backends.Lost,
 			[]string{"the lease is lost, but the command goes on: " + bug, "the lease was lost, but the command went on: " + bug}},
 		"stuck client library": {faults{"release": hangs, "close": hangs}, "--backend-timeout 5ms -- false", 1, backends.Failed,
-			[]string{"cannot release the lock, .*: the store did not answer in time"}},
+			[]string{"cannot release the lock, .*: the store did not respond in time"}},
 		"unreadable history": {faults{"history": fails(denied)}, "--ttl auto -- true", 0, backends.Succeeded,
 			[]string{"cannot read the history, so --ttl auto is 1m: .*denied"}},
 		"TTL too short for the store": {faults{"acquire": fails(&backends.UsageError{Why: "too short"})}, "--on-unavailable run -- true",
@@ -185,7 +185,7 @@ func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 
 	stuck := func(ctx context.Context) error { _ = term(ctx); select {} }
 	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": stuck}}.open, nil, "--key", "k", "--", "true").
-		want(t, 143, `cannot release the lock, so "k" may stay taken for 1m: the store did not answer in time`)
+		want(t, 143, `cannot release the lock, so "k" may stay taken for 1m: the store did not respond in time`)
 }
 
 func TestScheduleSurvivesABriefOutage(t *testing.T) {

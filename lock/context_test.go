@@ -115,11 +115,11 @@ func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
 	client, _ := newClient(t)
 
 	for want, option := range map[string]lock.Option{
-		"the run's own key": lock.With("k"),
-		"named twice":       lock.With("db", "db"),
-		"in 0 slots":        lock.WithSlot("db", 0),
-		"Schedule or RunID": lock.Attempts(1),
-		"Standby options":   lock.Standby(time.Hour),
+		"the run's own key":                lock.With("k"),
+		"specified twice":                  lock.With("db", "db"),
+		"0 is not a valid number of slots": lock.WithSlot("db", 0),
+		"Schedule or RunID":                lock.Attempts(1),
+		"Standby options":                  lock.Standby(time.Hour),
 	} {
 		err := client.Run(t.Context(), "k", nothing, option)
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, lock.ErrUnavailable) {

@@ -117,7 +117,7 @@ func (a *acquirer) try(ctx context.Context) error {
 
 	took, grant := a.Now()-sentAt, lease.Grant()
 	if took >= grant.TTL-grant.Drift {
-		slow := fmt.Errorf("the answer took %s, longer than the lease of %s", took.Round(time.Millisecond), grant.TTL)
+		slow := fmt.Errorf("the response took %s, longer than the lease TTL of %s", took.Round(time.Millisecond), grant.TTL)
 		return &backends.Error{Op: "take the lease", Backend: a.store.Name(), Err: slow, Remedy: "use a longer TTL"}
 	}
 

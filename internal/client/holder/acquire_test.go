@@ -133,7 +133,7 @@ func TestUnknownAnswer(t *testing.T) {
 			return hangs(ctx, n)
 		}},
 		"no table": {after: func(int) error { return &backends.Error{Err: errors.New("no table"), Permanent: true} }},
-		"the answer took 1s, longer than the lease of 900ms; use a longer TTL": {after: func(int) error { time.Sleep(time.Second); return nil }},
+		"the response took 1s, longer than the lease TTL of 900ms; use a longer TTL": {after: func(int) error { time.Sleep(time.Second); return nil }},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b.Backend = newStore().Open()

@@ -26,8 +26,8 @@ type Key struct {
 // CheckKeys validates a run's additional keys, and returns a *backends.UsageError if any is invalid. own is the run's own key.
 func CheckKeys(own string, additional []Key) error {
 	if len(additional) > MaxKeys {
-		return &backends.UsageError{What: fmt.Sprintf("%d further keys", len(additional)), Why: fmt.Sprintf("a run may name up to %d", MaxKeys),
-			Remedy: "let one key stand for several resources"}
+		return &backends.UsageError{What: fmt.Sprintf("%d additional keys", len(additional)), Why: fmt.Sprintf("a run can hold up to %d", MaxKeys),
+			Remedy: "use one key for several resources"}
 	}
 
 	for i, key := range additional {
@@ -35,16 +35,16 @@ func CheckKeys(own string, additional []Key) error {
 			return err
 		}
 
-		invalid := &backends.UsageError{What: fmt.Sprintf("the further key %q", key.Name)}
+		invalid := &backends.UsageError{What: fmt.Sprintf("additional key %q", key.Name)}
 		switch {
 		case strings.Contains(key.Name, "\n"):
-			invalid.Why, invalid.Remedy = "it has a line break", "use a key of one line"
+			invalid.Why, invalid.Remedy = "the name contains a line break", "use a single-line name"
 		case key.Name == own:
-			invalid.Why, invalid.Remedy = "it is the run's own key", "leave it out"
+			invalid.Why, invalid.Remedy = "it is the run's own key", "remove it from the additional keys"
 		case slices.ContainsFunc(additional[:i], func(earlier Key) bool { return earlier.Name == key.Name }):
-			invalid.Why, invalid.Remedy = "it is named twice", "name it once"
+			invalid.Why, invalid.Remedy = "it is specified twice", "remove the duplicate"
 		case key.Slots < 1:
-			invalid.Why, invalid.Remedy = fmt.Sprintf("nothing can run in %d slots", key.Slots), "use at least 1"
+			invalid.Why, invalid.Remedy = fmt.Sprintf("%d is not a valid number of slots", key.Slots), "use at least 1"
 		default:
 			continue
 		}
@@ -146,7 +146,7 @@ type LostKeyError struct {
 	Err error
 }
 
-func (e *LostKeyError) Error() string { return fmt.Sprintf("%v (that of %q)", e.Err, e.Key) }
+func (e *LostKeyError) Error() string { return fmt.Sprintf("%v (additional key %q)", e.Err, e.Key) }
 func (e *LostKeyError) Unwrap() error { return e.Err }
 
 // nameLoss wraps ErrLost in a LostKeyError for key, and returns other errors unchanged.

@@ -95,7 +95,7 @@ func (o Options) request(r backends.Request) full.Request {
 }
 
 // ErrNoAnswer means that a call to a store did not return.
-var ErrNoAnswer = errors.New("the store did not answer in time")
+var ErrNoAnswer = errors.New("the store did not respond in time")
 
 // Call calls f, and returns soon after ctx has ended or the limit has passed, even if a client library hangs. A panic becomes
 // an error.

@@ -189,7 +189,7 @@ func Attach(ctx context.Context, store full.Backend, key string, token int64) (f
 	switch {
 	case r.Job != "":
 		return nil, &backends.UsageError{What: fmt.Sprintf("token %d of %q", token, key), Why: fmt.Sprintf("it belongs to the lease of %q", r.Job),
-			Remedy: "name that key and its token, which reaches all of its keys"}
+			Remedy: "pass that lease's key and token, which also cover its additional keys"}
 	case r.With == "":
 		return own, nil
 	}

@@ -31,7 +31,7 @@ const (
 	Done                     // released, or about to be
 )
 
-var errExpired = errors.New("no renewal was answered in time")
+var errExpired = errors.New("no renewal was confirmed in time")
 
 // Listener holds the callbacks for changes to a lease. They may be nil, and must not block.
 type Listener struct {

@@ -102,7 +102,8 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 	errs := concurrently(provisional, func(i int) error {
 		err := granted[i].Renew(ctx, r.TTL)
 		if errors.Is(err, backends.ErrLost) {
-			return &backends.Error{Op: "take the lease", Backend: s.parts[i].Name(), Err: errors.New("it ended before all of its parts were granted")}
+			return &backends.Error{Op: "take the lease", Backend: s.parts[i].Name(),
+				Err: errors.New("the lease expired before all keys and stores were locked")}
 		}
 		return err
 	})

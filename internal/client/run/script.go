@@ -44,7 +44,7 @@ func (r *Run) CopyScriptRecord(token int64, outcome backends.Outcome) error {
 
 	rec, found := holder.FindRecord(r.Store, r.Spec.Key, token, r.Spec.Timeout(), outcome)
 	if !found {
-		return errors.New("its record cannot be read from " + r.Store.Name())
+		return errors.New("cannot read the run's record from " + r.Store.Name())
 	}
 	return r.Stores.Copy(context.Background(), rec)
 }

@@ -87,7 +87,7 @@ func (c *Acquisition) Take(ctx context.Context) error {
 		case !continues:
 			return err
 		case down == fallback && c.Outage != nil:
-			return fmt.Errorf("%w; nor did the fallback answer: %w", c.Outage, err)
+			return fmt.Errorf("%w; the fallback store is also unavailable: %w", c.Outage, err)
 		}
 
 		c.Outage = cmp.Or(c.Outage, err)

@@ -118,9 +118,9 @@ func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (alrea
 		case isHeld && !changed:
 			return nil, held
 		case isHeld: // do not wrap held, or callers would treat this partial failure as a refusal
-			return nil, fmt.Errorf("marked it in some stores, but not on %s: %v; run lockrun done again", m.Name(), held)
+			return nil, fmt.Errorf("marked the run as done in some stores, but not in %s: %v; run lockrun done again", m.Name(), held)
 		case v.Err() != nil && changed:
-			return nil, fmt.Errorf("marked it in some stores, but not in all: %w; then run lockrun done again", v.Err())
+			return nil, fmt.Errorf("marked the run as done in only some of the stores: %w; run lockrun done again", v.Err())
 		case v.Err() != nil:
 			return nil, v.Err()
 		}

@@ -84,11 +84,11 @@ func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) 
 func noSuchTick(e *backends.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
 	name := func(tick time.Time) string { return tick.UTC().Format(time.RFC3339) }
 
-	remedy := "give the time of one, like the latest: " + name(cron.Before(e.At))
+	remedy := "pass a scheduled time, such as the most recent: " + name(cron.Before(e.At))
 	if !at.IsZero() {
 		remedy = fmt.Sprintf("the nearest are %s and %s", name(cron.Before(at)), name(cron.After(at)))
 	}
 
 	return &backends.UsageError{What: fmt.Sprintf("the run id %q", id),
-		Why: fmt.Sprintf("%q runs by the schedule %q, read in %s, which has no such tick", e.Key, v.Schedule, cron.Zone()), Remedy: remedy}
+		Why: fmt.Sprintf("the schedule of %q (%q, time zone %s) has no such tick", e.Key, v.Schedule, cron.Zone()), Remedy: remedy}
 }

@@ -94,7 +94,7 @@ func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRul
 
 // errSharedRules is returned for changes to a pause rule that covers multiple keys, because such a rule would affect every job
 // that shares the fallback.
-var errSharedRules = fmt.Errorf("a fallback pauses only single keys and hosts: %w", errors.ErrUnsupported)
+var errSharedRules = fmt.Errorf("a fallback store can pause only individual keys and hosts: %w", errors.ErrUnsupported)
 
 func (f *fallback) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {
 	if _, ofHost := scope.Host(); !ofHost {

@@ -23,7 +23,9 @@ type InUse struct {
 }
 
 // Error names the store and the run.
-func (e *InUse) Error() string { return fmt.Sprintf("cannot forget it on %s: %v", e.Store, e.By) }
+func (e *InUse) Error() string {
+	return fmt.Sprintf("cannot remove data from %s while the key is in use: %v", e.Store, e.By)
+}
 
 // Forget removes a key, or the done-mark of one run id, from all stores. It returns *InUse if a run is using it, and
 // ErrNotHeld if no store has it.
@@ -46,7 +48,7 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 			found = true
 		case errors.Is(err, backends.ErrNotHeld):
 		case found: // do not wrap err, or callers would treat this partial failure as a refusal
-			return fmt.Errorf("forgot it in some stores, but not on %s: %v; run lockrun forget again", m.Name(), err)
+			return fmt.Errorf("removed the data from some stores, but not from %s: %v; run lockrun forget again", m.Name(), err)
 		case refused:
 			return &InUse{Store: m.Name(), By: held}
 		default:

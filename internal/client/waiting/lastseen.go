@@ -13,7 +13,7 @@ import (
 
 // ErrLastSeen means that the wait ended during an outage, and that a lease or pause seen earlier may still be in effect. The
 // job must not start without a lease. The run does not count as skipped either, because the key may in fact be free.
-var ErrLastSeen = errors.New("the lease or pause that was seen last may still last")
+var ErrLastSeen = errors.New("a lease or pause seen before the outage may still be in effect")
 
 // lastSeen returns the lease or pause that blocked the run before the store failed, and the time at which it expires.
 func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
@@ -48,9 +48,9 @@ func (m *moment) withLastSeen(failure error) error {
 		return failure
 	}
 
-	what := fmt.Sprintf("the job on %s may still run", seen.Holder)
+	what := fmt.Sprintf("the job on %s may still be running", seen.Holder)
 	if seen.Paused {
-		what = fmt.Sprintf("the pause by %s may still hold", seen.Holder)
+		what = fmt.Sprintf("the pause by %s may still be in effect", seen.Holder)
 	}
 	return backends.InWords(fmt.Sprintf("%v; %s, so --on-unavailable does not apply", failure, what), errors.Join(failure, ErrLastSeen))
 }

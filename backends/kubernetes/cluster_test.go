@@ -113,7 +113,7 @@ func testLogins(t *testing.T, server *testserver.Kubernetes) {
 		backendtest.Refuses(t, open(t, trusted, admin+", as: guest"), backendtest.Permanent, `User "guest" cannot`)
 		backendtest.Refuses(t, open(t, trusted+", tls-server-name: other", admin), backendtest.Permanent, "not other")
 		backendtest.Refuses(t, open(t, proxy, admin), backendtest.Permanent, "proxied")
-		backendtest.Findings(t, open(t, address+"insecure-skip-tls-verify: true", admin), "^advice tls: .*not checked")
+		backendtest.Findings(t, open(t, address+"insecure-skip-tls-verify: true", admin), "^advice tls: .*not verified")
 	})
 
 	t.Run("scope", func(t *testing.T) {

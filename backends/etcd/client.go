@@ -119,7 +119,7 @@ func (s *Store) explain(err error) error {
 		better.Err = backends.InWords(text, backends.ErrLogin)
 	case strings.Contains(text, "CommonName"):
 		better.Remedy = "use a client certificate without a common name, and authenticate with a user name and password"
-	case s.TLS != nil && strings.Contains(text, "answered 503") && !strings.Contains(text, "etcdserver:"):
+	case s.TLS != nil && strings.Contains(text, "returned 503") && !strings.Contains(text, "etcdserver:"):
 		better.Remedy = "etcd's gateway cannot connect to its own server; " +
 			"with mTLS, the server's certificate must allow the clientAuth usage and be signed by a trusted CA"
 	}

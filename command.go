@@ -87,7 +87,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 
 	if shellline.DetachesImmediately(c.path, c.Cfg.Command) {
-		c.UI.Alarm("setsid exits at once here, so the lock is freed while the job runs; write setsid -w, or leave it out")
+		c.UI.Alarm("setsid exits immediately here, so the lock is released while the job is still running; use setsid -w, or remove setsid")
 	}
 	if c.Cfg.Retries > 0 {
 		c.input = input.NewCheckpoint(c.In)
@@ -314,7 +314,7 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 // inputAllowsRetry reports whether inputErr is nil, and warns otherwise.
 func (c *command) inputAllowsRetry(last *try, inputErr error) bool {
 	if inputErr != nil {
-		c.UI.Warn("the command exited with %d, and is not tried again: %v", last.Code, inputErr)
+		c.UI.Warn("the command exited with %d and will not be retried: %v", last.Code, inputErr)
 	}
 	return inputErr == nil
 }

@@ -29,17 +29,17 @@ const (
 
 // exitCodes are the codes that --exit-code can change.
 var exitCodes = []config.ExitCode{
-	{Name: "usage", Code: codeUsage, Help: "an option or a key is wrong, or options do not go together"},
-	{Name: "unavailable", Code: codeUnavailable, Help: "the store did not answer or took no write, so the command was not started"},
+	{Name: "usage", Code: codeUsage, Help: "an option or key is invalid, or options conflict"},
+	{Name: "unavailable", Code: codeUnavailable, Help: "the store was unreachable or rejected writes, so the command was not started"},
 	{Name: "internal", Code: codeInternal, Help: "a bug in lockrun"},
-	{Name: "skipped", Code: codeSkipped, Help: "another run has the lock, the key is paused, or no attempt is left"},
+	{Name: "skipped", Code: codeSkipped, Help: "another run holds the lock, the key is paused, or no attempt is left"},
 	{Name: "done", Code: codeDone, Help: "this tick or run id has already succeeded"},
-	{Name: "config", Code: codeConfig, Help: "a configuration file is wrong or cannot be read"},
-	{Name: "lost", Code: codeLost, Help: "lockrun stopped the command because the lock was lost, or somebody broke the lock with lockrun unlock"},
+	{Name: "config", Code: codeConfig, Help: "a configuration file is invalid or unreadable"},
+	{Name: "lost", Code: codeLost, Help: "lockrun stopped the command because the lock was lost, or the lock was broken with lockrun unlock"},
 	{Name: "stopped", Code: codeStopped, Help: "lockrun stop, or a run with --replace, stopped the command"},
 	{Name: "timeout", Code: codeTimeout, Help: "the command took longer than --timeout"},
 	{Name: "cannot-execute", Code: codeCannotExecute, Help: "the command cannot be executed"},
-	{Name: "not-found", Code: codeNotFound, Help: "there is no such command"},
+	{Name: "not-found", Code: codeNotFound, Help: "the command was not found"},
 }
 
 // codeNamed is the code that has this name.

@@ -20,7 +20,7 @@ func doRun(c *call.Call) int {
 
 	if c.UI.Watched() {
 		for _, gap := range supervise.Unprotected() {
-			c.UI.Notice("not protected here: %s", gap.What)
+			c.UI.Notice("protection is limited on this system: %s", gap.What)
 		}
 	}
 
@@ -105,7 +105,7 @@ func catchUp(c *call.Call, signals *call.Signals) int {
 
 		end, stopAsked := r.EndOfTurn(e)
 		if stopAsked {
-			c.UI.Notice("%q was asked to stop, so the later ticks are left to the next start", c.Cfg.Key)
+			c.UI.Notice("%q was asked to stop, so the remaining missed ticks are left for the next invocation", c.Cfg.Key)
 		}
 
 		code := exitCode(c.Cfg, e)

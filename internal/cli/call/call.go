@@ -81,7 +81,7 @@ func (c *Call) autoTTL(ctx context.Context, store full.Backend) time.Duration {
 
 	ttl := config.TTLFor(runs)
 	if err != nil {
-		c.UI.Warn("cannot read the history, so --ttl auto is %s: %v", ui.Duration(ttl), err)
+		c.UI.Warn("cannot read the history, so --ttl auto falls back to %s: %v", ui.Duration(ttl), err)
 	} else {
 		c.UI.Info("--ttl auto is %s, from %d successful runs", ui.Duration(ttl), len(runs))
 	}

@@ -20,9 +20,9 @@ func adviceForAddress(raw string) string {
 	case same == "":
 		return ""
 	case hasPassword:
-		return "write " + same + ", and keep the password in a password_file"
+		return "use " + same + ", and keep the password in a password_file"
 	}
-	return "write " + same
+	return "use " + same
 }
 
 // fromKeywords translates libpq's "host=db dbname=ops".

@@ -46,7 +46,7 @@ func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
 	case w.verb != Run:
 		w.args = append(rest, tail...)
 	case !named && w.options["key"] != nil && reserved(verbs.Find(rest[0])):
-		return w, fmt.Errorf("%q is also a lockrun command; to run it as a job, write -- before it, otherwise start with lockrun %[1]s", rest[0])
+		return w, fmt.Errorf("%q is also a lockrun command; to run it as a job, put -- before it; to use lockrun's command, start with lockrun %[1]s", rest[0])
 	case !named && w.options["key"] == nil && verbs.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
 		return parseArgs(verbs, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))

@@ -25,18 +25,18 @@ func (s *resolver) cautionEmbedded() {
 	}
 
 	if why, remedy := s.signOfSharedStore(); why != "" {
-		s.caution("using the embedded store, which locks for this host and user only, but %s; %s", why, remedy)
+		s.caution("using the embedded store, whose locks apply only to this host and user, but %s; %s", why, remedy)
 	}
 }
 
 func (s *resolver) signOfSharedStore() (why, remedy string) {
 	if slices.ContainsFunc(s.env, func(kv string) bool { return strings.TrimSpace(kv) == "LOCKRUN_BACKEND=" }) {
-		return "LOCKRUN_BACKEND is set and empty", "give it the store's URL, or unset it"
+		return "LOCKRUN_BACKEND is set but empty", "set it to the store's URL, or unset it"
 	}
 
 	for _, f := range s.files {
 		if link := danglingLink(f.path); link != "" {
-			return link + " is a link to nothing", "repair or remove it"
+			return link + " is a dangling symbolic link", "repair or remove it"
 		}
 		if f.top["backend"].values != nil || f.jobs[s.job]["backend"].values != nil {
 			return "", "" // backend = "" asks for the embedded store
@@ -44,14 +44,14 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 	}
 
 	if outer := Variable(s.env, "LOCKRUN_STORE"); outer != "" && nested(s.env) && !isEmbedded(outer) {
-		return "the outer lockrun uses " + outer, "name the store with --backend here too"
+		return "the outer lockrun uses " + outer, "pass --backend to this nested lockrun too"
 	}
 
 	for _, f := range s.files {
 		for _, name := range slices.Sorted(maps.Keys(f.backends)) {
 			if !s.secondary(name) {
 				return fmt.Sprintf("%s defines [backends.%s]", f.path, name),
-					fmt.Sprintf(`choose it with -b %s or backend = %[1]q, or write backend = "" to stay local`, name)
+					fmt.Sprintf(`select that store with -b %s or backend = %[1]q, or set backend = "" to keep using the local store`, name)
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func danglingLink(path string) string {
 func (s *resolver) cautionSchedule() {
 	expr := s.cfg.Schedule
 	if len(s.options["schedule"]) > 1 {
-		s.caution("--schedule is given more than once, and only %s counts; use one expression, or a key for each",
+		s.caution("--schedule is given more than once, and only %s takes effect; use a single expression, or a separate key for each schedule",
 			ui.Quoted(expr))
 	}
 
@@ -104,7 +104,7 @@ func (s *resolver) cautionSchedule() {
 
 	parsed, err := schedule.Parse(expr)
 	if err == nil && !schedule.SameZone(zone, parsed.Zone()) {
-		s.caution("the variable CRON_TZ says %s, but --schedule is read in %s, so runs may be dropped; "+
-			"name the zone that your cron uses, like --schedule 'CRON_TZ=%[1]s %[3]s'", zone, parsed.Zone(), expr)
+		s.caution("the environment variable CRON_TZ is %s, but --schedule is evaluated in %s, so runs may be dropped; "+
+			"specify the time zone that your cron uses, like --schedule 'CRON_TZ=%[1]s %[3]s'", zone, parsed.Zone(), expr)
 	}
 }

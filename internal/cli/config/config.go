@@ -160,7 +160,7 @@ func Read(verbs Verbs, argv, env []string, codes []ExitCode) (*Config, []Problem
 
 	switch {
 	case len(argv) == 0:
-		return s.cfg, []Problem{{exitUsage, "nothing to do; write lockrun --key KEY -- COMMAND, or see lockrun help"}}
+		return s.cfg, []Problem{{exitUsage, "nothing to do; use lockrun --key KEY -- COMMAND, or see lockrun help"}}
 	case err != nil && !isJob:
 		return s.cfg, []Problem{{exitUsage, err.Error()}}
 	case len(s.problems) == 0 && !s.cfg.Help:

@@ -36,7 +36,7 @@ func ParseFlags(words []string) (Flags, error) {
 
 	rest, err := w.read(words)
 	if err == nil && (len(rest) > 0 || slices.Contains(words, "--")) {
-		err = errors.New("it has a word that is not an option; write options like --key NAME --timeout 1h")
+		err = errors.New("found an argument that is not an option; only options are allowed, such as --key NAME --timeout 1h")
 	}
 	return w.options, err
 }

@@ -17,7 +17,7 @@ func parseDuration(s string) (time.Duration, error) {
 	}
 
 	if number, found := strings.CutSuffix(s, "M"); found && number != "" && strings.Trim(number, "0123456789") == "" {
-		return 0, fmt.Errorf("may mean minutes or months; write %sm, or a number of days like 30d", number)
+		return 0, fmt.Errorf("could mean minutes or months; use %sm for minutes, or a number of days like 30d", number)
 	}
 	return parseWithDays(respell(s))
 }
@@ -58,7 +58,7 @@ func parseWithDays(s string) (time.Duration, error) {
 	}
 	switch {
 	case err != nil || s == "":
-		return 0, errors.New("is not a duration; write it like 90s, 1h30m or 1d12h")
+		return 0, errors.New("is not a duration; use a value such as 90s, 1h30m or 1d12h")
 	case !(days <= 3650) || sum > maxDuration-time.Duration(days*24*float64(time.Hour)):
 		return 0, errors.New("is longer than ten years (3650d)")
 	}
@@ -78,5 +78,5 @@ func ParseSince(s string) (ago time.Duration, at time.Time, err error) {
 			return 0, at, nil
 		}
 	}
-	return 0, at, errors.New(`is not a duration like 12h, nor a time like 2026-11-30 or "2026-11-30 06:15"`)
+	return 0, at, errors.New(`is neither a duration like 12h nor a time like 2026-11-30 or "2026-11-30 06:15"`)
 }

@@ -49,7 +49,7 @@ func (s *resolver) userFile() string {
 
 	if _, err := os.Stat(named); err == nil {
 		s.ignoredFile = named
-		s.caution("%s is not read, because that home belongs to another user; name the file with --config, or correct the environment", named)
+		s.caution("%s is ignored because its home directory belongs to another user; pass the file with --config, or correct the environment", named)
 	}
 	return own
 }
@@ -93,11 +93,11 @@ func readHint(err error) string {
 	case errors.Is(err, os.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return "; correct the path"
 	case errors.Is(err, os.ErrPermission):
-		return "; let this user read it"
+		return "; make the file readable by this user"
 	case errors.Is(err, secret.ErrTooLarge):
 		return "; check the path"
 	case os.IsTimeout(err):
-		return "; check what provides it, or raise --backend-timeout"
+		return "; check the process or file system that provides the file, or raise --backend-timeout"
 	}
 	return ""
 }
@@ -123,7 +123,7 @@ func parseConfig(path, text string) *configFile {
 			line, why = syntax.Position.Line, withoutValue(strings.TrimSuffix(syntax.Message, "."))
 		}
 		if pasted(text, line) {
-			why = "the line has a no-break space or curly quotes; type plain ones"
+			why = "the line has a no-break space or curly quotes; replace them with ASCII spaces and quotes"
 		}
 		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
@@ -156,11 +156,11 @@ func withoutValue(why string) string {
 
 	switch {
 	case strings.Contains(why, "item to end with a newline"):
-		return `the line goes on after its value; write one setting a line, with strings in quotes like ttl = "45m"`
+		return `unexpected text after the value; write one setting per line, with strings in quotes like ttl = "45m"`
 	case strings.Contains(why, "invalid UTF-8"):
 		return "the file is not in UTF-8; save it as UTF-8"
 	case strings.Contains(why, "invalid escape"):
-		return "a backslash stands in double quotes; double it, or use single quotes"
+		return "invalid escape sequence in a double-quoted string; double the backslash, or use single quotes"
 	}
 	return why
 }
@@ -212,9 +212,9 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 		text, _ := table[key].(string)
 		switch {
 		case optionByKey(key) != nil:
-			f.reject(where+"."+key, "%s is no option of [%s]; move the line above the first table", key, where)
+			f.reject(where+"."+key, "%s is not a valid option in [%s]; move the line above the first table", key, where)
 		case key != "url" && key != "password_file":
-			f.reject(where+"."+key, "unknown option %s in [%s]; it takes url and password_file", key, where)
+			f.reject(where+"."+key, "unknown option %s in [%s]; the valid options are url and password_file", key, where)
 		case text == "":
 			f.reject(where+"."+key, "%s must be a non-empty string in quotes", key)
 		case key == "url":

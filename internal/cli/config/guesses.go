@@ -17,19 +17,20 @@ type Translation struct {
 
 // Translations are for people who come from another tool. docs/comparison.md has the same table.
 var Translations = []Translation{
-	{"flock", "-n --nonblock --nb", "leave it out, since lockrun waits only with `--wait`"},
-	{"flock", "-w", "write `--wait` with a unit, like `--wait 10s`"},
-	{"flock", "-E --conflict-exit-code", "write `--exit-code skipped=N`"},
-	{"flock", "-x -e --exclusive", "leave it out, since a lock is exclusive by default"},
-	{"flock", "-s --shared", "write `--slots N` to let N runs share the lock"},
+	{"flock", "-n --nonblock --nb", "omit the option, because lockrun waits only with `--wait`"},
+	{"flock", "-w", "use `--wait` with a unit, like `--wait 10s`"},
+	{"flock", "-E --conflict-exit-code", "use `--exit-code skipped=N`"},
+	{"flock", "-x -e --exclusive", "omit the option, because a lock is exclusive by default"},
+	{"flock", "-s --shared", "use `--slots N` to let N runs share the lock"},
 	{"flock", "-u --unlock", "use `lockrun release`, after `lockrun acquire`"},
-	{"flock", "-o --close -F --no-fork", "leave it out, since lockrun itself keeps the lock"},
+	{"flock", "-o --close -F --no-fork", "omit the option, because the lockrun process itself holds the lock"},
 
-	{"ShedLock", "name", "write `--key NAME`"},
-	{"ShedLock", "lockAtMostFor defaultLockAtMostFor", "write `--ttl D` for how long a dead host blocks the job, or `--timeout D` to limit the job"},
-	{"ShedLock", "lockAtLeastFor defaultLockAtLeastFor", "write `--hold-at-least D`, or `--schedule` to run each tick once"},
-	{"ShedLock", "cron", "write `--schedule CRON`"},
-	{"ShedLock", "usingDbTime", "leave it out, since lockrun always uses the store's clock"},
+	{"ShedLock", "name", "use `--key NAME`"},
+	{"ShedLock", "lockAtMostFor defaultLockAtMostFor", "use `--ttl D` to limit how long a dead host blocks the job, " +
+		"or `--timeout D` to limit the job's run time"},
+	{"ShedLock", "lockAtLeastFor defaultLockAtLeastFor", "use `--hold-at-least D`, or `--schedule` to run each tick once"},
+	{"ShedLock", "cron", "use `--schedule CRON`"},
+	{"ShedLock", "usingDbTime", "omit the option, because lockrun always uses the store's clock"},
 }
 
 // otherWords are what people call an option or a command before they know its name.
@@ -97,7 +98,7 @@ func commandAdvice(verbs Verbs, word string) string {
 		return "did you mean lockrun " + name + "?"
 	}
 	if strings.HasSuffix(word, ".lock") || strings.Contains(word, "/lock/") {
-		return "if you come from flock, write --key NAME instead of the lock file"
+		return "unlike flock, lockrun takes no lock file; use --key NAME instead"
 	}
 	return "to run it as a job: lockrun --key KEY -- " + ui.OneLine(word)
 }
@@ -106,7 +107,7 @@ func commandAdvice(verbs Verbs, word string) string {
 func optionAdvice(v *Verb, flag string) string {
 	takesLease := findOption(v, "slots") != nil
 	if t := translationOf(flag); t != nil && takesLease {
-		return fmt.Sprintf("if you come from %s, %s", t.Tool, strings.ReplaceAll(t.Advice, "`", ""))
+		return fmt.Sprintf("if you are migrating from %s, %s", t.Tool, strings.ReplaceAll(t.Advice, "`", ""))
 	}
 
 	var flags []string
@@ -121,11 +122,11 @@ func optionAdvice(v *Verb, flag string) string {
 	case isKey && v.RunOptions == WrapsRuns:
 		return `write "# lockrun: --key NAME" above the job`
 	case isKey && strings.Contains(v.Args, "KEY"):
-		return "write the key as an argument: lockrun " + v.Name + " KEY"
+		return "pass the key as an argument: lockrun " + v.Name + " KEY"
 	case near != "" && !isElsewhere:
 		return "did you mean " + near + "?"
 	case v == Run && lists(otherWords["--print"], strings.TrimLeft(flag, "-")):
-		return "to test the options without a run, give them to lockrun doctor"
+		return "for a dry run that only checks the options, pass them to lockrun doctor"
 	}
 	return "see lockrun help " + v.Name
 }
@@ -156,5 +157,5 @@ func fileAdvice(key string) string {
 	if near := meant("--"+key, keys); near != "" && optionByKey(key) == nil {
 		return "did you mean " + near[len("--"):] + "?"
 	}
-	return "lockrun help run lists the options (write _ for - in this file)"
+	return "lockrun help run lists the options (in a config file, use _ instead of -)"
 }

@@ -20,7 +20,7 @@ func (in *Input) Reject(format string, a ...any) { in.s.reject(exitUsage, format
 
 // MissingArgument rejects the invocation with the verb's usage line.
 func (in *Input) MissingArgument() {
-	in.Reject("an argument is missing; write %s", in.s.verb.Usage(""))
+	in.Reject("an argument is missing; usage: %s", in.s.verb.Usage(""))
 }
 
 // Caution warns of a valid setting that may do silent harm. The remedy follows a semicolon.

@@ -7,37 +7,38 @@ var (
 	Run = &Verb{
 		Name: "run", Needs: "--key KEY", Args: "-- COMMAND [ARG...]", MaxArgs: Unlimited, PlainArgs: true,
 		Help: "run a command unless it is already running",
-		Long: "Always write -- before the command. lockrun starts it directly, without a shell. You can leave out the word run.\n" +
-			"For pipes and redirections, give a shell line instead: lockrun --key KEY -c 'dump | gzip >file'",
+		Long: "Always put -- before the command. lockrun executes the command directly, without a shell. The word \"run\" is optional.\n" +
+			"For pipes and redirections, pass a shell command line instead: lockrun --key KEY -c 'dump | gzip >file'",
 		Access: Writes, Since: FirstRelease, scope: ofRun,
 		Check: checkRun,
 	}
 
 	Acquire = &Verb{
 		Name: "acquire", Needs: "--key KEY",
-		Help: "take the lock for a shell script, and print its token",
-		Long: "With --while-pid $$ the lease is renewed while the script lives. Without it, the lease ends after its TTL.\n" +
-			"Release it with: lockrun release --key KEY --token TOKEN\n" +
-			"lockrun cannot stop your script if the lease is lost. So call lockrun renew before each step that must not happen twice. " +
-			"It exits 79 if the lease is gone.\n" +
-			"If it gets no lease, acquire exits 75 (held or paused), 76 (already done) or 69 (the store does not answer).",
+		Help: "acquire a lock for a shell script and print its fencing token",
+		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise the lease expires after its TTL.\n" +
+			"Release the lease with: lockrun release --key KEY --token TOKEN\n" +
+			"lockrun cannot stop your script if the lease is lost, so call lockrun renew before each step that must not run twice. " +
+			"renew exits 79 if the lease is no longer held.\n" +
+			"If the lease is not granted, acquire exits 75 (held or paused), 76 (already done) or 69 (store unavailable).",
 		Access: Writes, Since: FirstRelease, scope: ofAcquire,
 		Options: "result-file", FlagsOnly: "result-file",
 		Variants: map[string]Variant{
-			"ttl":         {Help: "how long the lease lasts after each renewal. Without `--while-pid`, the script has to end or renew within this time"},
-			"result-file": {Help: "write the lease with its token and slot, or why there is none, to this file, as JSON"},
+			"ttl": {Help: "how long the lease lasts after each renewal. Without `--while-pid`, " +
+				"the script must finish or renew the lease within this time"},
+			"result-file": {Help: "write the result to this file as JSON: the lease with its token and slot, or the reason why it was not granted"},
 		},
 		Check: checkAcquire,
 	}
 
 	Renew = &Verb{
 		Name: "renew", Needs: "--key KEY --token N",
-		Help:   "extend a lease taken with acquire",
-		Long:   "It exits 79 if the lease is gone. --ttl takes a duration here, not auto.",
+		Help:   "extend a lease obtained with acquire",
+		Long:   "Exits 79 if the lease is no longer held. --ttl must be a duration; auto is not accepted.",
 		Access: Writes, Since: FirstRelease, scope: ofHolder,
 		Options: "ttl",
 		Variants: map[string]Variant{
-			"ttl":    {Help: "how long the lease lasts from now on", Default: "as first granted"},
+			"ttl":    {Help: "how long the lease lasts from now on", Default: "the original TTL"},
 			"record": {Help: recordsHelp},
 		},
 		Check: checkRenew,
@@ -45,8 +46,8 @@ var (
 
 	Release = &Verb{
 		Name: "release", Needs: "--key KEY --token N",
-		Help:   "release a lease taken with acquire",
-		Long:   "Add --status $? so that a failed script is recorded as failed. It exits 79 if the lease was gone.",
+		Help:   "release a lease obtained with acquire",
+		Long:   "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.",
 		Access: Writes, Since: FirstRelease, scope: ofHolder,
 		Options: "status",
 		Check:   checkHolder,
@@ -56,9 +57,9 @@ var (
 func checkRun(in *Input) {
 	switch {
 	case in.shellLine != "" && len(in.Command) > 0:
-		in.Reject("-c takes the whole line as one argument, and no other command; write -c 'COMMAND ARG...'")
+		in.Reject("-c takes the whole command line as one argument, and cannot be combined with another command; use -c 'COMMAND ARG...'")
 	case in.shellLine == "" && (len(in.Command) == 0 || in.Command[0] == ""):
-		in.Reject("no command given; write it last: lockrun --key KEY -- COMMAND")
+		in.Reject("no command given; put it after the options: lockrun --key KEY -- COMMAND")
 	case in.Key == "":
 		in.Reject(noKey)
 	case in.shellLine != "":
@@ -82,7 +83,7 @@ func checkAcquire(in *Input) {
 	case in.Key == "":
 		in.Reject(noKey)
 	case !in.Given("while-pid") && in.Flagged("heartbeat"):
-		in.Reject("--heartbeat needs --while-pid, or nothing renews the lease")
+		in.Reject("--heartbeat needs --while-pid, because the lease is not renewed automatically without it")
 	}
 }
 
@@ -91,7 +92,7 @@ func checkHolder(in *Input) {
 	case in.Key == "":
 		in.Reject(noKey)
 	case !in.Given("token"):
-		in.Reject("no token given; write --token and the number that lockrun acquire printed")
+		in.Reject("no token given; pass --token with the number that lockrun acquire printed")
 	}
 }
 
@@ -101,6 +102,6 @@ func checkRenew(in *Input) {
 	if !in.Given("ttl") {
 		in.TTL = 0
 	} else if in.TTL == 0 && in.Flagged("ttl") { // in a file or variable, auto is meant for acquire
-		in.Reject("--ttl auto is for new leases; leave it out to renew for as long as before")
+		in.Reject("--ttl auto applies only to new leases; omit --ttl to renew with the original TTL")
 	}
 }

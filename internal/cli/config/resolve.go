@@ -134,10 +134,10 @@ func (s *resolver) resolveOption(o *Option) {
 	}
 	s.chosen[o.Name] = found[0]
 	if o.Name == "key" && len(found[0].values) > 1 {
-		s.reject(exitUsage, "--key is given twice, but a job has one name; to hold a further key, write --with KEY")
+		s.reject(exitUsage, "--key is given twice, but a job has only one main key; to hold an additional key, use --with KEY")
 	}
 	if o.Name == "command" && len(found[0].values) > 1 {
-		s.reject(exitUsage, "-c is given twice, but a run has one line; join them, like -c 'first && second'")
+		s.reject(exitUsage, "-c is given twice, but a run executes only one command line; combine them, as in -c 'first && second'")
 	}
 	_, isList := o.at(s.cfg).(*[]string)
 	if addsUp := o.Many && (!isList || slices.Contains(FurtherKeys, o.Name)); !addsUp {

@@ -112,7 +112,7 @@ func (s *resolver) secondStore(option, raw string) *Store {
 		return nil
 	case s.flagged(option), lists(s.verb.Insists, option):
 	case len(s.problems) > before:
-		s.caution("leaving out the %s store: %s", option, s.problems[before].Text)
+		s.caution("ignoring the %s store: %s", option, s.problems[before].Text)
 		s.problems = s.problems[:before]
 		return nil
 	}
@@ -128,7 +128,7 @@ func (s *resolver) store(option, raw string) Store {
 
 	if isURL(raw) {
 		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag && s.verb.RunOptions != WrapsRuns {
-			s.cfg.Warnings = append(s.cfg.Warnings, "everybody on this host can read the password in --"+option+" (with ps); use a password_file")
+			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can read the password in --"+option+" (with ps); use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
 	}
@@ -152,11 +152,11 @@ func (s *resolver) store(option, raw string) Store {
 	}
 
 	if s.verb.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
-		s.caution("no config file here defines [backends.%s]; define it on each host that gets this crontab", raw)
+		s.caution("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
 		return Store{URL: raw}
 	}
 
-	known := "no config file defines any"
+	known := "no config file defines any backend"
 	if len(names) > 0 {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
@@ -182,7 +182,7 @@ func (in *Input) ResolveStoreNames() {
 func (s *resolver) rejectAddress(exit, from, raw string) bool {
 	advice := adviceForAddress(raw)
 	if advice != "" {
-		s.reject(exit, "%s: lockrun does not take an address in this form; %s", from, advice)
+		s.reject(exit, "%s: unsupported address format; %s", from, advice)
 	}
 	return advice != ""
 }
@@ -206,7 +206,7 @@ func (s *resolver) readPassword(b namedBackend) string {
 		s.reject(exitConfig, "%s: the password_file %s is in UTF-16; save it as UTF-8", b.from, b.passwordFile)
 	case strings.TrimSpace(text) != text || strings.Contains(text, "\n"):
 		s.cfg.Warnings = append(s.cfg.Warnings, "the password in "+b.passwordFile+
-			" has several lines, or a space at one end; remove what does not belong to it")
+			" has multiple lines, or leading or trailing whitespace; remove anything that is not part of the password")
 	}
 	return text
 }

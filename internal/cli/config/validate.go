@@ -70,9 +70,9 @@ func (s *resolver) validateArguments() {
 	case s.unknown != "" && c.Key == "" && c.shellLine == "":
 		s.reject(exitUsage, "unknown command %s; %s", ui.Quoted(s.unknown), commandAdvice(s.verbs, s.unknown))
 	case len(c.Keys) < v.MinArgs:
-		s.reject(exitUsage, "an argument is missing; write %s", v.Usage(""))
+		s.reject(exitUsage, "an argument is missing; usage: %s", v.Usage(""))
 	case v.MaxArgs != Unlimited && len(c.Keys) > v.MaxArgs:
-		s.reject(exitUsage, "lockrun %s does not take the argument %s; write %s", v.Name, ui.Quoted(c.Keys[v.MaxArgs]), v.Usage(""))
+		s.reject(exitUsage, "lockrun %s does not take the argument %s; usage: %s", v.Name, ui.Quoted(c.Keys[v.MaxArgs]), v.Usage(""))
 	}
 }
 
@@ -97,9 +97,9 @@ func (s *resolver) validateSelection() {
 	switch {
 	case s.verb.PlainArgs:
 	case c.All && (named || c.Prefix != ""):
-		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; leave one of them out")
+		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; remove one of them")
 	case named && s.flagged("prefix"):
-		s.reject(exitUsage, "--prefix cannot be combined with a key; leave one of them out")
+		s.reject(exitUsage, "--prefix cannot be combined with a key; remove one of them")
 	case named:
 		c.Prefix = ""
 	}
@@ -111,7 +111,7 @@ func (s *resolver) validateStandby() {
 	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.verb.RunOptions != WrapsRuns {
 		c.Standby = 0
 		if s.flagged("standby") {
-			s.conflict("--standby needs to know which run to finish; add --schedule or --run-id", []string{"standby"})
+			s.conflict("--standby requires a tick or run id; add --schedule or --run-id", []string{"standby"})
 		}
 	}
 
@@ -132,12 +132,12 @@ func (s *resolver) validateAttempts() {
 	namedElsewhere := forCrontab || (s.verb.RunOptions == ExaminesRun && !s.flagged("attempts"))
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
-		s.conflict("%s needs to know which runs to count; add --schedule or --run-id", []string{"attempts"}, from)
+		s.conflict("%s requires a tick or run id; add --schedule or --run-id", []string{"attempts"}, from)
 	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
-		s.conflict("%s cannot count the starts of --on-unavailable %s; use --on-unavailable fail, and --wait for the store",
+		s.conflict("%s cannot count runs started by --on-unavailable %s; use --on-unavailable fail, and --wait to wait for the store",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)
 	case c.Attempts == 1 && c.Retries > 0:
-		s.conflict("%s 1 means at most once, but --retries %d would run the command again; use --retries 0, or more attempts",
+		s.conflict("%s 1 means at most once, but --retries %d would run the command again; use --retries 0, or allow more attempts",
 			[]string{"attempts", "retries"}, from, c.Retries)
 	}
 }
@@ -148,7 +148,7 @@ func (s *resolver) validateTimes() {
 	c := s.cfg
 	ttl, lease := c.TTL, s.describe("ttl", c.TTL)
 	if c.AutoTTL = ttl == 0; c.AutoTTL {
-		ttl, lease = minAutoTTL, "the "+ui.Duration(minAutoTTL)+" that --ttl auto may give"
+		ttl, lease = minAutoTTL, "the "+ui.Duration(minAutoTTL)+" that --ttl auto may choose"
 		c.TTL = holder.DefaultTTL // until the history is known
 	}
 	w := c.WithTTL(ttl)
@@ -159,7 +159,7 @@ func (s *resolver) validateTimes() {
 		s.conflict("%s is more than half of %s, so one failed renewal would lose the lease; use at most %s", []string{"heartbeat", "ttl"},
 			s.describe("heartbeat", w.Heartbeat), lease, ui.Duration(roundDown(ttl/2)))
 	case w.Grace+w.Heartbeat >= ttl:
-		s.conflict("%s is too long for %s, which could end before the command is stopped; use less than %s", []string{"grace", "heartbeat", "ttl"},
+		s.conflict("%s is too long for %s: the lease could expire before the command is stopped; use less than %s", []string{"grace", "heartbeat", "ttl"},
 			s.describe("grace", w.Grace), lease, ui.Duration(roundDown(ttl-w.Heartbeat)))
 	case !c.AutoTTL:
 		*c = *w
@@ -193,14 +193,14 @@ func (s *resolver) validateStores() {
 	c := s.cfg
 	for i, st := range c.Backends {
 		if slices.ContainsFunc(c.Backends[:i], st.Same) {
-			s.conflict("%s names %s twice; leave one of them out", []string{"backend"}, s.chosen["backend"].from, st.Shown())
+			s.conflict("%s names %s twice; remove one of them", []string{"backend"}, s.chosen["backend"].from, st.Shown())
 		}
 	}
 	switch {
 	case c.OnUnavail != "fallback" && s.flagged("fallback"):
 		s.reject(exitUsage, "--fallback needs --on-unavailable fallback")
 	case c.Fallback != nil && slices.ContainsFunc(c.Backends, c.Fallback.Same):
-		s.conflict("the fallback is the same store as the backend (%s); name another with --fallback", []string{"fallback", "on-unavailable", "backend"}, c.Fallback.Shown())
+		s.conflict("the fallback is the same store as the backend (%s); choose a different store with --fallback", []string{"fallback", "on-unavailable", "backend"}, c.Fallback.Shown())
 	}
 }
 
@@ -214,7 +214,7 @@ func (s *resolver) exclusive(a, b string, both bool, dropA, dropB func()) {
 	case la.level > lb.level:
 		dropB()
 	default:
-		s.conflict("%s and %s cannot be combined; leave one of them out", []string{a, b}, la.from, lb.from)
+		s.conflict("%s and %s cannot be combined; remove one of them", []string{a, b}, la.from, lb.from)
 	}
 }
 

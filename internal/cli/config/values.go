@@ -62,7 +62,7 @@ func (s *resolver) put(o *Option, text string, from level) (err error) {
 func (o *Option) accepts(text string) error {
 	switch {
 	case text == "":
-		return errors.New("is empty; give a value, or leave it out")
+		return errors.New("is empty; set a value, or omit the option")
 	case o.Choices != "" && !slices.Contains(strings.Fields(o.Choices), text):
 		return fmt.Errorf("is not one of %s", strings.ReplaceAll(o.Choices, " ", ", "))
 	case o.check == nil:
@@ -92,7 +92,7 @@ func (o *Option) duration(text string) (time.Duration, error) {
 	}
 	d, err := parseDuration(text)
 	if err == nil && d == 0 && !o.zero {
-		err = errors.New("must be more than zero")
+		err = errors.New("must be greater than zero")
 	}
 	return d, err
 }
@@ -106,7 +106,7 @@ func parseSize(text string) (Size, error) {
 
 	n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 20)
 	if err != nil || int(n)*unit > 64<<10 {
-		return 0, errors.New("is not a size from 0 to 64KB; write it like 500 or 16KB")
+		return 0, errors.New("is not a size from 0 to 64KB; use a value such as 500 or 16KB")
 	}
 	return Size(int(n) * unit), nil
 }
@@ -176,13 +176,13 @@ func (s *resolver) putHook(pair string, from level) error {
 	event, command, found := strings.Cut(pair, "=")
 	switch {
 	case !found || strings.ContainsAny(event, " /"): // the equals sign is part of the command
-		return errors.New(`is not EVENT=COMMAND; write it like failed='mail -s "$LOCKRUN_KEY failed" ops'`)
+		return errors.New(`is not EVENT=COMMAND; use a value such as failed='mail -s "$LOCKRUN_KEY failed" ops'`)
 	case !slices.Contains(Events, event):
 		return fmt.Errorf("has the unknown event %q; the events are %s", event, strings.Join(Events, ", "))
 	case strings.TrimSpace(command) != "":
 		s.cfg.Hooks[event] = append(s.cfg.Hooks[event], command)
 	case from != fromFile:
-		return fmt.Errorf("has no command for the event %s; write one after the equals sign", event)
+		return fmt.Errorf("has no command for the event %s; add one after the equals sign", event)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ var outcomes = func() string {
 func checkOutcomes(list string) error {
 	for _, o := range OutcomesOf(list) {
 		if !slices.Contains(AllOutcomes, o) {
-			return errors.New("is not a list of outcomes; these are " + outcomes)
+			return errors.New("is not a list of outcomes; valid outcomes are " + outcomes)
 		}
 	}
 	return nil
@@ -243,7 +243,7 @@ func checkHTTP(text string) error {
 // checkHostName lets a port pass, since people copy it from the address bar.
 func checkHostName(text string) error {
 	if !regexp.MustCompile(`^([\w.-]+|\[[\w:.]+\])(:\d+)?$`).MatchString(text) {
-		return errors.New("is not a host name; write one like jobs.example.com, and repeat the option for more")
+		return errors.New("is not a host name; use a name such as jobs.example.com, and repeat the option for each additional name")
 	}
 	return nil
 }
@@ -254,7 +254,7 @@ func checkListen(text string) error {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil || port == "" {
-		return errors.New("is not an address; write HOST:PORT, or :PORT for all addresses of this host")
+		return errors.New("is not an address; use HOST:PORT, or :PORT for all addresses of this host")
 	}
 	return nil
 }

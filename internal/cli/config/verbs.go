@@ -71,7 +71,7 @@ const (
 // Variant describes an option that means something else for one command. An empty field changes nothing.
 type Variant struct{ Help, Default string }
 
-// Verbs is a list of commands in the order of the help. The first is Run.
+// Verbs is a list of commands in the order of the manual page. The first is Run.
 type Verbs []*Verb
 
 // Find returns the verb of this name, or nil.

@@ -17,7 +17,7 @@ func parseSlotKey(text string) (holder.Key, error) {
 	i := strings.LastIndexByte(text, '=')
 	slots, err := strconv.ParseInt(text[i+1:], 10, 31)
 	if i < 0 || err != nil || slots < 1 {
-		return holder.Key{}, errors.New("lacks a number of slots; write KEY=N with an N of at least 1, like database=2")
+		return holder.Key{}, errors.New("has no valid slot count; use KEY=N where N is at least 1, such as database=2")
 	}
 
 	return holder.Key{Name: text[:i], Slots: int(slots)}, nil
@@ -114,9 +114,9 @@ func SlipInFurtherKeys(f Flags) string {
 
 			switch {
 			case strings.Contains(key, ","):
-				return fmt.Sprintf("--%s takes %s for a single key; to hold several, repeat the option", option, ui.Quoted(key))
+				return fmt.Sprintf("--%s treats %s as a single key; to hold several keys, repeat the option", option, ui.Quoted(key))
 			case option == "with" && checkSlotKey(key) == nil:
-				return fmt.Sprintf("--with takes %s for the name of a key; for one of several slots, write --with-slot %s",
+				return fmt.Sprintf("--with treats %s as a key name; to hold one slot of a semaphore, use --with-slot %s",
 					ui.Quoted(key), ui.ShellWord(key))
 			}
 		}

@@ -18,14 +18,32 @@ type Manual struct {
 
 // General returns the output of lockrun help.
 func (m Manual) General() string {
-	text := introduction + "Commands:\n"
-	for _, v := range m.Verbs {
-		text += wrap("    "+v.Name, 16, v.Help)
+	text := introduction
+	for _, group := range commandGroups {
+		var lines string
+		for _, name := range group.commands {
+			lines += wrap("    "+name, 16, m.Verbs.Find(name).Help)
+		}
+		text += section(group.title, lines)
 	}
 	return text + whereNext
 }
 
-const introduction = `lockrun runs a command, unless another host is running it already.
+// commandGroups assigns each command to one heading of the general help.
+var commandGroups = []struct {
+	title    string
+	commands []string
+}{
+	{"Commands for running jobs", []string{"run", "crontab"}},
+	{"Monitoring", []string{"status", "history", "logs", "check", "hosts", "serve", "metrics"}},
+	{"Controlling jobs", []string{"retry", "done", "stop", "unlock", "pause", "resume"}},
+	{"Locking in shell scripts", []string{"acquire", "renew", "release"}},
+	{"Setup and maintenance", []string{"init", "doctor", "forget", "prune", "migrate", "install"}},
+	{"Other commands", []string{"version", "help", "completion"}},
+}
+
+const introduction = `lockrun is a distributed lock for cron jobs and other commands: it runs a job
+on one host at a time.
 
     lockrun --key nightly -- ./backup.sh
     lockrun --key nightly -c 'dump | gzip >backup.gz'
@@ -37,20 +55,19 @@ To run each job of a crontab on one of your hosts (see lockrun help crontab):
         --timeout 1h --keep-output 16KB >jobs.cron
     lockrun crontab --apply jobs.cron
 
-Options that most people need:
+Common options:
     -b, --backend URL|NAME      store that all hosts share, like redis://host
-        --schedule "0 2 * * *"  succeed once per tick, however many hosts try
+        --schedule "0 2 * * *"  allow one success per tick (scheduled time)
         --standby 2h            take over the tick if its host dies
-        --attempts 1            never start a tick twice, as for a payment
+        --attempts 1            start each tick at most once, e.g. for payments
         --catch-up 7d           first run the ticks that were missed
         --timeout 1h            stop the command after this time
-        --ttl 10m               outlast a store outage of five minutes; in
-                                return, a dead host blocks the job for ten
+        --ttl 10m               survive a store outage of nearly five minutes,
+                                but a dead host blocks the job for ten minutes
         --wait 10m              wait for the lock instead of skipping the run
-        --keep-output 16KB      keep what a failed run printed
+        --keep-output 16KB      store the output of failed runs
         --exit-code skipped=0   exit 0 instead of 75 if the run is skipped
-    -v, --verbose               also print what went well
-
+    -v, --verbose               also print progress and debug messages
 `
 
 const whereNext = `
@@ -61,9 +78,10 @@ explains another command, and lockrun help man prints the manual page.
 const footer = `
 D is a duration, like 90s, 1h30m or 1d12h.
 
-You can also set most options with a variable (LOCKRUN_TTL=45m) or in a file
-(ttl = "45m"). The first of these wins: option, variable, --config FILE,
-$XDG_CONFIG_HOME/lockrun/config.toml, /etc/lockrun/config.toml.
+Most options can also be set with an environment variable (LOCKRUN_TTL=45m) or
+in a configuration file (ttl = "45m"). Precedence, highest first: command line,
+environment, --config FILE, $XDG_CONFIG_HOME/lockrun/config.toml,
+/etc/lockrun/config.toml.
 `
 
 // Verb returns the output of lockrun help VERB.
@@ -81,7 +99,7 @@ func (m Manual) Verb(v *config.Verb) string {
 		text += optionLines(v, o)
 	}
 
-	text += "\nExit codes: the command's own, 128+N if signal N ended it, or one of these:\n"
+	text += "\nExit codes: the command's own, 128+N if signal N killed it, or one of these:\n"
 	for _, e := range m.ExitCodes {
 		text += wrap(fmt.Sprintf("    %-14s %3d", e.Name, e.Code), 24, e.Help)
 	}
@@ -125,9 +143,9 @@ func optionsByOrigin(v *config.Verb) string {
 
 	text := section("Options", lines[config.Own])
 	if ofRun != nil {
-		text += section("Options of a run, which lockrun help run explains", wrap("", 4, strings.Join(ofRun, ", ")))
+		text += section("Run options (see lockrun help run)", wrap("", 4, strings.Join(ofRun, ", ")))
 	}
-	return text + section("The store", lines[config.FromStore]) + section("General", lines[config.FromAll])
+	return text + section("Store options", lines[config.FromStore]) + section("General", lines[config.FromAll])
 }
 
 func section(title, lines string) string {

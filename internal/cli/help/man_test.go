@@ -2,6 +2,7 @@ package help
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,20 @@ func TestManPageFormatsWithoutWarnings(t *testing.T) {
 func TestRoffEscapesRequests(t *testing.T) {
 	if got, want := roff(".so a\\b\n'x"), "\\&.so a\\eb\n.sp\n\\&'x"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestEachCommandIsInExactlyOneGroup(t *testing.T) {
+	var grouped []string
+	for _, group := range commandGroups {
+		grouped = append(grouped, group.commands...)
+	}
+	all := strings.Fields(verbNames(manual.Verbs))
+
+	slices.Sort(grouped)
+	slices.Sort(all)
+	if !slices.Equal(grouped, all) {
+		t.Errorf("commandGroups lists\n%q, want\n%q", grouped, all)
 	}
 }
 

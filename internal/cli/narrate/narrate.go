@@ -36,7 +36,7 @@ func (n *Narrator) warn(warning string) {
 }
 
 func (n *Narrator) Splaying(d time.Duration) {
-	n.UI.Notice("waiting %s before the start (--splay)", ui.Duration(d))
+	n.UI.Notice("waiting %s before starting (--splay)", ui.Duration(d))
 }
 
 func (n *Narrator) FollowsWait() bool { return n.Watched() }
@@ -45,12 +45,12 @@ func (n *Narrator) Waiting(held *backends.HeldError) {
 	if held.Place == 0 {
 		n.Progress("waiting: %v", held)
 	} else {
-		n.Progress("waiting: %v; this run has place %d in the queue", held, held.Place)
+		n.Progress("waiting: %v; this run is at position %d in the queue", held, held.Place)
 	}
 }
 
 func (n *Narrator) StoreDown(err error) {
-	n.Progress("%s; waiting for it (key %q)", call.StoreFailure(err), n.Cfg.Key)
+	n.Progress("%s; waiting for the store (key %q)", call.StoreFailure(err), n.Cfg.Key)
 }
 
 func (n *Narrator) StoreLost(err error) { n.Progress("%s; still waiting", call.StoreFailure(err)) }
@@ -59,7 +59,7 @@ func (n *Narrator) Granted() {
 	r := n.run
 
 	if r.Lease != nil {
-		n.UI.Info("took token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
+		n.UI.Info("acquired token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
 		n.announceTick()
 		if warning := secondStartWarning(r.Request, r.Lease.Interrupted()); warning != "" {
 			n.warn(warning + n.next(n.advise().History(n.Cfg.Key)))
@@ -81,16 +81,16 @@ func (n *Narrator) announceTick() {
 	case r.Behind():
 		n.UI.Notice("catching up on the tick %s", req.RunID)
 	case r.Series != nil && r.Series.FirstBetweenTicks():
-		n.UI.Alarm("this is the first start of %q, so it runs the latest tick, %s, which was %s ago",
+		n.UI.Alarm("this is the first invocation of %q, so lockrun runs the latest tick, %s, which was due %s ago",
 			req.Key, req.RunID, ui.Duration(r.Tick.Started.Sub(r.Tick.At)))
 	case n.aheadOfItsTick():
-		n.UI.Alarm("tick %s of %q has not come yet; if this run succeeds, the tick is done and will not run at its time "+
-			"(lockrun forget with this --run-id undoes that)", req.RunID, req.Key)
+		n.UI.Alarm("tick %s of %q is not due yet; if this run succeeds, "+
+			"the tick is marked as done and will not run at its scheduled time (lockrun forget with this --run-id undoes that)", req.RunID, req.Key)
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
-		n.UI.Alarm("tick %s of %q and later ones may have been missed, but are not counted or made up, because the key "+
-			"ran without the schedule %q in between; give each job a key of its own",
+		n.UI.Alarm("tick %s of %q and later ticks may have been missed, but will not be reported as missed or caught up, "+
+			"because the key ran without the schedule %q in the meantime; give each job its own key",
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
 }
@@ -107,7 +107,7 @@ func (n *Narrator) announceOutage() {
 
 	switch {
 	case n.Cfg.Fallback != nil:
-		n.UI.Alarm("%s; using the fallback (%s) instead, so another host may run this job at the same time, and there is no token",
+		n.UI.Alarm("%s; using the fallback (%s) instead, so another host may run this job at the same time, and there is no fencing token",
 			outage, n.Cfg.Fallback.Shown())
 	case n.run.Lease != nil:
 		n.UI.Alarm("%s; the command runs WITHOUT A LOCK in that store (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
@@ -119,11 +119,11 @@ func (n *Narrator) announceOutage() {
 func (n *Narrator) Renewal(s holder.State, cause error) {
 	switch {
 	case s == holder.Unconfirmed:
-		n.UI.Info("a renewal failed, trying again: %v", cause)
+		n.UI.Info("lease renewal failed, retrying: %v", cause)
 	case s == holder.Held:
-		n.UI.Info("renewals work again")
+		n.UI.Info("lease renewal has recovered")
 	case s == holder.Lost && n.run.Spec.ContinueIfLost:
-		n.UI.Alarm("the lease is lost, but the command goes on: %v", cause)
+		n.UI.Alarm("the lease is lost, but the command keeps running: %v", cause)
 	case s == holder.Lost:
 		n.UI.Info("stopping the command, because the lease is lost: %v", cause)
 	}
@@ -134,7 +134,7 @@ func (n *Narrator) Renewal(s holder.State, cause error) {
 func (n *Narrator) Reporting(err error, leaseExpired bool) {
 	if !n.toldOfReport && (leaseExpired || n.Watched()) {
 		n.toldOfReport = true
-		n.UI.Alarm("%s; the job has ended, and lockrun goes on reporting that (key %q)", call.StoreFailure(err), n.Cfg.Key)
+		n.UI.Alarm("%s; the job has ended, and lockrun keeps trying to record its result (key %q)", call.StoreFailure(err), n.Cfg.Key)
 	}
 }
 
@@ -199,17 +199,17 @@ func (n *Narrator) released(e run.Ending) {
 
 	switch {
 	case r.Lease.Repeated():
-		n.UI.Alarm("%q of %q has run twice: another attempt began before this host could report that the job %s%s",
+		n.UI.Alarm("run %q of %q has run twice: another attempt began before this host could report that the job %s%s",
 			req.RunID, req.Key, e.Outcome.Traits().Phrase, show.Then("; see", n.advise().History(req.Key)))
 	case e.ReleaseErr == nil, errors.Is(e.ReleaseErr, backends.ErrLost):
 	case e.Outcome == backends.Lost:
 		n.UI.Info("cannot release the lost lease either: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
-		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out, and %q may then run again: %s (key %q)%s",
+		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and %q may then run again: %s (key %q)%s",
 			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key,
-			show.Then("; the job has succeeded, so mark it once the store is back", n.advise().MarkDone(req.Key, req.RunID)))
+			show.Then("; the job succeeded, so mark the run as done once the store is available", n.advise().MarkDone(req.Key, req.RunID)))
 	default:
-		n.UI.Alarm("cannot release the lock, so it stays taken until the lease runs out: %s (key %q)", call.StoreFailure(e.ReleaseErr), req.Key)
+		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires: %s (key %q)", call.StoreFailure(e.ReleaseErr), req.Key)
 	}
 
 	backfill := n.Cfg.RunID != ""
@@ -220,15 +220,15 @@ func (n *Narrator) released(e run.Ending) {
 }
 
 func (n *Narrator) PausedItself(why string) {
-	n.UI.Alarm("%q is paused now, because %s (--pause-after)%s", n.Cfg.Key, why, show.Then("; to let it run again", n.advise().Resume(n.Cfg.Key)))
+	n.UI.Alarm("%q is now paused because %s (--pause-after)%s", n.Cfg.Key, why, show.Then("; to let it run again", n.advise().Resume(n.Cfg.Key)))
 }
 
 func (n *Narrator) Missed(step run.Step, err error) {
 	switch step {
 	case run.HoldFallback:
-		n.UI.Alarm("the fallback does not answer, so a run that falls back may overlap with this one: %v", err)
+		n.UI.Alarm("the fallback store is unavailable, so a run that falls back may overlap with this one: %v", err)
 	case run.Abandon:
-		n.UI.Warn("cannot release the lock, so %q may stay taken for %s: %v", n.Cfg.Key, ui.Duration(n.run.Request.TTL), err)
+		n.UI.Warn("cannot release the lock, so %q may remain held for %s: %v", n.Cfg.Key, ui.Duration(n.run.Request.TTL), err)
 	case run.WriteRecord:
 		n.UI.Info("cannot write the run record: %v", err)
 	case run.CopyRecord:
@@ -236,6 +236,6 @@ func (n *Narrator) Missed(step run.Step, err error) {
 	case run.SaveSnapshot:
 		n.UI.Info("--live-output: %v", err)
 	case run.ShareTicks:
-		n.UI.Info("cannot tell each store which ticks have run: %v", err)
+		n.UI.Info("cannot record in every store which ticks have run: %v", err)
 	}
 }

@@ -21,6 +21,7 @@ func (n *Narrator) repeatWarning() string {
 		host = earlier.Host
 	}
 
-	return fmt.Sprintf("%q runs twice: %s has started it in this same minute, and has succeeded; a lock alone does not stop a host "+
-		"that comes late; on each host, add --schedule with the five time fields of the crontab line, in quotes", n.Cfg.Key, host)
+	return fmt.Sprintf("%q is running a second time: %s started it in the same minute and succeeded; "+
+		"a lock alone does not stop a host that starts after the first run has finished; on each host, "+
+		"add --schedule with the five time fields of the crontab line, in quotes", n.Cfg.Key, host)
 }

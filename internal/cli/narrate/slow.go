@@ -45,11 +45,11 @@ func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
 	warning := fmt.Sprintf("nothing ran: %q has been running on %s for %s, which is too long, and blocks all further runs",
 		held.Key, held.Holder, ui.Duration(age))
 	if n.Cfg.Timeout == 0 {
-		warning += "; give the job a --timeout"
+		warning += "; set a --timeout for the job"
 	}
 
 	if stop := n.advise().Stop(held.Key, held.Token); stop != "" {
-		warning += fmt.Sprintf("; if it hangs, end it (%s) with %s", show.StopRisk, stop)
+		warning += fmt.Sprintf("; if the job is hung, stop it (%s) with %s", show.StopRisk, stop)
 	}
 	return warning
 }

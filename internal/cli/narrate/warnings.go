@@ -28,10 +28,9 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 
 	switch {
 	case isHeld && errors.As(err, new(*run.NestedError)):
-		return fmt.Sprintf("nothing ran: %q is held by the job that this lockrun is part of; give the inner one another key", held.Key)
+		return fmt.Sprintf("nothing ran: %q is held by the enclosing job; use a different key for the nested lockrun", held.Key)
 	case isHeld && cause.Of(held).Kind == cause.Remembered:
-		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still run; "+
-			"wait longer than its TTL", held.Holder, held.Key)
+		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; wait longer than its TTL", held.Holder, held.Key)
 	case n.run.Behind(): // another host was quicker
 		return ""
 	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
@@ -41,11 +40,11 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
-		return fmt.Sprintf("nothing ran: %q was not free within --wait %s, and its holder may still stop; "+
-			"with --replace, wait longer or leave --wait out", req.Key, ui.Duration(n.Cfg.Wait))
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s, and its holder may yet stop as requested; with --replace, "+
+			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
 	case isHeld && scheduled && n.droppedByHold(held):
-		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because the --hold-at-least of an earlier run lasts %s longer; "+
-			"make it well shorter than the time between ticks, or leave it out", req.RunID, req.Key, ui.Duration(held.Left))
+		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because the --hold-at-least of an earlier run keeps the lock for another %s; "+
+			"set --hold-at-least well below the interval between ticks, or remove it", req.RunID, req.Key, ui.Duration(held.Left))
 	case isHeld && held.Final && held.SameRun && scheduled && n.Cfg.Standby > 0 && n.run.Series == nil:
 		return offTickWarning(req, n.run.Tick, "has already been tried (--standby 0 tries it again)")
 	case isDone && scheduled:
@@ -103,7 +102,7 @@ func secondStartWarning(req backends.Request, earlier *backends.Record) string {
 		how = " (it " + earlier.Outcome.Traits().Phrase + ")"
 	}
 
-	return fmt.Sprintf("run %q of %q starts again, because attempt %d on %s was interrupted%s; what that had done may now be done twice",
+	return fmt.Sprintf("run %q of %q is starting again, because attempt %d on %s was interrupted%s; the work of that attempt may be repeated",
 		req.RunID, req.Key, earlier.Attempt, earlier.Holder, how)
 }
 
@@ -112,8 +111,8 @@ func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
 	req := n.run.Request
 
 	if done.Schedule != "" && !schedule.Same(done.Schedule, req.Schedule) {
-		return fmt.Sprintf("nothing ran: tick %s of %q was done by a run with the schedule %q, and this one has %q; "+
-			"give each job a key of its own, and each host the same schedule", req.RunID, req.Key, done.Schedule, req.Schedule)
+		return fmt.Sprintf("nothing ran: tick %s of %q was completed by a run with the schedule %q, but this run has %q; "+
+			"give each job its own key, and use the same schedule on every host", req.RunID, req.Key, done.Schedule, req.Schedule)
 	}
 	if warning := zoneWarning(req, done.Zone); warning != "" {
 		return "nothing ran: " + warning
@@ -135,7 +134,7 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 	}
 
 	return fmt.Sprintf("nothing ran: %q was started %s after its tick %s, which %s; "+
-		"make --schedule %q (read in %s) match the times at which it is started",
+		"make --schedule %q (evaluated in %s) match the times at which the job is started",
 		req.Key, ui.Duration(tick.Started.Sub(tick.At)), req.RunID, state, req.Schedule, req.Zone)
 }
 
@@ -152,8 +151,7 @@ func (n *Narrator) startedTwiceWarning() string {
 	for _, last := range successes {
 		here := last.Host == req.Host && last.Holder == req.Holder
 		if here && last.RunID == req.RunID && n.run.Tick.Started.Sub(last.StartedAt) >= startsApart {
-			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; "+
-				"make --schedule %q match the times at which it is started", req.Key, req.RunID, req.Schedule)
+			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; make --schedule %q match the times at which the job is started", req.Key, req.RunID, req.Schedule)
 		}
 	}
 
@@ -185,8 +183,8 @@ func changedLineWarning(req backends.Request, history []backends.Record) string 
 		return ""
 	}
 
-	return fmt.Sprintf("%q still runs on %s by the schedule %q, but this host has changed to %q, "+
-		"so it runs at both times; give each host the same schedule", req.Key, other.Holder, other.Schedule, req.Schedule)
+	return fmt.Sprintf("%q still runs on %s with the schedule %q, but this host has changed to %q, so the job runs on both schedules; "+
+		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 
 // otherTimesWarning is for hosts that start one job at different times, as with a random minute for each. Different jobs
@@ -198,8 +196,8 @@ func otherTimesWarning(req backends.Request, other backends.Record, since []back
 		return ""
 	}
 
-	return fmt.Sprintf("%q last ran on %s by the schedule %q, but this host has %q, so it may run at both times; "+
-		"give each host the same schedule", req.Key, other.Holder, other.Schedule, req.Schedule)
+	return fmt.Sprintf("%q last ran on %s with the schedule %q, but this host has %q, so the job may run on both schedules; "+
+		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 
 // zoneWarning is for hosts that read one expression in different time zones, so that each has ticks of its own.
@@ -208,6 +206,6 @@ func zoneWarning(req backends.Request, other string) string {
 		return ""
 	}
 
-	return fmt.Sprintf("%q last ran by the time zone %s, but this host reads its schedule in %s, so it may run once in each; "+
-		"give all hosts one zone, or begin --schedule with CRON_TZ=ZONE", req.Key, other, req.Zone)
+	return fmt.Sprintf("%q last ran in the time zone %s, but this host evaluates the schedule in %s, so the job may run once per zone; "+
+		"use the same time zone on all hosts, or begin --schedule with CRON_TZ=ZONE", req.Key, other, req.Zone)
 }

@@ -55,7 +55,7 @@ func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
 	}
 	died := func() acquireResult {
 		return failAcquire(c, run.Internal,
-			"the background process died, so nobody renews the lease; see lockrun status")
+			"the background process died, so the lease is not being renewed; see lockrun status")
 	}
 
 	switch sig := signals.Await(renewer.Answered, nil); {

@@ -152,10 +152,11 @@ func withLease(c *call.Call, do func(*run.Run, full.Backend) error) int {
 
 	switch {
 	case lostFurther:
-		c.UI.Err("the lease of %q with token %d is gone, because its key %q was broken or ran out; stop the work that needs it",
+		c.UI.Err("the lease of %q with token %d is no longer held, because its additional key %q was unlocked or has expired; "+
+			"stop the work that depends on the lock",
 			c.Cfg.Key, c.Cfg.Token, further.Key)
 	case errors.Is(err, backends.ErrLost):
-		c.UI.Err("the lease of %q with token %d is gone: it was released, broken or ran out; stop the work that needs it",
+		c.UI.Err("the lease of %q with token %d is no longer held: it was released or unlocked, or has expired; stop the work that depends on the lock",
 			c.Cfg.Key, c.Cfg.Token)
 	case isHeld:
 		c.UI.Err("token %d belongs to a running job on %s; to stop that job: lockrun stop %s --token %[1]d",

@@ -28,6 +28,6 @@ func (c *Call) recordAct(ctx context.Context, set *storeset.Set, outcome backend
 	}
 
 	if err := set.RecordAct(ctx, act); err != nil {
-		c.UI.Warn("%s, but the history will not show that: %v", outcome, err)
+		c.UI.Warn("%s, but the action could not be recorded in the history: %v", outcome, err)
 	}
 }

@@ -34,9 +34,9 @@ type Verdict string
 
 // The verdicts. The program has an exit code for each.
 const (
-	No         Verdict = "the answer is no"
-	Misused    Verdict = "the input is wrong"
-	Unfinished Verdict = "a running job is in the way"
+	No         Verdict = "the command failed or its result is negative"
+	Misused    Verdict = "invalid input"
+	Unfinished Verdict = "blocked by a running job"
 )
 
 func (v Verdict) Error() string { return string(v) }
@@ -84,8 +84,8 @@ func (c *Call) operator() string {
 // openStores returns the stores for an operator's command, or the mistake in one of their URLs.
 func (c *Call) openStores() (*storeset.Set, error) {
 	set, warn := c.Stores(), c.warnOnce()
-	set.LeftOut = func(_ *storeset.Member, why error) { warn("this command leaves out a store: %v", why) }
-	set.Skipped = func(key string, why error) { warn("left out %q: %v", key, why) }
+	set.LeftOut = func(_ *storeset.Member, why error) { warn("skipping a store: %v", why) }
+	set.Skipped = func(key string, why error) { warn("ignoring %q: %v", key, why) }
 
 	if err := set.Check(); err != nil {
 		_ = set.Close() // nothing was asked yet

@@ -11,11 +11,11 @@ import (
 
 var checkRow = &config.Verb{
 	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
-	Help: "exit 0 if the jobs are healthy, or say why not and exit 1",
-	Long: "Without KEY it names each job that needs a look, as the page does: what it is, how it failed, what it printed, and how to run it again. " +
-		"It also lists silent hosts and unresolved runs (interrupted, with no attempt left), which do not change the exit code. " +
-		"With KEY it asks for a recent success.\n" +
-		"Use it in monitoring, or before a job that needs the result of another:\n" +
+	Help: "report unhealthy jobs, and exit 1 if there are any",
+	Long: "Without KEY, check lists the jobs that need attention, as the web page does. For each job it shows the description, the failure, " +
+		"the output and the command to run it again. It also lists silent hosts and unresolved runs (interrupted, " +
+		"with no attempt left), which do not affect the exit code. With KEY, check verifies that the job has succeeded recently.\n" +
+		"Use check for monitoring, or before a job that depends on another job:\n" +
 		"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load",
 
 	Access: config.Reads, Since: config.SecondRelease,
@@ -26,13 +26,13 @@ var checkRow = &config.Verb{
 func checkTimeLimit(in *config.Input) {
 	switch named := len(in.Keys) > 0; {
 	case named && !in.Given("succeeded-within"):
-		in.Reject("no time limit given; add one like --succeeded-within 26h, or ask for the job's health with lockrun check --prefix %s",
+		in.Reject("no time limit given; add one like --succeeded-within 26h, or check the job's health with lockrun check --prefix %s",
 			ui.ShellWord(in.Keys[0]))
 	case named:
 	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
 		in.Within = 0
 	case !in.Flagged("prefix"): // a script's $KEY may be empty
-		in.Reject("an argument is missing; write lockrun check KEY... --succeeded-within D")
+		in.Reject("an argument is missing; usage: lockrun check KEY... --succeeded-within D")
 	}
 }
 
@@ -44,9 +44,9 @@ func doCheck(c *Call) error {
 		switch {
 		case err != nil, found.Jobs > 0, found.Troubled > 0:
 		case cfg.Prefix != "":
-			c.UI.Warn("nothing was checked: no job that begins with %q has run on %s", cfg.Prefix, from.Name())
+			c.UI.Warn("nothing was checked: no job whose key begins with %q has run on %s", cfg.Prefix, from.Name())
 		default:
-			c.UI.Warn("nothing was checked: no job has run on %s; if yours use another store, name it with --backend", from.Name())
+			c.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
 		}
 
 		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == "" // then a job looks fine on each host, and runs on all

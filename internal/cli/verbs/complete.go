@@ -18,7 +18,7 @@ import (
 // completeRow is what the completion scripts call. The help does not list it.
 var completeRow = &config.Verb{
 	Name: "__complete", Args: "keys|stores|hosts PREFIX", MinArgs: 2, MaxArgs: 2, PlainArgs: true,
-	Help: "print the names that a shell may offer, one a line",
+	Help: "print shell completion candidates, one per line",
 
 	Access: config.Reads,
 	Check:  (*config.Input).ResolveStoreNames,

@@ -23,26 +23,27 @@ import (
 
 var crontabRow = &config.Verb{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
-	Help: "put the jobs of a crontab under locks",
-	Long: "Make a source file once, keep it in git, and apply it on each host:\n" +
+	Help: "add locking to the jobs in a crontab",
+	Long: "Create a source file once, keep it in git, and apply it on each host:\n" +
 		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +
 		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
 		"    lockrun crontab --apply jobs.cron\n" +
-		"Give each application its own --prefix, and choose a --timeout above your longest job. Unless you give them, " +
-		"--adopt adds --ttl 10m and a --standby that outlasts both.\n" +
-		"For a file in /etc/cron.d, add --system to both, and --to /etc/cron.d/NAME to the second.\n" +
-		"Without --apply it reads FILE or stdin, prints the result, and changes nothing. Each job gets a key, its schedule, and the " +
-		"options that you give. @reboot and lines that have a lock stay as they are. It warns of each job whose meaning the lock may change.\n" +
-		"In the file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. Above a job or at its end, " +
-		"\"# lockrun: --key NAME --timeout 1h\" sets that job's options, \"# lockrun: skip\" runs it on every host, " +
-		"and \"# lockrun: ok\" silences its warnings.",
+		"Give each application its own --prefix, and choose a --timeout longer than your longest job. By default, " +
+		"--adopt adds --ttl 10m and a --standby that outlasts the timeout and the TTL.\n" +
+		"For a file in /etc/cron.d, add --system to both commands, and --to /etc/cron.d/NAME to the second.\n" +
+		"Without --apply, lockrun reads FILE or stdin, prints the converted crontab, and changes nothing. Each job gets a key, " +
+		"its schedule, and the options that you pass. @reboot lines and lines that already use a lock are left unchanged. " +
+		"lockrun warns about each job that may behave differently under a lock.\n" +
+		"In the source file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. " +
+		"Above a job or at the end of its line, \"# lockrun: --key NAME --timeout 1h\" sets that job's options, " +
+		"\"# lockrun: skip\" leaves the job unlocked so that it runs on every host, and \"# lockrun: ok\" silences its warnings.",
 
 	Access: config.Reads, RunOptions: config.WrapsRuns,
 	Options: "adopt apply to print force prefix system check undo", FlagsOnly: "prefix",
 	Variants: map[string]config.Variant{
-		"prefix": {Help: "start each key with P"},
-		"print":  {Help: "with --apply, only list the changes"},
-		"force":  {Help: "with --apply, install the file although lockrun suspects a mistake"},
+		"prefix": {Help: "prefix each key with P"},
+		"print":  {Help: "with --apply, only list the changes (dry run)"},
+		"force":  {Help: "with --apply, install the file even if a safety check fails"},
 	},
 	Check: checkCrontabMode,
 }
@@ -64,9 +65,9 @@ func checkCrontabMode(in *config.Input) {
 
 	switch {
 	case len(modes) > 1:
-		in.Reject("%s and %s cannot be combined; leave one of them out", modes[0], modes[1])
+		in.Reject("%s and %s cannot be combined; remove one of them", modes[0], modes[1])
 	case in.Apply && len(in.Keys) == 0:
-		in.Reject("--apply needs a file; write lockrun crontab --apply FILE, or - for stdin")
+		in.Reject("--apply needs a file; use lockrun crontab --apply FILE, or - for stdin")
 	case in.To != "" && (!in.Apply || !in.System):
 		in.Reject("--to needs --apply and --system")
 	case in.Print && !in.Apply:
@@ -91,7 +92,7 @@ func doCrontab(c *Call) error {
 	}
 
 	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
-		const danger = "each line would call %s, which Go removes again; install lockrun, and run that"
+		const danger = "each crontab line would call %s, a temporary binary that Go deletes; install lockrun and run the installed binary"
 		if c.Cfg.Apply {
 			c.UI.Err("nothing was changed: "+danger, o.Program)
 			return No
@@ -196,7 +197,7 @@ func readCrontab(c *Call) (string, error) {
 	}
 
 	if len(c.Cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
-		return "", errors.New("no crontab given; name a file, or write crontab -l | lockrun crontab")
+		return "", errors.New("no crontab given; name a file, or use crontab -l | lockrun crontab")
 	}
 
 	data, err := io.ReadAll(io.LimitReader(in, crontab.MaxBytes+1))
@@ -219,7 +220,7 @@ func crontabOptions(c *Call) (crontab.Options, error) {
 	}
 
 	if strings.ContainsAny(o.Prefix+strings.Join(o.Jobs.Flags.Words(), ""), "\r\n") {
-		return o, errors.New("an option has a line break, which a crontab cannot hold; put it into the config file")
+		return o, errors.New("an option contains a line break, which is not allowed in a crontab; set the option in the config file")
 	}
 	if len(o.Prefix) > crontab.MaxPrefix {
 		return o, fmt.Errorf("--prefix leaves no room for the keys; use at most %d bytes", crontab.MaxPrefix)
@@ -234,7 +235,7 @@ func crontabOptions(c *Call) (crontab.Options, error) {
 		return o, fmt.Errorf("crontab %w", err)
 	}
 	if system := schedule.SystemZone(); !c.Cfg.Check && !c.Cfg.Undo && !schedule.SameZone(zone, system) {
-		c.UI.Warn("the schedules follow TZ=%s, but this host's zone is %s; unset TZ unless cron runs with it", zone, system)
+		c.UI.Warn("the schedules use TZ=%s, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
 	}
 
 	o.Zone = zone

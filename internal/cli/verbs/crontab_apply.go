@@ -22,7 +22,7 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 	if next == "" && sayFindings(c, findings) {
 		return Misused
 	}
-	if err := sayRisks(c, findings, "if cron takes it all the same"); err != nil {
+	if err := sayRisks(c, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
 	}
 
@@ -32,7 +32,7 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 
 	place, err := placeOfCrontab(c, o)
 	if err != nil {
-		c.UI.Err("%v; leave out --apply, and give the output to your cron", err)
+		c.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
 		return No
 	}
 	return installCrontab(c, place, next, o)
@@ -63,7 +63,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	old, err := place.Read()
 	switch {
 	case errors.Is(err, installed.ErrIgnored):
-		c.UI.Err("nothing was changed: %v; choose another place", err)
+		c.UI.Err("nothing was changed: %v; choose another location", err)
 		return No
 	case err != nil:
 		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
@@ -106,7 +106,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 func printSystemCrontab(c *Call, next string, o crontab.Options) error {
 	olds := crontabsSharingAKey(c, next, o)
 	if olds == nil {
-		c.UI.Announce("compared with nothing, since no system crontab has one of these keys; name the file with --to")
+		c.UI.Announce("nothing to compare with, because no system crontab contains any of these keys; specify the installed file with --to")
 		olds = []installed.Crontab{{}}
 	}
 
@@ -139,7 +139,7 @@ func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Cr
 	for _, err := range leftOut {
 		switch {
 		case errors.Is(err, installed.ErrIgnored):
-			c.UI.Info("left out %v", err)
+			c.UI.Info("ignoring %v", err)
 		case errors.Is(err, os.ErrPermission):
 			c.UI.Warn("cannot compare with %v; run this as root", err)
 		default:
@@ -170,7 +170,7 @@ func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, err
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
-	return changes, sayRisks(c, findings, "if that is what you mean")
+	return changes, sayRisks(c, findings, "if the change is intended")
 }
 
 // sayRisks prints findings. It returns No if one is risky, and names the case in which --force is right.
@@ -205,7 +205,7 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		fmt.Fprintf(&list, "%-*s  %s  %s\n", verbWidth, change.Verb, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
 	}
 
-	intro := "\nOnce no host has them, remove the jobs that are gone from the store, or check will call them late:\n"
+	intro := "\nOnce the removed jobs are gone from every host, delete them from the store, or lockrun check will report them as late:\n"
 	for _, change := range changes {
 		if !change.Retired {
 			continue

@@ -20,7 +20,7 @@ type clash struct {
 }
 
 func (k clash) String() string {
-	return fmt.Sprintf("the store already knows the key %q as %q; if that is another job, only one of the two would run, "+
+	return fmt.Sprintf("the store already has the key %q with the description %q; if that is a different job, only one of the two would run, "+
 		"so give this crontab its own --prefix NAME/", k.Key, k.other)
 }
 
@@ -40,7 +40,7 @@ func checkNewKeys(c *Call, changes []crontab.Change) error {
 		c.UI.Err("%s", k)
 		c.UI.Flush()
 	}
-	c.UI.Err("nothing was changed; if that is the same job, add --force")
+	c.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
 	return No
 }
 
@@ -70,7 +70,7 @@ func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
 
 		known := within(c.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, c, st, keys) })
 		if known == nil {
-			c.UI.Announce("cannot ask %s whether other jobs have the new keys; see lockrun doctor", st.Shown())
+			c.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see lockrun doctor", st.Shown())
 		}
 
 		for _, key := range keys {

@@ -25,12 +25,12 @@ func checkTarget(c *Call, target installed.File, old installed.Crontab, next str
 	}
 
 	if link := target.Link(); link != "" {
-		warn("%s is a link, and becomes a file; %s stays as it is", old.Path, link)
+		warn("%s is a symbolic link and will be replaced by a regular file; its target %s is left unchanged", old.Path, link)
 	}
 
 	switch {
 	case !target.IsRead():
-		warn("this host's cron does not read %s; to have it run the jobs, write --to /etc/cron.d/NAME", old.Path)
+		warn("this host's cron does not read %s; to have cron run the jobs, use --to /etc/cron.d/NAME", old.Path)
 		return nil
 	case !target.WouldBeTrusted():
 		warn("cron ignores %s unless it belongs to root; run this as root", old.Path)
@@ -43,13 +43,13 @@ func checkTarget(c *Call, target installed.File, old installed.Crontab, next str
 			continue
 		}
 		for _, twin := range twinsIn(other.Text) {
-			warn("line %d of %s runs the job %q too, and without a lock; remove it there", twin.Line, other.Path, twin.Key)
+			warn("line %d of %s runs the job %q too, but without a lock; remove that line", twin.Line, other.Path, twin.Key)
 		}
 	}
 
 	for _, need := range needsOf(c, next, o) {
 		if need.isDenied(c) {
-			warn("line %d: %s cannot %s %s, so the job would not start; change its place, its owner or its mode",
+			warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
 				need.line, ui.Quoted(need.user), need.access, need.path)
 		}
 	}
@@ -63,9 +63,9 @@ func harmAt(target installed.File, old installed.Crontab, o crontab.Options) str
 
 	switch {
 	case target.IsOfAUser():
-		return "is the crontab of a user, which has no user column; leave out --system and --to"
+		return "is a user's crontab, which has no user column; omit --system and --to"
 	case !isEmpty && !target.IsRead() && !inCronD && !crontab.IsSystem(old.Text):
-		return "is not a system crontab; write --to /etc/cron.d/NAME"
+		return "is not a system crontab; use --to /etc/cron.d/NAME"
 	case !isEmpty && target.IsRead() && !old.Ignored && !target.WouldBeTrusted():
 		return "would no longer belong to root, so cron would run none of its jobs; run this as root"
 	}

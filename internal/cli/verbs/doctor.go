@@ -16,13 +16,13 @@ import (
 
 var doctorRow = &config.Verb{
 	Name: "doctor",
-	Help: "check the store and this host, and say how to fix problems",
-	Long: "Give it a job's key and options to check those too. It exits 1 if a check fails.",
+	Help: "diagnose problems with the store and this host",
+	Long: "Pass a job's key and options to check them too, without running the job. Exits 1 if a check fails.",
 
 	Access: config.Reads, Since: config.FirstRelease, RunOptions: config.ExaminesRun,
 	Options: "json",
 	Variants: map[string]config.Variant{
-		"key": {Default: "check no job"},
+		"key": {Default: "no job is checked"},
 	},
 }
 

@@ -15,16 +15,16 @@ import (
 
 var doneRow = &config.Verb{
 	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
-	Help: "mark a tick or run id as succeeded, and run nothing",
-	Long: "Use it if the work is done although no run has reported that. No host starts that tick or run id afterwards. " +
-		"lockrun forget KEY --run-id ID undoes it.\n" +
-		"It exits 75 while that run holds the key, and 1 if the key seems mistyped.",
+	Help: "mark a tick or run id as succeeded without running it",
+	Long: "Use this command when the work was completed but no run recorded a success. No host starts that tick or run id afterwards. " +
+		"To undo this, use lockrun forget KEY --run-id ID.\n" +
+		"Exits 75 if that run still holds the key, and 1 if the key appears to be mistyped.",
 
 	Access:  config.Writes,
 	Options: "run-id reason holder", FlagsOnly: "run-id",
 	Variants: map[string]config.Variant{
 		"run-id": {Help: "the run id, or the time of the tick", Default: "required"},
-		"reason": {Help: "why, for the history"},
+		"reason": {Help: "reason to record in the history"},
 		"holder": {Help: signatureHelp},
 	},
 	Check: checkDone,
@@ -32,7 +32,7 @@ var doneRow = &config.Verb{
 
 func checkDone(in *config.Input) {
 	if in.RunID == "" {
-		in.Reject("no run given; add --run-id with the run id or the time of the tick, as lockrun check or lockrun history shows it")
+		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by lockrun check or lockrun history")
 	}
 }
 
@@ -69,7 +69,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
-		c.UI.Alarm("no job has run with the key %q on %s; the mark counts only for runs with this very key, run id and store", key, set.Name())
+		c.UI.Alarm("no job has run with the key %q on %s; the run is marked as done only for exactly this key, run id and store", key, set.Name())
 	} else if marked.NeverStarted {
 		c.UI.Alarm("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
 			show.Then("; if the run id is mistyped, undo the mark", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
@@ -89,12 +89,12 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 
 	switch {
 	case marked.Schedule != "" && marked.Ahead:
-		c.UI.Alarm("tick %s of %q has not come yet, and will not run at its time%s", marked.RunID, key,
+		c.UI.Alarm("tick %s of %q is not due yet, and now will not run at its scheduled time%s", marked.RunID, key,
 			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
-		c.UI.Alarm("the store knows no schedule of %q, so the run id counts as it is written; if it is a tick, mark %s too", key, asTick)
+		c.UI.Alarm("the store has no schedule for %q, so the run id is used literally; if you meant a scheduled tick, mark %s too", key, asTick)
 	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
-		c.UI.Alarm("the run id %q looks like a time but is not a tick, so the mark does not stop a scheduled run; "+
-			"to mark a tick, write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
+		c.UI.Alarm("the run id %q looks like a time but is not a tick, so marking it as done does not prevent a scheduled run; to mark a tick, "+
+			"write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
 	}
 }

@@ -11,16 +11,16 @@ import (
 
 var forgetRow = &config.Verb{
 	Name: "forget", Args: "KEY|--host NAME", MaxArgs: 1,
-	Help: "remove a key with its history, or retire a host",
-	Long: "It exits 1 if the key is held, or if the key or the host is unknown.",
+	Help: "remove a key and its history, or retire a host",
+	Long: "Exits 1 if the key is held, or if the key or the host is unknown.",
 
 	Access: config.Writes, Insists: "record fallback",
 	Options: "holder run-id host reason", FlagsOnly: "run-id",
 	Variants: map[string]config.Variant{
-		"run-id": {Help: "forget only that this run id has succeeded"},
+		"run-id": {Help: "remove only the record that this run id has succeeded"},
 		"holder": {Help: signatureHelp},
-		"host":   {Help: "take this host off the list of `lockrun hosts`, and end its drain"},
-		"reason": {Help: "why, for the history"},
+		"host":   {Help: "remove this host from `lockrun hosts`, and end its drain"},
+		"reason": {Help: "reason to record in the history"},
 	},
 	Check: checkForget,
 }
@@ -58,15 +58,15 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 	case found && err != nil:
 		return err
 	case !found && id != "":
-		c.UI.Err("nothing to forget: run %q of %q is not done; lockrun history shows the run ids", id, key)
+		c.UI.Err("nothing to forget: run %q of %q is not marked as done; lockrun history shows the run ids", id, key)
 		return No
 	case !found:
 		c.UI.Err("nothing to forget: there is no key %q; lockrun status lists the keys", key)
 		return No
 	case id != "":
-		c.UI.Notice("forgot run %q of %q: it is no longer done", id, key)
+		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
 	default:
-		c.UI.Notice("forgot %q with its history, done-marks and pause", key)
+		c.UI.Notice("forgot %q and removed its history, completed run ids and any pause", key)
 	}
 
 	c.recordAct(ctx, set, backends.Forgotten)

@@ -7,7 +7,7 @@ import (
 
 var helpRow = &config.Verb{
 	Name: "help", Args: "[COMMAND|man]", MaxArgs: 1, PlainArgs: true,
-	Help: "explain a command, or print the manual page",
+	Help: "show help for a command, or print the manual page",
 
 	Since: config.FirstRelease,
 }

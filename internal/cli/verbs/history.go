@@ -8,12 +8,12 @@ import (
 var historyRow = &config.Verb{
 	Name: "history", Args: "[KEY]", MaxArgs: 1,
 	Help: "show finished and skipped runs, newest first",
-	Long: "The table also shows missed ticks and what operators did (paused, resumed, forgotten). It omits runs that were " +
-		"skipped as already done.\n--json has those runs, but not the other rows. --outcome selects any of them.",
+	Long: "The table also shows missed ticks and operator actions (paused, resumed, forgotten). It omits runs that were skipped as already done.\n" +
+		"--json includes those skipped runs, but omits missed ticks and operator actions. Use --outcome to select any kind of entry.",
 
 	Access: config.Reads, Since: config.FirstRelease,
 	Options:  "prefix json limit since outcome follow interval",
-	Variants: map[string]config.Variant{"interval": {Help: "how often `--follow` asks the store"}},
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--follow` polls the store"}},
 	Check:    checkHistory,
 }
 

@@ -12,9 +12,9 @@ import (
 
 var hostsRow = &config.Verb{
 	Name: "hosts",
-	Help: "show which hosts take part, and when each last asked",
-	Long: "A holder takes part in a job once it has asked at three ticks in a row. It is silent once it has missed three that " +
-		"another host asked for, and then the exit code is 1.\n" +
+	Help: "list the participating hosts and when each was last seen",
+	Long: "A host participates in a job once it has requested the lock at three consecutive ticks. The host is reported as silent, " +
+		"and the exit code is 1, once it has missed three ticks at which another host requested the lock.\n" +
 		"lockrun pause --host NAME drains a host, and lockrun forget --host NAME retires it.",
 
 	Access:  config.Reads,
@@ -41,7 +41,7 @@ func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
 }
 
 func goneSilent(hosts []string) string {
-	return fmt.Sprintf("gone silent: %s; check cron there, or retire a host with lockrun forget --host NAME", someKeys(hosts))
+	return fmt.Sprintf("gone silent: %s; check that cron is running on each host listed, or retire a host with lockrun forget --host NAME", someKeys(hosts))
 }
 
 // checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
@@ -50,9 +50,9 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 	case !in.Flagged("host"):
 		return false
 	case in.Host == "":
-		in.Reject("--host is empty; give a name that lockrun hosts shows")
+		in.Reject("--host is empty; pass a name listed by lockrun hosts")
 	case len(in.Keys) > 0 || in.All || in.Prefix != "" || in.RunID != "":
-		in.Reject("--host is for all jobs of a host, and cannot be combined with a selection of keys or runs; leave one of them out")
+		in.Reject("--host applies to all jobs on a host, and cannot be combined with a selection of keys or runs; remove either --host or the selection")
 	}
 	return true
 }
@@ -70,7 +70,7 @@ func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	warnIfShortened()
 
 	if seen {
-		c.UI.Announce("drained: host %q starts no job %s; other hosts go on", host, pauseEnd(c, resumeHostLine(host)))
+		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, resumeHostLine(host)))
 	} else if err := doubtHost(ctx, c, set); err != nil {
 		return err
 	}
@@ -106,14 +106,14 @@ func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
-		c.UI.Err("nothing to forget: host %q takes part in no job; see lockrun hosts", c.Cfg.Host)
+		c.UI.Err("nothing to forget: host %q does not participate in any job; see lockrun hosts", c.Cfg.Host)
 		return No
 	}
 	c.recordAct(ctx, set, backends.Forgotten)
 
 	done := fmt.Sprintf("retired host %q from %s", c.Cfg.Host, quantity(len(retired.Keys), "job"))
 	if retired.Drained {
-		c.UI.Announce("%s; it is no longer drained, so it starts jobs if its cron still runs", done)
+		c.UI.Announce("%s; the host is no longer drained, so it will start jobs if its cron is still running", done)
 	} else {
 		c.UI.Notice("%s", done)
 	}

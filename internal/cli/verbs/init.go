@@ -47,13 +47,13 @@ func initPlan(b full.Backend) string {
 	if in, ok := b.(backends.Initer); ok {
 		return strings.TrimSuffix(in.InitPlan(), "\n") + "\n"
 	}
-	return b.Name() + " needs nothing to be created\n"
+	return b.Name() + " needs no initialisation\n"
 }
 
 func initStore(c *Call, b full.Backend) error {
 	in, ok := b.(backends.Initer)
 	if !ok {
-		c.UI.Notice("%s needs nothing to be created", b.Name())
+		c.UI.Notice("%s needs no initialisation", b.Name())
 		return nil
 	}
 

@@ -13,16 +13,16 @@ import (
 
 var installRow = &config.Verb{
 	Name: "install", Args: "DIR", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
-	Help: "copy this program to DIR/lockrun",
-	Long: "It needs no shell and no cp, so an init container can put lockrun into a pod whose image lacks it.\n" +
-		"It creates DIR, and replaces an earlier copy atomically, even one that is running.",
+	Help: "copy the lockrun binary to DIR/lockrun",
+	Long: "install needs neither a shell nor cp, so an init container can use it to add lockrun to a pod.\n" +
+		"It creates DIR and atomically replaces any existing copy, even one that is running.",
 
 	Check: checkInstall,
 }
 
 func checkInstall(in *config.Input) {
 	if len(in.Keys) == 1 && in.Keys[0] == "" {
-		in.Reject("the folder's name is empty; write lockrun install DIR")
+		in.Reject("the directory name is empty; usage: lockrun install DIR")
 	}
 }
 
@@ -30,19 +30,19 @@ func checkInstall(in *config.Input) {
 func doInstall(c *Call) error {
 	program, err := openProgram()
 	if err != nil {
-		c.UI.Err("cannot read this program: %v; make its file readable", ui.Cause(err))
+		c.UI.Err("cannot read the lockrun binary: %v; make the file readable", ui.Cause(err))
 		return No
 	}
 	defer program.Close()
 
 	target := filepath.Join(c.Cfg.Keys[0], "lockrun")
 	if info, err := os.Lstat(target); err == nil && info.IsDir() {
-		c.UI.Err("cannot install %s: it is a folder; name another DIR", ui.Quoted(target))
+		c.UI.Err("cannot install %s: it is a directory; choose another DIR", ui.Quoted(target))
 		return No
 	}
 
 	if err := writeProgram(target, program); err != nil {
-		c.UI.Err("cannot install %s: %v; name a folder that this user can write to", ui.Quoted(target), ui.Cause(err))
+		c.UI.Err("cannot install %s: %v; choose a directory that this user can write to", ui.Quoted(target), ui.Cause(err))
 		return No
 	}
 

@@ -12,8 +12,8 @@ import (
 var logsRow = &config.Verb{
 	Name: "logs", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "show the stored output of a run",
-	Long: "By default it prints the output of the newest failed run (see --keep-output), or if there is none, the newest snapshot " +
-		"(see --live-output). It exits 1 if there is no output.",
+	Long: "By default, logs prints the output of the newest failed run (see --keep-output), or if there is none, " +
+		"the newest output snapshot (see --live-output). Exits 1 if there is no output.",
 
 	Access: config.Reads, Since: config.SecondRelease,
 	Options: "token latest",

@@ -9,8 +9,9 @@ import (
 
 var metricsRow = &config.Verb{
 	Name: "metrics",
-	Help: "print the metrics of all jobs for Prometheus, once",
-	Long: "They are counted from the history, so they drop when the store deletes old runs. lockrun serve keeps counting.",
+	Help: "print Prometheus metrics for all jobs",
+	Long: "The counters are computed from the history, so they decrease when the store deletes old runs. " +
+		"A running lockrun serve keeps cumulative counts instead.",
 
 	Access: config.Reads, Since: config.FirstRelease,
 	Options: "prefix group listen",
@@ -22,8 +23,8 @@ var metricsRow = &config.Verb{
 
 func checkMetrics(in *config.Input) {
 	if in.Listen != "" && !in.Flagged("listen") { // it may be meant for serve
-		in.Caution("%s makes lockrun metrics keep serving instead of printing once; "+
-			"give the address as --listen, and only to the command that should serve", in.Source("listen"))
+		in.Caution("%s makes lockrun metrics keep serving instead of printing once; remove that setting, "+
+			"and pass --listen only to the command that should serve", in.Source("listen"))
 	}
 }
 

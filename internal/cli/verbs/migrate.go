@@ -18,9 +18,9 @@ import (
 
 var migrateRow = &config.Verb{
 	Name: "migrate",
-	Help: "take over the data of an older lockrun",
-	Long: "It locks the old binaries out for good, and exits 75 while one of them runs a job. " +
-		"It deletes nothing, and you can repeat it.",
+	Help: "migrate data written by an older version of lockrun",
+	Long: "Migration permanently locks the old binaries out of the store, and exits 75 if one of them is running a job. " +
+		"It deletes nothing and is idempotent.",
 
 	Access: config.Writes, Insists: "record",
 	Options: "from print",
@@ -122,7 +122,7 @@ func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOpt
 
 	n, err := lease.Migrate(ctx, full.Public(into), o)
 	for _, tick := range n.Ahead {
-		c.UI.Warn("the coming tick %s of %q counts as done, since it succeeded at %s; to run it, use lockrun forget with --run-id",
+		c.UI.Warn("the future tick %s of %q counts as done, because a run for it succeeded at %s; to run it, use lockrun forget with --run-id",
 			tick.RunID, tick.Key, tick.At.Format(time.RFC3339))
 	}
 
@@ -130,12 +130,12 @@ func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOpt
 	case held && o.DryRun:
 		return c.print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
 	case held:
-		c.UI.Err("%s: %v; run lockrun migrate again when it has ended", subject, err)
+		c.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
 		return Unfinished
 	case err != nil:
 		return err
 	case !n.Found && o.From != nil && !o.MarksOnly:
-		c.UI.Err("%s has no data of lockrun %s; check --from", o.From.Name(), layout0.Release)
+		c.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
 		return No
 	}
 	return c.print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
@@ -149,7 +149,7 @@ func migrationSummary(n lease.Migrated, dryRun bool) string {
 	case n.Keys == 0 && n.Earlier > 0:
 		return "all keys are migrated"
 	case dryRun:
-		return "would shut out lockrun " + layout0.Release + " and merge its data " + counts
+		return "would lock out lockrun " + layout0.Release + " and merge its data " + counts
 	}
 	return "migrated " + counts
 }

@@ -15,7 +15,7 @@ import (
 // doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
 // a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
 func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
-	const mistyped = "%s has no recent run of the host %q; did you mean %q? This drain does not stop that one. To undo it: %s"
+	const mistyped = "%s has no recent run from the host %q; did you mean %q? That host has not been drained. To undo this drain: %s"
 
 	host := c.Cfg.Host
 	near, err := hostLike(ctx, set, host)
@@ -24,7 +24,7 @@ func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	case err != nil && c.Cfg.Wait > 0:
 		return err
 	case near == "":
-		c.UI.Warn("drained host %q %s, but %s has no recent run with this holder; see lockrun hosts for the names",
+		c.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; lockrun hosts lists the known names",
 			host, pauseEnd(c, resumeHostLine(host)), set.Name())
 	case c.Cfg.Wait == 0:
 		c.UI.Warn(mistyped, set.Name(), host, near, resumeHostLine(host))

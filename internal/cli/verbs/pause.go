@@ -13,26 +13,26 @@ import (
 
 var pauseRow = &config.Verb{
 	Name: "pause", Args: "KEY|--all|--prefix P|--host NAME", MaxArgs: 1,
-	Help: "skip all runs of a key from now on. A running job continues",
-	Long: "With --host it drains one host instead: that host starts no job, and the others do.",
+	Help: "skip future runs of a key; a running job continues",
+	Long: "With --host, pause drains one host instead: that host stops starting jobs, while the other hosts continue to run them.",
 
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "wait holder all prefix host for reason", FlagsOnly: "wait prefix",
 	Variants: map[string]config.Variant{
-		"wait":   {Help: "how long to wait until running jobs have ended"},
+		"wait":   {Help: "how long to wait for running jobs to finish"},
 		"holder": {Help: signatureHelp},
-		"host":   {Help: "drain the host that runs its jobs with this `--holder`"},
+		"host":   {Help: "drain the host with this `--holder` name"},
 	},
 	Check: checkPause,
 }
 
-const signatureHelp = "the name that signs this in the history. It selects no host"
+const signatureHelp = "operator name to record in the history. It does not select a host"
 
 func checkPause(in *config.Input) {
 	checkSelection(in)
 
 	if in.Flagged("holder") && len(in.Keys) == 0 && in.Host == "" {
-		in.Caution("this pauses the jobs on every host, since --holder only signs a pause; to drain one host: lockrun pause --host %s",
+		in.Caution("this pauses the jobs on every host, because --holder only records who set the pause; to drain one host: lockrun pause --host %s",
 			ui.ShellWord(in.Holder))
 	}
 }
@@ -83,7 +83,7 @@ func (c *Call) waitingFor(keys []string) { c.UI.Notice("waiting for %s to end", 
 // stillRunning ends pause --wait.
 func (c *Call) stillRunning(running []string, err error) error {
 	if err == nil && len(running) > 0 {
-		c.UI.Err("paused, but still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
+		c.UI.Err("paused, but jobs are still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
 		return No
 	}
 	return err

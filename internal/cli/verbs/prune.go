@@ -15,8 +15,9 @@ import (
 
 var pruneRow = &config.Verb{
 	Name: "prune",
-	Help: "remove what is past its retention",
-	Long: "It never removes a lease, a pause, a waiter, or a done-mark or count of attempts within done_days.",
+	Help: "delete data that is older than its retention period",
+	Long: "prune never removes a lease, a pause or a queue entry. " +
+		"It keeps the completion record and attempt count of each tick or run id for done_days days.",
 
 	Access:  config.Writes,
 	Options: "prefix idle print",

@@ -13,15 +13,15 @@ import (
 
 var resumeRow = &config.Verb{
 	Name: "resume", Args: "KEY|--all|--prefix P|--host NAME", MaxArgs: 1,
-	Help: "end a pause",
-	Long: "It ends only the pause that was set with the same KEY, --all, --prefix or --host. A key stays paused while any other covers it.",
+	Help: "resume a paused key or a drained host",
+	Long: "resume ends only the pause that was set with the same KEY, --all, --prefix or --host. A key stays paused while any other pause covers it.",
 
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "holder all prefix host reason", FlagsOnly: "prefix",
 	Variants: map[string]config.Variant{
 		"holder": {Help: signatureHelp},
 		"host":   {Help: "let this drained host start jobs again"},
-		"reason": {Help: "why, for the history"},
+		"reason": {Help: "reason to record in the history"},
 	},
 	Check: checkSelection,
 }
@@ -59,7 +59,7 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 	case len(resumed.Scopes) > 0:
 		c.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(resumed.Scopes))
 	case len(resumed.Left) > 0:
-		c.UI.Announce("still paused by name: %s", someKeys(resumed.Left))
+		c.UI.Announce("still paused individually: %s", someKeys(resumed.Left))
 	}
 	return nil
 }
@@ -69,15 +69,15 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 
 	switch {
 	case named && len(resumed.Scopes) > 0:
-		return fmt.Sprintf("%q is paused with other keys, not by name; to end that: %s", c.Cfg.Keys[0], resumeCommands(resumed.Scopes))
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(resumed.Scopes))
 	case named && len(resumed.Left) > 0:
-		return fmt.Sprintf("%q is paused with other keys, not by name; use --all or --prefix, as pause did", c.Cfg.Keys[0])
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; use the same --all or --prefix as in the pause command", c.Cfg.Keys[0])
 	case named:
 		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
-		return "no pause has exactly this scope; to end another: " + resumeCommands(resumed.Scopes)
+		return "no pause has exactly this scope; to end a pause with a different scope: " + resumeCommands(resumed.Scopes)
 	}
-	return fmt.Sprintf("no %s was paused with --all or --prefix; resume others by name", selection(c))
+	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
 }
 
 func resumeCommands(scopes []backends.PauseScope) string {

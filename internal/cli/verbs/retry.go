@@ -19,16 +19,16 @@ import (
 var retryRow = &config.Verb{
 	Name: "retry", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "run a job's crontab line now",
-	Long: "It finds the line in your crontab, /etc/crontab or /etc/cron.d, and runs it with cron's variables, folder and user. " +
-		"Only root can run another user's line.\n" +
-		"It runs the latest tick, also after a failure. It exits with the job's code, 76 if the tick has already succeeded, " +
-		"or 1 if it finds no line to run.",
+	Long: "retry finds the job's line in your crontab, /etc/crontab or /etc/cron.d, and runs it with the environment variables, " +
+		"working directory and user that cron would use. Only root can run another user's line.\n" +
+		"retry runs the latest tick, even if that tick has failed. It exits with the job's exit code, " +
+		"76 if the tick has already succeeded, or 1 if it finds no line to run.",
 
 	Options: "backend run-id attempts rerun", FlagsOnly: "backend run-id attempts rerun",
 	Variants: map[string]config.Variant{
-		"backend":  {Help: "run the line only if it uses this store", Default: "the line's"},
+		"backend":  {Help: "run the crontab line only if it uses this store", Default: "as in the crontab line"},
 		"run-id":   {Help: "the time of the tick to run", Default: "the latest tick"},
-		"attempts": {Help: "allow the tick N starts in all", Default: "as the line says"},
+		"attempts": {Help: "allow a total of N attempts for the tick", Default: "as in the crontab line"},
 	},
 	Check: checkRetry,
 }
@@ -40,7 +40,7 @@ func checkRetry(in *config.Input) {
 		in.RunID = tick.UTC().Format(time.RFC3339)
 	}
 	if in.RunID != "" && ui.ShellWord(in.RunID) != in.RunID {
-		in.Reject("--run-id %s is not the time of a tick; write it like 2026-12-17T02:00:00Z", ui.Quoted(in.RunID))
+		in.Reject("--run-id %s is not the time of a tick; use a value such as 2026-12-17T02:00:00Z", ui.Quoted(in.RunID))
 	}
 }
 
@@ -69,7 +69,7 @@ func doRetry(c *Call) error {
 
 	job.Command, job.Input, err = line.With(retryOptions(c, tick))
 	if err != nil {
-		c.UI.Err("nothing ran: cannot run %s: %v; run the job by hand, with --standby 0%s", line, err, runIDOption(tick))
+		c.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
 		return No
 	}
 
@@ -92,7 +92,7 @@ func doRetry(c *Call) error {
 	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
 	at, isTime := config.TimeOfTick(tick)
 	if code == config.CodeNamed(c.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
-		c.UI.Err("if the job has moved since, run one of those ticks in its place, or leave out --run-id for the latest")
+		c.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
 	}
 	return Exited(code)
 }
@@ -123,7 +123,7 @@ func findLine(c *Call, key string) (cronLine, installed.Job, error) {
 	case len(places) == 1:
 		return found, job, obstacle
 	case len(places) > 1:
-		return found, job, fmt.Errorf("%s have the key %q; give each job a key of its own, or run one of the lines by hand",
+		return found, job, fmt.Errorf("%s have the key %q; give each job its own key, or run one of the lines manually",
 			strings.Join(places, " and "), key)
 	case elsewhere != nil:
 		return found, job, elsewhere
@@ -134,7 +134,7 @@ func findLine(c *Call, key string) (cronLine, installed.Job, error) {
 // missingLine says that no line has the key, and where one may have been overlooked.
 func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
 	for _, err := range leftOut {
-		c.UI.Warn("left out %v", err)
+		c.UI.Warn("ignoring %v", err)
 	}
 
 	var keys []string
@@ -146,7 +146,7 @@ func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
 	if near := nearestKey(key, keys); near != "" {
 		return fmt.Errorf("%s; did you mean %q?", missing, near)
 	}
-	return fmt.Errorf("%s; try it as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
+	return fmt.Errorf("%s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
 		missing, runIDOption(c.Cfg.RunID))
 }
 
@@ -185,7 +185,7 @@ func installedLines(c *Call) (all []cronLine, leftOut []error) {
 func jobOf(c *Call, l cronLine) (installed.Job, error) {
 	account, err := installed.AccountOf(l.User, c.Env)
 	if err != nil {
-		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run it by hand", l, err)
+		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run the job manually", l, err)
 	}
 
 	job := installed.Job{Cron: l.cron, Account: account, Umask: l.cron.Umask(account, l.in)}

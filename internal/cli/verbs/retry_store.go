@@ -10,13 +10,13 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 )
 
-var errOtherStore = errors.New("uses another store")
+var errOtherStore = errors.New("uses a different store")
 
 // checkStoreOf returns why a line must not run with these variables. On another store than cron's, a tick that has succeeded
 // would run again, and without the shared lock. On another than the one that was asked for, advice about staging would run
 // the job of production.
 func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
-	const nameIt = "name the store in the line, with -b"
+	const nameIt = "specify the store in the crontab line with -b"
 
 	asked := c.Cfg.Jobs.Flags["backend"] != nil
 	inLine := l.Flags["backend"] != nil
@@ -31,16 +31,16 @@ func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
 	case named && !asked:
 		return nil
 	case !readable && asked:
-		return fmt.Errorf("%s chooses its store only as it runs; leave out --backend to run it there, or %s", l, nameIt)
+		return fmt.Errorf("%s selects its store at run time; omit --backend to use whichever store it selects, or %s", l, nameIt)
 	case !readable && vars.Doubt == "": // it will find what it finds under cron
 		return nil
 	case !readable:
-		return fmt.Errorf("%s names no store, and %s; %s", l, vars.Doubt, nameIt)
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
 	}
 
 	own, err := config.StoresOf(l.Flags, vars.Env())
 	if err != nil && !inLine {
-		return fmt.Errorf("cannot tell which store %s uses: %w", l, err)
+		return fmt.Errorf("cannot determine which store %s uses: %w", l, err)
 	}
 
 	given := c.Cfg.Backends
@@ -51,11 +51,11 @@ func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
 
 	switch differs := hasGiven && !isAmong(given[0], own, l.Flags["backend"]); {
 	case differs && named:
-		return fmt.Errorf("%s %w than %s; leave out --backend to run it there", l, errOtherStore, given[0].Shown())
+		return fmt.Errorf("%s %w than %s; omit --backend to use the crontab line's store", l, errOtherStore, given[0].Shown())
 	case differs:
 		return fmt.Errorf("%s %w than %s, as far as lockrun can tell: %s; %s", l, errOtherStore, given[0].Shown(), own[0].Shown(), nameIt)
 	case !hasGiven && vars.Doubt != "":
-		return fmt.Errorf("%s names no store, and %s; %s", l, vars.Doubt, nameIt)
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
 	}
 	return nil
 }

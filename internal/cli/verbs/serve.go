@@ -22,9 +22,9 @@ import (
 
 var serveRow = &config.Verb{
 	Name: "serve",
-	Help: "show all jobs on a web page",
-	Long: "The page shows what runs, what failed and what is late, on all hosts that use the store. It is read-only and has no " +
-		"login. Metrics for Prometheus are at /metrics.",
+	Help: "serve a web dashboard of all jobs",
+	Long: "The page shows running, failed and late jobs on all hosts that use the store. It is read-only and has no authentication. " +
+		"Prometheus metrics are at /metrics.",
 
 	Access: config.Reads, Since: config.SecondRelease,
 	Options: "prefix group listen allow-host",
@@ -91,7 +91,7 @@ func announce(c *Call, page web.Options, addr net.Addr) {
 	}
 
 	if a, ok := addr.(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
-		c.UI.Warn("everybody who can reach %s can read the page: it has no login", addr)
+		c.UI.Warn("anyone who can reach %s can read the page: it has no authentication", addr)
 	}
 	c.UI.Notice("the page is at http://%s/", addr)
 }

@@ -15,12 +15,12 @@ import (
 
 var statusRow = &config.Verb{
 	Name: "status", Args: "[KEY...]", MaxArgs: config.Unlimited,
-	Help: "show who runs what, since when, and until when",
-	Long: "Without KEY it shows all keys. With KEY it exits 0 if all of them are held, and otherwise 1.",
+	Help: "show which host holds each lock, and when its lease expires",
+	Long: "Without KEY, status shows all keys. With KEY, it exits 0 if all of the given keys are held, and 1 otherwise.",
 
 	Access: config.Reads, Since: config.FirstRelease,
 	Options:  "holder prefix json mine watch interval",
-	Variants: map[string]config.Variant{"interval": {Help: "how often `--watch` asks the store"}},
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--watch` polls the store"}},
 	Check:    checkStatus,
 }
 
@@ -88,5 +88,5 @@ func noteLocalStore(c *Call) {
 		}
 	}
 
-	c.UI.Notice("this store is for %s only; to see a shared one, use --backend", who)
+	c.UI.Notice("this store is local to %s; to see a shared store, use --backend", who)
 }

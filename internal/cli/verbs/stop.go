@@ -16,13 +16,13 @@ import (
 var stopRow = &config.Verb{
 	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "stop a running job, on whichever host it runs",
-	Long: "The job gets TERM, then KILL after its grace. It keeps the lock until its processes are gone.\n" +
-		"stop exits 1 if nothing ran, or if the job did not stop in time.",
+	Long: "The job receives SIGTERM, then SIGKILL after its --grace period. It keeps the lock until its processes have exited.\n" +
+		"stop exits 1 if no job was running, or if the job did not stop in time.",
 
 	Access:  config.Writes,
 	Options: "wait holder token", FlagsOnly: "wait token",
 	Variants: map[string]config.Variant{
-		"wait":  {Help: "how long to wait until the job has stopped", Default: "2m"},
+		"wait":  {Help: "how long to wait for the job to stop", Default: "2m"},
 		"token": {Help: "stop only the run with this token"},
 	},
 	Check: checkStop,
@@ -84,11 +84,11 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 	case storeset.Unstoppable:
 		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job))
 	case storeset.Unlocked:
-		c.UI.Err("the lease of %q was %s meanwhile, so the job may still run; look on %s", job.Key, s.Reason, job.Holder)
+		c.UI.Err("the lease of %q was %s in the meantime, so the job may still be running; check on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
-		c.UI.Err("the lease of %q has vanished without a record, so the job may still run; look on %s", job.Key, job.Holder)
+		c.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check on %s", job.Key, job.Holder)
 	default:
-		c.UI.Err("%q on %s has not stopped within %s, and the request stands%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
+		c.UI.Err("%q on %s has not stopped within %s, and the stop request remains in effect%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
 			show.AdviserFor(c.Cfg).ThenUnlock("if that host is gone", job))
 	}
 

@@ -11,10 +11,9 @@ import (
 
 var unlockRow = &config.Verb{
 	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
-	Help: "break the lock of a host that is gone",
-	Long: "A job that still runs is stopped at its next heartbeat. Another host may start it before that, " +
-		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. " +
-		"It exits 1 if there was nothing to break.",
+	Help: "forcibly release the lock of a dead host",
+	Long: "A job that is still running is stopped at its next heartbeat. Another host may start the job before then, " +
+		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
 
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "holder token force",
@@ -24,7 +23,7 @@ var unlockRow = &config.Verb{
 func checkUnlock(in *config.Input) {
 	switch {
 	case in.Force && in.Flagged("token"):
-		in.Reject("--force breaks any lease and --token only one; leave one of them out")
+		in.Reject("--force (break any lease) and --token (break one specific lease) cannot be combined; remove one of them")
 	case in.Force:
 		in.Token = 0
 	case !in.Given("token"):
@@ -49,7 +48,7 @@ func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
 	}
 
 	for _, s := range broken {
-		c.UI.Notice("unlocked %q; the job on %s is stopped at its next heartbeat, if it still runs", key, s.Holder)
+		c.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
 	}
 	return err
 }

@@ -7,7 +7,7 @@ package verbs
 
 import "github.com/lockrun/lockrun/internal/cli/config"
 
-// commands lists all commands in the order of the help. Those without a function take a lease.
+// commands lists all commands in the order of the manual page. Those without a function take a lease.
 var commands = []struct {
 	row *config.Verb
 	do  func(*Call) error

@@ -96,7 +96,7 @@ func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
 	must(c.store.Open().Acquire(t.Context(), full.Plain(dying)))
 
-	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0, "starts again, because attempt 1 on ann was interrupted")
+	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0, "is starting again, because attempt 1 on ann was interrupted")
 }
 
 func TestNothingIsOwedFromBeforeASchedule(t *testing.T) {
@@ -116,7 +116,7 @@ func TestNothingIsOwedFromBeforeASchedule(t *testing.T) {
 
 func TestAFirstStartBetweenTicksSaysWhatItRuns(t *testing.T) {
 	c := newCalendar(t)
-	c.at("10 15:00:00").start(eachNight, "--catch-up 7d --quiet").ran(t, "10 ").want(t, 0, "first start .* 2026-10-10T02:00:00Z.* 13h")
+	c.at("10 15:00:00").start(eachNight, "--catch-up 7d --quiet").ran(t, "10 ").want(t, 0, "first invocation .* 2026-10-10T02:00:00Z.* 13h")
 	c.at("11 15:00:00").start(eachNight, "--catch-up 7d").ran(t, "11 ").want(t, 0)
 }
 
@@ -130,7 +130,7 @@ func TestSchedulesThatShareAKeyKeepTheirGapsOrWarn(t *testing.T) {
 	c.at("12 02:00:01").start(weekdays, "--catch-up 7d").ran(t, "08 09 12 ").want(t, 0)
 
 	// Nobody counts Saturdays while the other schedule is in force.
-	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "tick 2026-10-17T02:00:00Z .* not counted.* key of its own")
+	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "tick 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
 }
 
 func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {
@@ -141,7 +141,7 @@ func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {
 	}
 
 	c.lockrun("history k --json --outcome missed").says(t, 0, `"ticks":4`)
-	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "tick 2026-10-15T02:00:00Z .* not counted")
+	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "tick 2026-10-15T02:00:00Z .* not be reported as missed")
 }
 
 func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
 		c.at(fmt.Sprintf("10 16:%02d:30", minute)).lockrun("--key k -- /bin/true").want(t, 0)
 	}
 
-	c.at("10 16:06:01").start(eachMinute, "--catch-up 1h").want(t, 0, "tick 2026-10-10T16:04:00Z .* not counted")
+	c.at("10 16:06:01").start(eachMinute, "--catch-up 1h").want(t, 0, "tick 2026-10-10T16:04:00Z .* not be reported as missed")
 }
 
 func TestBackfillsHideNoFailure(t *testing.T) {
@@ -189,7 +189,7 @@ func TestAMadeUpTickThatFailedShowsUntilItSucceedsOrTheNextStart(t *testing.T) {
 func TestABackfillOfATickToComeWarns(t *testing.T) {
 	c := newCalendar(t).at("10 12:00:00")
 	c.start(eachNight, tickOn(10)).want(t, 0)
-	c.start(eachNight, tickOn(11)+" --quiet").want(t, 0, "tick 2026-10-11T02:00:00Z .* has not come yet")
+	c.start(eachNight, tickOn(11)+" --quiet").want(t, 0, "tick 2026-10-11T02:00:00Z .* is not due yet")
 }
 
 func TestATickThatAMinimumHoldDropsWarns(t *testing.T) {

@@ -96,7 +96,7 @@ func TestInit(t *testing.T) {
 	}
 	e.err = &backends.Error{Op: "init", Backend: "test:x", Err: errors.New("no right to create"), Remedy: "ask for it"}
 	invoke(t, open, nil, "init").want(t, codeUnavailable, "cannot init on test:x: no right to create; ask for it")
-	if got := invoke(t, plain, nil, "init", "--print"); got.code != 0 || !strings.Contains(got.out, "needs nothing to be created\n") {
+	if got := invoke(t, plain, nil, "init", "--print"); got.code != 0 || !strings.Contains(got.out, "needs no initialisation\n") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -145,7 +145,7 @@ func TestReportsWarnOfANewerKey(t *testing.T) {
 
 	for _, verb := range []string{"status", "history", "metrics"} {
 		got := invoke(t, open, nil, verb)
-		got.want(t, 0, `left out "new".*upgrade lockrun`)
+		got.want(t, 0, `ignoring "new".*upgrade lockrun`)
 		if !strings.Contains(got.out, "readable") {
 			t.Errorf("%s printed %q", verb, got.out)
 		}
@@ -155,7 +155,7 @@ func TestReportsWarnOfANewerKey(t *testing.T) {
 func TestStatusNamesALocalStore(t *testing.T) {
 	_, open := inMemory()
 
-	invoke(t, open, nil, "status", "-v").want(t, 0, "this host and user only")
+	invoke(t, open, nil, "status", "-v").want(t, 0, "local to this host and user")
 	invoke(t, open, nil, "status", "-v", "-b", "redis://127.0.0.1:1").want(t, 0)
 	invoke(t, open, nil, "status").want(t, 0)
 }
@@ -165,7 +165,7 @@ func TestCheckNamesTheDefaultStore(t *testing.T) {
 	_, open := inMemory()
 
 	invoke(t, open, nil, "--key", "k", "--", "true").want(t, 0)
-	invoke(t, open, nil, "check", "-v").want(t, 0, "this host and user only")
+	invoke(t, open, nil, "check", "-v").want(t, 0, "local to this host and user")
 }
 
 // All runs of this test have one host and one pid, as those in a container do.

@@ -32,7 +32,7 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	ran(t, c.store, "k", backends.End{Outcome: backends.Stopped})
 	c.lockrun("--key k --pause-after 2 -- /no/such/program").want(t, 127, "program")
 
-	c.lockrun(fails).want(t, 1, `"k" is paused now, because 2 runs in a row .* lockrun resume k`)
+	c.lockrun(fails).want(t, 1, `"k" is now paused because 2 runs in a row .* lockrun resume k`)
 	c.lockrun(works).want(t, codeSkipped)
 
 	c.lockrun("check").says(t, 1, "lockrun resume k")
@@ -44,7 +44,7 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 
 	c.lockrun("resume k").want(t, 0)
 	c.lockrun(fails).want(t, 1)
-	c.lockrun(fails).want(t, 1, "is paused now")
+	c.lockrun(fails).want(t, 1, "is now paused")
 
 	// An operator who pauses it knows.
 	c.lockrun("pause k").want(t, 0)
@@ -56,7 +56,7 @@ func TestTheRunThatFindsOneCrashTooManyDoesNotStart(t *testing.T) {
 	c.crash(2)
 	c.crash(2)
 
-	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is paused now, because 2 runs")
+	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused because 2 runs")
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped)
 	c.lockrun("check").says(t, 1, "outcome crashed")
 }
@@ -64,7 +64,7 @@ func TestTheRunThatFindsOneCrashTooManyDoesNotStart(t *testing.T) {
 func TestALateSuccessEndsThePauseThatItsCrashCaused(t *testing.T) {
 	c := newCalendar(t)
 	cutOff := c.crash(1)
-	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is paused now")
+	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused")
 
 	must(full.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
 	c.lockrun("history k --json --outcome resumed").says(t, 0, "had succeeded")

@@ -121,15 +121,15 @@ func TestRunOnAFaultyStore(t *testing.T) {
 		"panic in a renewal": {faults{"renew": panicking, "history": forbidden, "release": forbidden, "close": forbidden},
 			"--exit-code internal=7 -- await doomsday", 7, backends.Lost, []string{bug}},
 		"panic and --on-lost continue": {faults{"renew": panicking, "release": forbidden}, "--on-lost continue -- await goes on", 0, backends.Lost,
-			[]string{"the lease is lost, but the command goes on: " + bug, "the lease was lost, but the command went on: " + bug}},
+			[]string{"the lease is lost, but the command keeps running: " + bug, "the lease was lost, but the command went on: " + bug}},
 		"stuck client library": {faults{"release": hangs, "close": hangs}, "--backend-timeout 5ms -- false", 1, backends.Failed,
 			[]string{"cannot release the lock, .*: the store did not respond in time"}},
 		"unreadable history": {faults{"history": fails(denied)}, "--ttl auto -- true", 0, backends.Succeeded,
-			[]string{"cannot read the history, so --ttl auto is 1m: .*denied"}},
+			[]string{"cannot read the history, so --ttl auto falls back to 1m: .*denied"}},
 		"TTL too short for the store": {faults{"acquire": fails(&backends.UsageError{Why: "too short"})}, "--on-unavailable run -- true",
 			codeUsage, backends.NotStarted, []string{"too short"}},
 		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.NotStarted,
-			[]string{"took token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lock, .*denied"}},
+			[]string{"acquired token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lock, .*denied"}},
 		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, backends.ErrVersion)}, "-v --wait 1h --backend-timeout 5ms -- true",
 			codeUnavailable, backends.Unavailable, []string{"waiting: ", "; still waiting", "; the command was not started"}},
 		"skip": {faults{"acquire": fails(denied)}, "--on-unavailable skip -- true", codeSkipped, backends.Unavailable,
@@ -139,8 +139,8 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			[]string{"cannot execute /nosuch", "cannot write the run record: .*denied"}},
 		"unlocked": {faults{"renew": unlocks}, "-- await doomsday", codeLost, backends.Unlocked, []string{`the command was stopped, .*\(broken by ann\)`}},
 		"removed":  {faults{"renew": fails(lost)}, "-- await doomsday", codeLost, backends.Lost, []string{nobody}},
-		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- await work again", 0, backends.Succeeded,
-			[]string{"took token", "a renewal failed, trying again: .*denied", "renewals work again", "exited with 0"}},
+		"one failed renewal": {faults{"renew": fails(denied, nil)}, "-v -- await has recovered", 0, backends.Succeeded,
+			[]string{"acquired token", "lease renewal failed, retrying: .*denied", "lease renewal has recovered", "exited with 0"}},
 		"timeout": {nil, "--timeout 10ms -- await doomsday", codeTimeout, backends.TimedOut, []string{"the command was stopped after --timeout 10ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 
 	stuck := func(ctx context.Context) error { _ = term(ctx); select {} }
 	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": stuck}}.open, nil, "--key", "k", "--", "true").
-		want(t, 143, `cannot release the lock, so "k" may stay taken for 1m: the store did not respond in time`)
+		want(t, 143, `cannot release the lock, so "k" may remain held for 1m: the store did not respond in time`)
 }
 
 func TestScheduleSurvivesABriefOutage(t *testing.T) {

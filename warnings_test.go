@@ -35,7 +35,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		},
 		"cron fires more often": {
 			{"02:00:00", "a", nightly, 0, ""},
-			{"08:00:00", "b", nightly, codeDone, "started 6h after its tick .* match the times at which it is started"},
+			{"08:00:00", "b", nightly, codeDone, "started 6h after its tick .* match the times at which the job is started"},
 		},
 		"cron fires again soon": {
 			{"02:00:00", "a", nightly, 0, ""},
@@ -52,15 +52,15 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		},
 		"two jobs share a key": {
 			{"02:00:00", "a", hourly, 0, ""},
-			{"02:00:01", "a", nightly, codeDone, "was done by a run with the schedule .* a key of its own"},
+			{"02:00:01", "a", nightly, codeDone, "was completed by a run with the schedule .* its own key"},
 		},
 		"one host has changed its line": {
 			{"01:00:00", "a", hourly, 0, ""},
 			{"01:00:01", "b", hourly, codeDone, ""},
 			{"02:00:00", "a", hourly, 0, ""},
-			{"02:30:00", "b", halfPast, 0, "still runs on a by the schedule"},
+			{"02:30:00", "b", halfPast, 0, "still runs on a with the schedule"},
 			{"03:00:00", "a", hourly, 0, ""},
-			{"03:30:00", "b", halfPast, 0, "still runs on a by the schedule"},
+			{"03:30:00", "b", halfPast, 0, "still runs on a with the schedule"},
 		},
 		"all hosts have changed their line": {
 			{"01:00:00", "a", hourly, 0, ""},
@@ -72,7 +72,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 			{"00:30:00", "b", halfPast, 0, ""},
 			{"01:00:00", "b", hourly, 0, ""},
 			{"02:00:00", "a", hourly, 0, ""},
-			{"02:30:00", "b", halfPast, 0, "tick 2026-11-30T01:30:00Z .* not counted"},
+			{"02:30:00", "b", halfPast, 0, "tick 2026-11-30T01:30:00Z .* not be reported as missed"},
 		},
 		"jobs of different hosts exclude each other": {
 			{"01:00:00", "a", hourly, 0, ""},
@@ -82,7 +82,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		},
 		"zones give different ticks": {
 			{"01:00:00", "a", "CRON_TZ=Europe/Berlin 0 2 * * *", 0, ""},
-			{"02:00:00", "b", nightly, 0, "last ran by the time zone Europe/Berlin, but this host reads its schedule in UTC"},
+			{"02:00:00", "b", nightly, 0, "last ran in the time zone Europe/Berlin, but this host evaluates the schedule in UTC"},
 		},
 		"zones share this tick": {
 			{"02:00:00", "a", "CRON_TZ=Europe/London 0 2 * * *", 0, ""},

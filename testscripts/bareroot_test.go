@@ -37,7 +37,7 @@ var bareSteps = []struct {
 
 const (
 	jobRan = `^lockrun \S+\n$`
-	nested = "held by the job that this lockrun is part of"
+	nested = "held by the enclosing job"
 )
 
 // lockrun needs nothing but its own file, as in an image built from scratch: no /proc, /tmp, /etc/passwd, time zones, shell or

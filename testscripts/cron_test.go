@@ -151,7 +151,7 @@ func TestUnderCron(t *testing.T) {
 			}
 		}
 
-		dying.wants(t, 2, `lockrun: warning: .* starts again, because attempt 1 on web-. was interrupted.*\n`)
+		dying.wants(t, 2, `lockrun: warning: .* is starting again, because attempt 1 on web-. was interrupted.*\n`)
 	})
 
 	t.Run("a fourth host reads the output of any run", func(t *testing.T) {

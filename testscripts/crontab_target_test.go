@@ -36,14 +36,14 @@ set +e
 		"a file of variables": {`echo LANG=C >/etc/environment; $apply /etc/environment`, `.* is not a system crontab; .*\n`},
 		"by force": {`echo /bin/sh >/etc/shells; $apply /etc/shells --force >/dev/null`,
 			`lockrun: warning: this host's cron does not read /etc/shells; .*\nlockrun: installed.*\n`},
-		"a user's crontab": {`$apply /var/spool/cron/crontabs/www; ls /var/spool/cron/crontabs`, `.* is the crontab of a user, .*\n`},
+		"a user's crontab": {`$apply /var/spool/cron/crontabs/www; ls /var/spool/cron/crontabs`, `.* is a user's crontab, .*\n`},
 
 		"root's file, by another user": {`chmod 777 /etc/cron.d; $apply /etc/cron.d/shop; as_www $apply /etc/cron.d/shop`,
 			installed + `.* would no longer belong to root, .*\n`},
 		"a new file of another user": {`chmod 777 /etc/cron.d; sed -i 's/-b prod/-b sqlite:\/\/\/run\/www\/db/' source; as_www $apply /etc/cron.d/shop`,
 			`lockrun: warning: cron ignores /etc/cron.d/shop unless it belongs to root; .*\n` + installed},
 		"a link": {`echo '0 3 * * * www report' >plain; ln -s /run/plain /etc/cron.d/shop; $apply /etc/cron.d/shop`,
-			`lockrun: warning: /etc/cron.d/shop is a link, and becomes a file; /run/plain stays as it is\n` + installed},
+			`lockrun: warning: /etc/cron.d/shop is a symbolic link and will be replaced by a regular file; its target /run/plain is left unchanged\n` + installed},
 
 		"the plain job in another file": {`printf '0 3 * * * root report\n0 3 * * * www  report\n' >/etc/crontab; $apply /etc/cron.d/shop`,
 			`lockrun: warning: line 2 of /etc/crontab runs the job "shop/report" too, .*\n` + installed},

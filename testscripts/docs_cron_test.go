@@ -35,7 +35,7 @@ func (d *document) cron() {
 
 	// The test's file stands in for one in /etc/cron.d.
 	d.asShown = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
-		"; to have it run the jobs, write --to /etc/cron.d/NAME\n", "")
+		"; to have cron run the jobs, use --to /etc/cron.d/NAME\n", "")
 
 	d.on("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin/lockrun", "* lockrun")
 }

@@ -48,7 +48,7 @@ func TestALateReportKeepsAStandbyFromRepeatingASuccess(t *testing.T) {
 	h.await("the lease has run out", func() bool { return job.stderr() != "" })
 	redis.Restart()
 
-	job.wants(0).says("lockrun: warning: store unavailable: ", "goes on reporting")
+	job.wants(0).says("lockrun: warning: store unavailable: ", "keeps trying to record its result")
 	standby.wants(76).silent()
 	latecomer.wants(76).silent()
 
@@ -66,7 +66,7 @@ func TestASignalEndsALateReport(t *testing.T) {
 
 	redis.Kill()
 	job.release()
-	h.await("lockrun says that it goes on", func() bool { return strings.Contains(job.stderr(), "goes on reporting") })
+	h.await("lockrun says that it goes on", func() bool { return strings.Contains(job.stderr(), "keeps trying to record its result") })
 	job.signal(syscall.SIGTERM)
 
 	if said := job.wants(0).stderr(); !strings.Contains(said, `"tonight" may then run again`) {

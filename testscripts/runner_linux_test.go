@@ -244,7 +244,7 @@ func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {
 	j.main().wants(0)
 
 	for _, again := range []*run{j.main(), j.script("lockrun -b " + j.backend + " --key k --wait 1h -- true")} {
-		if said := again.wants(75).stderr(); !strings.Contains(said, "is held by the job that this lockrun is part of") {
+		if said := again.wants(75).stderr(); !strings.Contains(said, "is held by the enclosing job") {
 			t.Errorf("%s said %q", again.name, said)
 		}
 	}

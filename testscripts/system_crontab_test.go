@@ -31,17 +31,17 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	h.byHand(source("shop/", "pg_dump shop # lockrun: -k dump") + "lockrun crontab --system >/etc/cron.d/shop; chmod 644 /etc/cron.d/shop")
 	lostKey := source("shop/", "pg_dump shop")
 
-	apply(source("wiki/", "pg_dump wiki # lockrun: -k dump"), 0, "compared with nothing", "shop/")
+	apply(source("wiki/", "pg_dump wiki # lockrun: -k dump"), 0, "nothing to compare with", "shop/")
 	apply(lostKey, 1, "compared with /etc/cron.d/shop", "warning")
 
 	// Debian's cron passes over a name with a dot, and cronie does not.
 	check(t, os.Rename(h.file("etc/cron.d/shop"), h.file("etc/cron.d/shop.cron")))
-	apply(lostKey, 0, "compared with nothing", "warning")
+	apply(lostKey, 0, "nothing to compare with", "warning")
 	check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))
 	apply(lostKey, 1, "compared with /etc/cron.d/shop.cron", "warning")
 
 	check(t, os.Mkdir(h.file("etc/cron.d/folder"), 0o755))
-	apply(lostKey, 1, "warning: cannot compare with /etc/cron.d/folder", "compared with nothing")
+	apply(lostKey, 1, "warning: cannot compare with /etc/cron.d/folder", "nothing to compare with")
 }
 
 func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
@@ -56,7 +56,7 @@ func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
 
 	h.lockrun(0, "-b", "prod", "--key", "backup", "--about", "pg_dump", "--", "true")
 	apply := h.bash(`echo "@daily $(id -un) mysqldump # lockrun: -b prod -k backup" | lockrun crontab --apply --system - --to wiki`).wants(0)
-	if !strings.Contains(apply.stderr(), `already knows the key "backup" as "pg_dump"`) {
+	if !strings.Contains(apply.stderr(), `already has the key "backup" with the description "pg_dump"`) {
 		t.Errorf("it says %s", apply.stderr())
 	}
 }

@@ -19,17 +19,17 @@ func TestCautions(t *testing.T) {
 
 	for _, c := range []struct{ flags, env, want string }{
 		{},
-		{env: "LOCKRUN_BACKEND=", want: "LOCKRUN_BACKEND is set and empty"},
+		{env: "LOCKRUN_BACKEND=", want: "LOCKRUN_BACKEND is set but empty"},
 		{env: "LOCKRUN_BACKEND=", flags: "-b redis://h"},
 
-		{env: conf(prod), want: "defines [backends.prod]; choose it with -b prod"},
+		{env: conf(prod), want: "defines [backends.prod]; select that store with -b prod"},
 		{env: conf(prod + "[jobs.other]\nbackend = 'prod'"), want: "defines [backends.prod]"},
 		{env: conf(prod), flags: "-b prod"},
 		{env: conf(prod), flags: "--record prod"},
 		{env: conf(prod + "[jobs.k]\nbackend = ''")},
 
-		{env: dangling("lockrun/config.toml"), want: "config.toml is a link to nothing"},
-		{env: dangling("lockrun"), want: "lockrun is a link to nothing"},
+		{env: dangling("lockrun/config.toml"), want: "config.toml is a dangling symbolic link"},
+		{env: dangling("lockrun"), want: "lockrun is a dangling symbolic link"},
 		{env: "XDG_CONFIG_HOME=" + t.TempDir()},
 
 		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=redis://h", want: "the outer lockrun uses redis://h"},

@@ -40,7 +40,7 @@ a = 1
 		"f.toml:9: unknown option tttl; did you mean ttl?",
 		"f.toml:10: unknown option key",
 		`f.toml:11: the name of this job has a dot, so put it in quotes: [jobs."x.y"]`,
-		"f.toml:14: unknown option uri in [backends.one]; it takes url and password_file",
+		"f.toml:14: unknown option uri in [backends.one]; the valid options are url and password_file",
 		"f.toml:13: [backends.one] has no url",
 		"f.toml:16: url must be a non-empty string",
 		"f.toml:17: password_file must be a non-empty string",
@@ -73,7 +73,7 @@ func TestConfigFileSyntax(t *testing.T) {
 		"backend = [1]":                 "f.toml:1: backend must be a string in quotes, or a list",
 		"record = ['a']":                "f.toml:1: record must be a string in quotes",
 		"ttl = 300":                     `f.toml:1: ttl must be a string in quotes with a unit, like "300s"`,
-		"ttl = 45m":                     "f.toml:1: the line goes on after its value",
+		"ttl = 45m":                     "f.toml:1: unexpected text after the value",
 		"\xff\xfet\x00":                 "f.toml:1: the file is in UTF-16",
 		"\ufeff[jobs.k]\nttk = 1":       "f.toml:2: unknown option ttk",
 		"ttl =\u00a0'1s'":               "f.toml:1: the line has a no-break space",
@@ -107,7 +107,7 @@ func TestConfigFileIsBounded(t *testing.T) {
 			t.Errorf("a missing default file: %+v", f)
 		}
 	}
-	if got := readHint(syscall.EACCES); got != "; let this user read it" { // root can read any real file
+	if got := readHint(syscall.EACCES); got != "; make the file readable by this user" { // root can read any real file
 		t.Error(got)
 	}
 }

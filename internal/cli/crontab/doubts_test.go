@@ -111,7 +111,7 @@ func TestDoubts(t *testing.T) {
 			"@daily a # lockrun: --with-slot db=2\n@daily b # lockrun: --with-slot db=2\n@daily c # lockrun: --with-slot db=2",
 			"@daily a # lockrun: --with-slot db=5\n@daily b # lockrun: --with db",
 		}},
-		{options, `1: --with takes .* for (a single key|the name)`, []string{"@daily a # lockrun: --with db,cdn", "@daily a # lockrun: --with heavy=2"}},
+		{options, `1: --with treats .* as (a single key|a key name)`, []string{"@daily a # lockrun: --with db,cdn", "@daily a # lockrun: --with heavy=2"}},
 		{options, `2: the key .* contains .*U\+(00A0|201C)`, []string{"# lockrun: --key a\u00a0\n@daily a", "# lockrun: --with \u201cdb\u201d\n@daily a"}},
 		{options, `1: the "# lockrun:" comment follows the non-ASCII space`, []string{"@daily a\u00a0# lockrun: skip"}},
 		{options, `3: (Puppet|Chef) manages this line`, []string{"# Puppet Name: a\nMAILTO=ops\n@daily a\n@daily b", "# Chef Name: a\nA=1\n@daily a"}},

@@ -54,7 +54,7 @@ func testMigration(t *testing.T, s store) {
 		want = append(want, object{"key": oddKey, "outcome": "succeeded"}, object{"key": oddKey, "outcome": "done"})
 	}
 
-	today.exits(0, "migrate --print").says("would shut out").says("keys: 7, records: 19")
+	today.exits(0, "migrate --print").says("would lock out").says("keys: 7, records: 19")
 	job := old.start("-k busy --run-id last --heartbeat 200ms --ttl 20s").running()
 	if !s.is("sqlite") {
 		today.refusesUnmigrated()
@@ -273,7 +273,7 @@ func TestATickThatWasNamedDifferently(t *testing.T) {
 	old, today := hosts(t, oldest, sqliteURL(t), schedule)
 	old.exits(0, "-k daily -- printenv LOCKRUN_RUN_ID").prints(next.Format(time.RFC3339))
 
-	today.exits(0, "migrate").says("the coming tick " + next.Format(time.RFC3339))
+	today.exits(0, "migrate").says("the future tick " + next.Format(time.RFC3339))
 	today.exits(76, "-k daily -- true")
 	today.exits(0, "-k daily --rerun -- true")
 }

@@ -209,7 +209,7 @@ func wantBothOnce(f *fleet, w *work) {
 	w.want(payment, finished)
 
 	f.wantSuccesses(2)
-	f.wantMails("starts again", 0)
+	f.wantMails("is starting again", 0)
 	f.wantMails("may be half done", 0)
 }
 
@@ -218,7 +218,7 @@ func wantOnlyTheReportAgain(f *fleet, w *work) {
 	w.want(payment, interrupted)
 
 	f.wantSuccesses(1)
-	f.wantMails("starts again", 1)
+	f.wantMails("is starting again", 1)
 	f.wantMails("may be half done", 1)
 	f.wantMails("nothing ran", 0)
 }

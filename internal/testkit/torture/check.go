@@ -160,7 +160,7 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 		if r.act.kind == freezeTree && r.act.from <= newer.job.start && until <= cmp.Or(r.act.to, k.now)+killBound+k.slack {
 			return freezeTree
 		}
-		if strings.Contains(r.stderr, "the fallback does not answer") {
+		if strings.Contains(r.stderr, ", so a run that falls back ") {
 			return "the fallback did not answer"
 		}
 	}

@@ -22,7 +22,7 @@ func (r *run) holder() string { return fmt.Sprint("run-", r.n) }
 // confirmed returns the outcome of a job whose release the store has confirmed, or "".
 func (r *run) confirmed() backends.Outcome {
 	gaveUp := func(line string) bool {
-		return strings.Contains(line, "cannot release") && !strings.Contains(line, "goes on reporting")
+		return strings.Contains(line, "cannot release") && !stillReporting(line)
 	}
 	if r.job == nil || r.ended == 0 || slices.ContainsFunc(strings.Split(r.stderr, "\n"), gaveUp) {
 		return ""
@@ -39,7 +39,7 @@ func (r *run) warnedOfLoss() bool { return strings.Contains(r.stderr, "its lease
 // A job that ends in time has more than a quarter of its lease left. If the release then takes longer than that, but arrives
 // within the timeout, lockrun has nothing to say.
 func (r *run) reportedLate() bool {
-	saidSo := r.warnedOfLoss() || strings.Contains(r.stderr, "goes on reporting")
+	saidSo := r.warnedOfLoss() || stillReporting(r.stderr)
 	slowRelease := r.job != nil && r.ended-r.job.seen > r.ttl/4
 
 	return saidSo || slowRelease
@@ -85,4 +85,10 @@ func (k *checker) lostSince(r *run, cleaning bool) bool {
 	return slices.ContainsFunc(k.windows, func(w window) bool {
 		return (w.forgets || cleaning && w.dropsHistory) && w.hits(r.key) && r.began <= cmp.Or(w.to, k.now)+k.slack
 	})
+}
+
+// stillReporting reports whether stderr warns that lockrun is still trying to record the job's result.
+// Earlier releases, which also take part, use the second wording.
+func stillReporting(stderr string) bool {
+	return strings.Contains(stderr, "keeps trying to record its result") || strings.Contains(stderr, "goes on reporting")
 }

@@ -14,21 +14,21 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// acquireCall is one call of Acquire.
+// acquireCall holds the state of one call to Acquire.
 type acquireCall struct {
 	b      *backend
 	r      full.Request
-	waiter *waiter // nil for a newcomer
+	waiter *waiter // nil if the run is not queued
 	memory *waiterMemory
-	turn   bool // Wait has just seen that nobody is ahead
+	turn   bool // true if Wait has just found no waiter ahead of this run
 
-	// What the last call of decide saw and made. d is nil if the store never answered.
+	// The inputs and results of the last call to decide. d is nil if the store never responded.
 	d       *state.Document
 	at      state.Moment
-	lease   *held // nil if the write only deals with crashes, or gives a lease back
+	lease   *held // nil if the write only records crashes or abandons a lease
 	crashes []backends.Record
 
-	wroteCrashes bool // an earlier write of this call has done so
+	wroteCrashes bool // true if an earlier write in this call already handled crashes
 }
 
 func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
@@ -45,7 +45,8 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
-	for err == nil && a.lease == nil { // the write has granted nothing, and the next request is refused
+	for err == nil && a.lease == nil {
+		// The write only recorded crashes or abandoned a lease. Repeat the request to obtain the refusal.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -56,9 +57,9 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 		a.granted(ctx)
 		return a.lease, nil
 	case own == nil: // no write was sent
-	case !backends.Positive(err): // the write may still land, so Abandon has to undo it
+	case !backends.Positive(err): // the write may still be applied, so Abandon must undo it
 		own.unanswered.Store(true)
-	case !own.unanswered.Load(): // the store has refused, and no earlier write is on its way
+	case !own.unanswered.Load(): // the request was refused, and no earlier write is in flight
 		b.owners.remove(r.Key, r.Owner)
 	}
 
@@ -66,7 +67,7 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	return nil, b.store.Explain("take the lease", err)
 }
 
-// sendAndReportCrashes is ask, and tells the caller of the crashes that it has found.
+// sendAndReportCrashes sends the lease request, and calls OnCrash for each crashed run that the request discovered.
 func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	a.crashes = nil
 	err := a.send(ctx)
@@ -94,13 +95,13 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	return err
 }
 
-// ask sends the request. After a wait it begins with the document that ended the wait, so that the key passes from one
-// holder to the next with a single write.
+// send requests the lease. After a wait it reuses the document that ended the wait, so that handing over the key takes
+// a single write.
 func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
-	// A run with several keys takes its ticket along when it moves from one key's queue to another. So an earlier ticket may
-	// have appeared in this queue since the wait ended, and such a run has to read the queue again.
+	// A run that needs several keys keeps its ticket when it moves between their queues, so an earlier ticket may have
+	// appeared since the wait ended. Such runs must read the queue again.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -112,16 +113,17 @@ func (a *acquireCall) send(ctx context.Context) error {
 	return a.b.store.Change(ctx, a.r.Key, a.r.RunID, decide)
 }
 
-// mayAssumeNewKey reports whether decide may be shown an empty document before the store was read.
+// mayAssumeNewKey reports whether the initial read may be skipped by optimistically passing an empty document to
+// decide.
 //
-// That is harmless only for a run that learns nothing from the document. A run that has seen a lease would conclude that
-// the store has lost it, and a replacer would take its rank from the empty document.
+// This is safe only if the run keeps no state derived from the document. A run that has seen a lease would conclude
+// that the store had lost it, and a run with --replace would compute the wrong ticket.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
 }
 
-// decide is the storage.Decision that takes the lease. It is called again whenever another host wrote the document first.
+// decide is the storage.Decision that acquires the lease. It is called again after each write conflict.
 func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
 	b, r, turn := a.b, a.r.Request, a.turn
 	a.d, a.at, a.lease, a.crashes, a.turn = d, at, nil, nil, false
@@ -144,13 +146,15 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
-	if backends.Positive(err) && len(a.crashes) > 0 { // a refusal writes nothing, but the crashes have to be marked
+	// A refusal normally writes nothing, but the crashes must be flagged as reported.
+	if backends.Positive(err) && len(a.crashes) > 0 {
 		return nil
 	}
 	return err
 }
 
-// take changes the document so that the run has its lease, or returns the refusal. turn says that nobody is ahead.
+// take adds the run's lease to the document, or returns the refusal. turn is true if no waiter is ahead, in which case
+// the queue is not checked again.
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
@@ -176,7 +180,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	if r.Provisional == 0 && a.r.OnFree != nil { // with a provisional lease, another store may still refuse the run
+	// OnFree is not called for a provisional lease, because another store may still refuse the run.
+	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
 
@@ -206,44 +211,49 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	return nil
 }
 
-// granted tidies up after the store has granted the lease.
+// granted cleans up after the store has granted the lease.
 func (a *acquireCall) granted(ctx context.Context) {
 	a.b.owners.add(a.r.Owner).creating.Store(false)
 	a.b.queue.forget(a.r.Owner)
 
-	if a.waiter != nil { // the place is removed while the job starts; Release and Close wait for that
+	if a.waiter != nil {
+		// Delete the queue entry in the background while the job starts. Release and Close wait for the deletion.
 		a.waiter.served.Store(true)
 		go a.b.queue.leave(context.WithoutCancel(ctx), a.waiter)
 	}
 
-	if a.lease.slot.Takeover { // old records are usually cleaned at a release, which a job that always crashes never reaches
+	// Cleanup normally follows a release. Run it here too, because a job that always crashes never releases its lease.
+	if a.lease.slot.Takeover {
 		ctx, cancel := context.WithTimeout(ctx, min(a.r.TTL/4, a.b.store.Timeouts.Takeover))
 		defer cancel()
 		a.b.cleaner.AfterRecord(ctx, a.d, a.at)
 	}
 }
 
-// refused records a refusal that ends the run. If the run goes on waiting, it adds the place in the queue to the refusal.
+// refused handles a failed request. If the run is giving up, the refusal is recorded in the history. If the run will
+// keep waiting, its queue position is added to err.
 func (a *acquireCall) refused(ctx context.Context, err error) {
 	no, isHeld := errors.AsType[*backends.HeldError](err)
 	if isHeld && a.d != nil {
 		addHolderHealth(a.d, no, a.at)
 	}
 	if isHeld && no.Transient && a.d != nil && a.waiter != nil {
-		_ = a.b.queue.keepEntryAlive(ctx, a.d, a.waiter, a.at) // the next request tries again
+		_ = a.b.queue.keepEntryAlive(ctx, a.d, a.waiter, a.at) // on failure, the next request retries
 	}
 
 	givesUp := isHeld && a.r.Last && !no.Transient
 	ends := state.IsFinal(err) || givesUp
 
 	switch {
-	case a.d == nil: // the store has not answered
-	case isHeld && no.Drained, ends && a.r.Job != "": // a drained host leaves no record, and nor does a further key
+	case a.d == nil: // the store did not respond
+	case isHeld && no.Drained, ends && a.r.Job != "":
+		// Refusals are not recorded for drained hosts or for additional keys (--with).
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 		a.d.AdoptRetention(a.b.store.Settings, a.at)
-		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now)) // failing to record it changes nothing
+		// Ignore the error: the run is refused whether or not that is recorded.
+		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now))
 	case isHeld && a.r.Replace:
 		no.Place = 1
 	case isHeld && !a.r.Last && a.r.ShowsPlace:
@@ -251,7 +261,7 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	}
 }
 
-// Probe implements full.Backend. It may be called while the same run waits.
+// Probe implements full.Backend. It may be called concurrently with Wait for the same run.
 func (b *backend) Probe(ctx context.Context, request full.Request) error {
 	r := request.Request
 	if err := backends.CheckKey(r.Key); err != nil {
@@ -275,8 +285,8 @@ func (b *backend) Probe(ctx context.Context, request full.Request) error {
 	}))
 }
 
-// Abandon writes the document even if it finds no lease. The write of Acquire may still be on its way, and the new
-// version makes it fail.
+// Abandon releases any lease that a failed Acquire may have created. It writes the document even if it finds no lease,
+// so that a write from Acquire that is still in flight fails its version check.
 func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	defer b.queue.leaveQueue(ctx, r.Owner)
 	if b.owners.get(r.Owner) == nil {
@@ -292,7 +302,9 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		b.cleaner.AfterRecord(ctx, d, at) // if another store always refuses the run, no release ever cleans this key
+		// Clean up here, because the usual cleanup after a release never happens if another store always refuses the
+		// run.
+		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)
 }

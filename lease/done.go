@@ -21,7 +21,7 @@ func (b *backend) MarkDone(ctx context.Context, mark backends.Record) error {
 		d, at = current, now
 
 		sentBefore := d.Log.Newest(func(r backends.Record) bool { return r.Owner == mark.Owner }) != nil
-		if sentBefore { // only the answer was lost
+		if sentBefore { // an earlier request succeeded, but its response was lost
 			return storage.ErrUnchanged
 		}
 
@@ -31,7 +31,7 @@ func (b *backend) MarkDone(ctx context.Context, mark backends.Record) error {
 		return d.MarkDone(mark, b.store.Settings, at)
 	})
 
-	if s := b.store.Can.Syncer; s != nil && err == nil { // the mark has to outlast a power cut
+	if s := b.store.Can.Syncer; s != nil && err == nil { // the change must survive a power failure
 		err = s.Sync(ctx)
 	}
 	if err == nil {

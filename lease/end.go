@@ -14,24 +14,24 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// errMustRead means that the key's document is not enough to decide a report.
+// errMustRead means that the cached document is not sufficient to record a job's result.
 var errMustRead = errors.New("the store has to be read")
 
-// reportCall is one attempt of Report.
+// reportCall holds the state of one attempt to report a job's result.
 type reportCall struct {
 	*held
 	end     backends.End
-	endedAt time.Duration // on the boot clock
+	endedAt time.Duration // when the job ended, according to boottime.Now
 	via     route
 
-	recorded // by the last decision
+	recorded // the result of the last decision
 }
 
 // Report implements full.Lease.
 //
-// A prompt report of a lease that lives needs one write of the document that this process has written last. Any other has to
-// read the store. A late one needs the pauses of many keys, to correct the ticks since the job's end. For a lease that is gone,
-// it needs the mark of its run id, and a record that says what became of it.
+// If the lease is live and the job has just ended, a single write based on the cached document is enough. Otherwise the
+// store must be read first. A late report needs the pause rules to reclassify the ticks since the job ended. If the
+// lease is gone, the report needs the run id's state and any record of how the lease ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -47,7 +47,8 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 }
 
 func (c *reportCall) send(ctx context.Context) error {
-	if c.via.backend == c.b { // the spare backend has no cached document
+	// Only the original backend has a cached document; the one opened for a hedged request does not.
+	if c.via.backend == c.b {
 		if err := c.b.store.ChangeCached(ctx, c.key, c.decidePrompt); !errors.Is(err, errMustRead) {
 			return err
 		}
@@ -56,10 +57,10 @@ func (c *reportCall) send(ctx context.Context) error {
 	return c.via.store.Change(ctx, c.key, c.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 }
 
-// begin starts a decision, and returns the report as of now.
+// begin resets the result of any previous decision, and returns the report to apply to d.
 func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	ago := boottime.Now() - c.endedAt
-	if ago < time.Second { // the store's own time is better than one that was counted back
+	if ago < time.Second { // for a short delay, the store's current time is more reliable than a computed one
 		ago = 0
 	}
 
@@ -115,7 +116,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	switch known := report.Known; {
 	case err != nil:
 		return err
-	case known != nil && known.Outcome.Released(): // an earlier try has worked, and only its answer was lost
+	case known != nil && known.Outcome.Released(): // an earlier request succeeded, but its response was lost
 		c.ended = known.EndedAt
 		return storage.ErrUnchanged
 	case known != nil && known.Outcome == backends.Unlocked:
@@ -128,7 +129,8 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey is for the lease of a further key. That has no record, so only its lock delay may be left to settle.
+// decideGoneAdditionalKey handles the report for a lease on an additional key (--with) that is no longer live. Such a
+// lease has no run record, so at most its lock delay needs updating.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}

@@ -17,7 +17,8 @@ import (
 // Both attempts may reach the server. Each is a compare-and-swap of the key's document, so the later one conflicts and then
 // finds the record of the earlier one, exactly like a retry after a lost response.
 
-// hedgeDelay is how long the first attempt runs alone, unless that is more than a third of its timeout.
+// hedgeDelay is the delay before a second, concurrent attempt to release a lease. It is capped at a third of the
+// timeout.
 const hedgeDelay = time.Second
 
 var (
@@ -25,11 +26,11 @@ var (
 	errUnknownLease = backends.Permanent("the new connection leads to a store that has not granted this lease", "")
 )
 
-// route is how one attempt of a release reaches the store.
+// route is the connection that one attempt to release a lease uses.
 type route struct {
 	*backend
 	minToken int64        // a document with an older token is rejected
-	over     *atomic.Bool // the release has its result; nil if there is only one attempt
+	over     *atomic.Bool // set once the release has finished; nil if there is only one attempt
 }
 
 // check returns an error if the attempt must not change d.
@@ -37,17 +38,18 @@ func (r route) check(d *state.Document) error {
 	switch {
 	case r.over != nil && r.over.Load():
 		return errSuperseded
-	case d.Token < r.minToken: // for example, the kubeconfig selects another cluster by now
+	case d.Token < r.minToken:
+		// This is not the store that granted the lease. For example, the kubeconfig may now select another cluster.
 		return errUnknownLease
 	}
 	return nil
 }
 
-// recorded is what a successful attempt has written or found.
+// recorded is the result of a successful attempt to release a lease.
 type recorded struct {
 	d       *state.Document
 	at      state.Moment
-	ended   time.Time // by the store's clock
+	ended   time.Time // when the job ended, by the store's clock
 	receipt full.Receipt
 	broken  *full.BrokenError
 }
@@ -55,7 +57,7 @@ type recorded struct {
 // releaseAttempt records a run's result in the key's document. It must be safe to call concurrently.
 type releaseAttempt func(context.Context, route) (recorded, error)
 
-// release records the result, and then finishes the release on the connection that has responded.
+// release records the run's result by calling attempt, and then cleans up using whichever connection succeeded.
 func (l *held) release(ctx context.Context, end backends.End, attempt releaseAttempt) (recorded, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -79,7 +81,7 @@ type attemptResult struct {
 	err error
 }
 
-// hedge is one release with up to two concurrent attempts.
+// hedge is a hedged request to release a lease, with up to two concurrent attempts.
 type hedge struct {
 	*held
 	attempt releaseAttempt
@@ -87,13 +89,14 @@ type hedge struct {
 	over    atomic.Bool
 }
 
-// run returns the result of the first attempt, or an earlier success of the second. The backend in the result stays open
-// until ctx ends.
+// run returns the result of the first attempt, unless the second attempt succeeds sooner. The backend in the result
+// stays open until ctx ends.
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Cancelling ctx after run has returned must not reach the first attempt. Stores discard a connection when a request on
-	// it times out, and the next request of this process would otherwise use the same dead connection.
+	// Let the first attempt run until its deadline even if ctx is cancelled after run returns. Stores discard a
+	// connection when a request on it times out; if the request were cancelled instead, the next one would reuse the
+	// dead connection.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -102,7 +105,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	})
 	defer detach()
 
-	results := make(chan attemptResult, 3) // one for each attempt, and one for a panic while closing the spare
+	// Buffer one result per attempt, plus one for a panic while closing the second connection.
+	results := make(chan attemptResult, 3)
 	onPanic := func(bug error) { results <- attemptResult{err: bug} }
 
 	second := time.AfterFunc(min(hedgeDelay, time.Until(deadline)/3), func() {
@@ -122,8 +126,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first uses the existing connections. It leaves a prompt failure to the caller. Once the second attempt has started, it
-// retries by itself, because returning would cancel that attempt.
+// first attempts the release on the existing connections. An error is returned immediately if the second attempt has
+// not started. After that, first retries instead, because returning would cancel the second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 
@@ -140,8 +144,8 @@ func (h *hedge) first(ctx context.Context) attemptResult {
 	return result
 }
 
-// second uses a new connection. It reports only a success, because a server that rejects new connections may still
-// respond to the first attempt.
+// second attempts the release on a new connection. Its errors are discarded, because a server that rejects new
+// connections may still respond to the first attempt.
 func (h *hedge) second(ctx context.Context, results chan<- attemptResult) {
 	via, err := h.b.spare.get()
 	if err != nil {

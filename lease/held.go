@@ -20,7 +20,7 @@ type held struct {
 	key   string
 	slot  state.Slot
 	grant backends.Grant
-	asked atomic.Bool // a request to stop was seen
+	asked atomic.Bool // true once a stop request has been seen
 
 	interrupted, repeats *backends.Record
 }
@@ -48,15 +48,16 @@ func (l *held) Files() []*os.File {
 	return nil
 }
 
-// restoreTerms puts back the terms that an older release has dropped.
+// restoreTerms restores the slot's Terms if an older version dropped them when rewriting the document.
 func (l *held) restoreTerms(d *state.Document) {
 	if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
 		own.Terms = l.slot.Terms
 	}
 }
 
-// changeOrDisown changes the key's document for a request after which a lost lease needs nothing more. A report is none: its
-// holder has to show that it lives until the store has taken it, or a waiter would repeat the job.
+// changeOrDisown applies decide to the key's document, and frees the lease's local state if the lease has been lost.
+// Report must not use it: the holder has to appear alive until the result is stored, or a waiter would run the job
+// again.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
 	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
@@ -68,7 +69,8 @@ func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide
 	return err
 }
 
-// disown frees what this process keeps for the lease. If the owner has asked for another lease since, that is still needed.
+// disown frees this process's state for the lease, unless the owner has since requested a newer lease that needs that
+// state.
 func (l *held) disown() {
 	if c := l.b.owners.get(l.slot.Owner); c != nil && c.token.Load() == l.slot.Token {
 		l.b.owners.remove(l.key, l.slot.Owner)
@@ -96,7 +98,8 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 		return d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, storage.OutputName)
 	})
 
-	if errors.Is(err, backends.ErrLost) { // an earlier try may have released the lease, and only its answer was lost
+	if errors.Is(err, backends.ErrLost) {
+		// An earlier request whose response was lost may already have released the lease.
 		rec, unanswered := archive.FindRecord(ctx, via.store, r.d, l.slot.Token, l.slot.At)
 		if rec != nil && rec.Outcome.Released() {
 			err, r.ended = nil, rec.EndedAt
@@ -106,10 +109,11 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 	return r, err
 }
 
-// finish does what remains once the run's result is recorded. via is the backend whose connection is known to work.
+// finish completes a release after the run's result has been recorded. via is the backend whose connection is known to
+// work.
 func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
 	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
-		if err := s.Sync(ctx); err != nil { // the run must not be started again after a power cut
+		if err := s.Sync(ctx); err != nil { // a success must be durable, or a power failure could repeat the job
 			return err
 		}
 	}
@@ -121,7 +125,8 @@ func (l *held) finish(ctx context.Context, via *backend, end backends.End, r rec
 	l.b.queue.leaveQueue(ctx, l.slot.Owner)
 
 	if l.asked.Load() || end.Outcome == backends.Stopped {
-		_ = via.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token)) // if this fails, a later sweep deletes the request
+		// Ignore the error: a later cleanup deletes the stop request.
+		_ = via.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token))
 	}
 	via.store.SaveOutput(ctx, l.slot.Record(l.key), end.Output)
 	via.cleaner.AfterRecord(ctx, r.d, r.at)

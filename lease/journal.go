@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// journal keeps what operators did.
+// journal writes operator actions to the store's audit log.
 type journal struct{ client *storage.Client }
 
 var _ backends.Journal = journal{}

@@ -1,23 +1,21 @@
-// Package lease decides who may run a job. It is written once, for all stores. To run a function under a lock, use
-// package lock instead. This one is for a program that renews its leases itself, or that reads and changes them as an
-// operator does.
+// Package lease implements lockrun's lease protocol for all stores. It is intended for programs that renew leases
+// themselves or administer them. To run a function under a lock, use package lock instead.
 //
-// A store (see backends.Store) only keeps small documents, and can replace one if nobody else has changed it. Each key has
-// one document that decides everything about its leases. An operation reads it, applies a rule, and writes it if it is
-// still the same. If not, it decides again. So nothing is ever half done: slot, token, attempt, done-mark and record
-// change together, or not at all. Other documents hold the queue, requests to stop, refusals, the roster of hosts, and
-// what is too old to stay in the key's.
+// A store (see backends.Store) only has to provide compare-and-swap on small documents. Each key has one document that
+// holds all of its lease state. An operation reads the document, modifies it, and writes it back conditionally,
+// retrying on conflict. The slot, fencing token, attempt count and run result therefore change atomically. Separate
+// documents hold the queue, stop requests, refusals, the host roster and archived data.
 package lease
 
-// This package has the operations on leases, and the queue. The rest is in internal packages, each of which imports only
-// those above it in this list:
+// This package contains the lease operations and the queue. Everything else is in internal packages, each of which may
+// import only those listed before it:
 //
-//	state     the key's document and the rules, as pure functions
-//	storage   names, reads, writes and lists documents; has the timeouts
-//	archive   copies old marks out of the key's document, and finds old records
-//	legacy    the data of earlier releases
-//	history   status and history
-//	cleanup   compacts, sweeps, prunes and forgets
+//	state     the key's document and its rules, as pure functions
+//	storage   document names, store requests and timeouts
+//	archive   run states and records that have left the key's document
+//	legacy    data written by older versions
+//	history   status and history queries
+//	cleanup   compaction, pruning and removal of keys
 
 import (
 	"context"
@@ -32,7 +30,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// backend is a full.Backend over a store.
+// backend implements full.Backend on top of a backends.Store.
 type backend struct {
 	store   *storage.Client
 	legacy  *legacy.Gate
@@ -69,13 +67,14 @@ func newBackend(s backends.Store, o backends.Options) *backend {
 	return b
 }
 
-// KeyName is the name of a key's document in the store. None is longer than 850 bytes, since object stores allow 1024.
+// KeyName returns the name of a key's document in the store. Names are at most 850 bytes, within the 1024-byte limit of
+// object stores.
 func KeyName(key string) string { return storage.KeyName(key) }
 
-// Drift is how far two clocks may run apart in d.
+// Drift returns the maximum assumed drift between two clocks over the duration d.
 func Drift(d time.Duration) time.Duration { return state.Drift(d) }
 
-// initer is the backend of a store that has to be created once.
+// initer is the backend for a store that requires one-time initialisation.
 type initer struct{ *backend }
 
 func (b *initer) Init(ctx context.Context) error {
@@ -94,7 +93,7 @@ func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	return nil
 }
 
-// Scope implements backends.Scoped. For a store that cannot say more, it is the name.
+// Scope implements backends.Scoped. It returns the store's name if the store does not implement that interface.
 func (b *backend) Scope(ctx context.Context) (string, error) {
 	s := b.store.Can.Scoped
 	if s == nil {

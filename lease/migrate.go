@@ -8,28 +8,29 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 )
 
-// MigrateOptions say what Migrate merges. The zero value is all of the store's own old data.
+// MigrateOptions configures Migrate. The zero value migrates all of the target store's own 0.1.0 data.
 type MigrateOptions struct {
-	From      backends.Backend // has the old data; nil for the store itself
-	MarksOnly bool             // only attempts and done-marks
-	DryRun    bool             // count, and change nothing
-	Progress  func(Migrated)   // is called often; may be nil
+	From      backends.Backend // the source of the old data; nil means the target store
+	MarksOnly bool             // migrate only attempt counts and which run ids are done
+	DryRun    bool             // count what would be migrated, without writing
+	Progress  func(Migrated)   // called frequently with the counts so far; may be nil
 }
 
-// Migrated counts what Migrate has merged, or would.
+// Migrated counts what Migrate has merged, or would merge in a dry run.
 type Migrated struct {
-	Found   bool // the first release has used the store
-	Total   int  // of its keys
-	Earlier int  // keys that had been merged before
+	Found   bool // true if version 0.1.0 has used the store
+	Total   int  // number of keys in the old data
+	Earlier int  // number of keys that were already migrated
 
 	Keys, Records, RunIDs int
 
-	Ahead []backends.DoneError // ticks that are still to come, and count as done
+	Ahead []backends.DoneError // future ticks that are already marked as done
 }
 
-// Migrate shuts release 0.1.0 out of a store, and merges its data into today's documents. It deletes none of that
-// data, and may be interrupted, repeated, and run beside jobs and other migrations. While a job of that release holds
-// a key, it merges what it can and returns a *backends.HeldError. The backends have to be from New.
+// Migrate blocks version 0.1.0 from using a store, and merges that version's data into the current format without
+// deleting it. Migrate can safely be interrupted, repeated, or run concurrently with jobs and other migrations. If a
+// 0.1.0 job still holds a key, Migrate merges what it can and returns a *backends.HeldError. Both backends must have
+// been created by New.
 func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migrated, error) {
 	b, ok := unwrap(into)
 	if !ok {
@@ -52,8 +53,8 @@ func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migr
 	return Migrated(counts), err
 }
 
-// Upgrade migrates a SQLite file of the first release, however long that takes. It does nothing for other stores. It
-// is optional: each operation does the same within its own deadline, and reports what goes wrong.
+// Upgrade migrates a SQLite file written by version 0.1.0, however long that takes, and does nothing for other stores.
+// Calling it is optional: every operation attempts the same migration within its own deadline, and reports any error.
 func Upgrade(ctx context.Context, backend backends.Backend) {
 	if b, ok := unwrap(backend); ok {
 		b.legacy.UpgradeNow(ctx)

@@ -22,7 +22,7 @@ func (b *backend) Break(ctx context.Context, key string, token int64, by string)
 	return broken, b.store.Explain("unlock a key", err)
 }
 
-// Expire implements backends.Expirer. The run that takes over cleans up.
+// Expire implements backends.Expirer. It leaves cleanup to the run that next acquires the key.
 func (b *backend) Expire(ctx context.Context, key, owner string) error {
 	return b.store.Explain("end the lease", b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.ExpireLease(owner, b.store.Settings, at) {

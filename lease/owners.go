@@ -8,14 +8,14 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// ownership stands for a lease that this process has, or may have because it has sent a write.
+// ownership tracks a lease that this process holds, or may hold because it has sent a write.
 type ownership struct {
-	unanswered atomic.Bool  // a write may still be on its way
-	creating   atomic.Bool  // a write was to create the document, and nothing was granted since; see state.CreationTooSlow
-	token      atomic.Int64 // of the owner's newest lease
+	unanswered atomic.Bool  // a write got no response and may still be applied
+	creating   atomic.Bool  // a write tried to create the document, with no grant yet; see state.CreationTooSlow
+	token      atomic.Int64 // the token of the owner's newest lease
 }
 
-// owners are the runs of this process that have a lease, or may have one.
+// owners tracks the runs in this process that hold, or may hold, a lease.
 type owners struct {
 	store *storage.Client
 
@@ -29,7 +29,7 @@ func newOwners(store *storage.Client) *owners {
 
 func (o *owners) has(owner string) bool { return o.get(owner) != nil }
 
-// ifNone calls f if there is no owner. None is added meanwhile.
+// ifNone calls f if there are no owners. It holds the mutex so that none can be added while f runs.
 func (o *owners) ifNone(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -39,7 +39,7 @@ func (o *owners) ifNone(f func()) {
 	}
 }
 
-// add returns the ownership of an owner, which it creates if there is none.
+// add returns the entry for owner, creating it if necessary.
 func (o *owners) add(owner string) *ownership {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -50,14 +50,14 @@ func (o *owners) add(owner string) *ownership {
 	return o.byID[owner]
 }
 
-// get returns nil if the owner has none.
+// get returns the entry for owner, or nil.
 func (o *owners) get(owner string) *ownership {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.byID[owner]
 }
 
-// remove frees what was kept for a run that has no lease any more.
+// remove frees the local state of a run that no longer holds a lease.
 func (o *owners) remove(key, owner string) {
 	o.mu.Lock()
 	delete(o.byID, owner)
@@ -69,8 +69,8 @@ func (o *owners) remove(key, owner string) {
 	}
 }
 
-// attend returns the proof that the holder lives. It exists before anybody can see the lease. A lease without one lasts
-// until it is ended or runs out.
+// attend registers the holder with a store that can detect process death, and returns the value for Slot.Proof. It must
+// be called before the lease is written. If it returns "", the lease lasts until it is released or expires.
 func (o *owners) attend(r backends.Request) string {
 	//lint:ignore SA1019 older programs set it
 	if o.store.Can.Witness == nil || r.Loose || r.Detached {
@@ -78,7 +78,8 @@ func (o *owners) attend(r backends.Request) string {
 	}
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
-	if r.LockDelay > 0 { // the proof would end the lease at the holder's death, and show nobody when that was
+	if r.LockDelay > 0 {
+		// A proof would end the lease when the holder dies without recording the time, which the lock delay needs.
 		return ""
 	}
 	return proof

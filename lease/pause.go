@@ -73,8 +73,8 @@ func (b *backend) ResumeScope(ctx context.Context, key string, scope backends.Pa
 	return b.store.Explain("resume a key", err)
 }
 
-// rewrite writes a known key even if its pause stays the same. The new version wakes its waiters, and fails each write
-// that was decided by the earlier rules.
+// rewrite applies change to an existing key, and writes the document even if nothing changed. The new version wakes the
+// key's waiters, and makes in-flight writes that were based on the old pause rules fail.
 func (b *backend) rewrite(ctx context.Context, key string, change func(*state.Document, state.Moment)) error {
 	return b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if d.Gone() {

@@ -7,16 +7,17 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// public is a backend as other programs get it. lockrun's own code converts it with full.Of, and sends a full.Request.
+// public adapts backend to the public backends.Backend interface. lockrun's own code unwraps it with full.Of in order
+// to pass a full.Request.
 type public struct{ *backend }
 
-// publicIniter is public for a store that has to be created once.
+// publicIniter extends the public type with Init, for stores that require one-time initialisation.
 type publicIniter struct {
 	public
 	backends.Initer
 }
 
-// Public is for full.Public.
+// Public wraps b in the public backends.Backend interface. It is called by full.Public.
 func (b *backend) Public() backends.Backend {
 	if b.store.Can.Initer != nil {
 		return publicIniter{public{b}, &initer{b}}
@@ -24,7 +25,7 @@ func (b *backend) Public() backends.Backend {
 	return public{b}
 }
 
-// Full is for full.Of.
+// Full returns the underlying backend with its internal interface. It is called by full.Of.
 func (p public) Full() full.Backend {
 	if p.store.Can.Initer != nil {
 		return &initer{p.backend}

@@ -12,20 +12,20 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// queue has the waiting runs of this process. The order in which all waiters are served is in state/queue.go.
+// queue tracks the waiting runs of this process. The ordering rules are in internal/state/queue.go.
 type queue struct {
 	store *storage.Client
 
 	mu       sync.Mutex
-	waiters  map[string]*waiter       // by owner
-	memories map[string]*waiterMemory // by owner
+	waiters  map[string]*waiter       // keyed by owner ID
+	memories map[string]*waiterMemory // keyed by owner ID
 }
 
 func newQueue(store *storage.Client) *queue {
 	return &queue{store: store, waiters: map[string]*waiter{}, memories: map[string]*waiterMemory{}}
 }
 
-// hasWaiters reports whether any run of this process has a place.
+// hasWaiters reports whether any run in this process is queued.
 func (q *queue) hasWaiters() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -33,12 +33,13 @@ func (q *queue) hasWaiters() bool {
 	return len(q.waiters) > 0
 }
 
-// inUse returns a refusal if somebody holds the key, waits for it or has paused it. The cleaner removes no such key.
+// inUse returns a refusal if the key is held, is paused or has waiters. Cleanup never removes such a key.
 func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) error {
 	return q.refusal(ctx, d, backends.Request{Key: d.Key, Slots: 1}, nil, at)
 }
 
-// refusal is why r would get no lease now, the queue included. w is nil for a newcomer.
+// refusal returns the reason why r cannot be granted now, including earlier waiters, or nil. w is nil if the run is not
+// queued.
 func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	if err := d.RefusalInQueue(r, w.ownEntry(), at); err != nil {
 		return err
@@ -46,14 +47,15 @@ func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Reque
 	return q.waiterAhead(ctx, d, r, w, at)
 }
 
-// waiterAhead is the refusal of r because of those who came earlier, or nil.
+// waiterAhead returns a refusal if earlier waiters block r, and nil otherwise.
 func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	nobodyWaits := w == nil && !d.MayHaveQueue(at)
 	if r.Replace || nobodyWaits {
 		return nil
 	}
 
-	if w == nil && r.Ticket != 0 { // the run waits for another of its keys, and only earlier tickets count
+	if w == nil && r.Ticket != 0 {
+		// The run is queued for another of its keys, so only waiters with earlier tickets can block it here.
 		w = &waiter{name: storage.QueueEntries.Dir(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
 	}
 
@@ -64,7 +66,8 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	return o.HeldError(r, at)
 }
 
-// obstacleTo lists the queue, and finds out who is in the way. For a newcomer, the back of the queue is usually enough.
+// obstacleTo lists the queue and finds the waiters that block r. If the run is not queued yet (w is nil), the tail of
+// the queue is usually enough.
 func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (state.Obstacle, error) {
 	if w == nil {
 		back, front, err := q.listEnds(ctx, d, r, at)
@@ -87,7 +90,7 @@ func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Re
 	return o, err
 }
 
-// listAhead returns the names of the places before that of w, the nearest first. For nil it returns all.
+// listAhead returns the names of the queue entries ahead of w, nearest first. If w is nil, it returns all entries.
 func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	names, err := q.listFront(ctx, d, w)
 
@@ -97,7 +100,8 @@ func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]
 	return names, err
 }
 
-// listFront lists the queue at least as far as w. Once its turn is near, the length of the queue must not delay it.
+// listFront lists the queue at least as far as w. When w is near the front, only the first few entries are listed, so
+// that a long queue does not delay the handover.
 func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	const front = 8
 
@@ -114,7 +118,8 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
-// findObstacle reads no more places than it needs, and returns those too.
+// findObstacle loads the queue entries named in ahead, in growing batches, until they are sufficient to block r. It
+// also returns the entries that it read.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
 	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {
@@ -131,8 +136,8 @@ func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.
 	return o, read, nil
 }
 
-// position returns the place that a run has in the queue or would get, from 1, or 0 if the store does not answer. Dead
-// waiters gather at the front, so only that is read.
+// position returns the 1-based queue position that a run has or would get, or 0 if the store is unavailable. Only the
+// first few entries are checked for expiry, because dead waiters accumulate at the front.
 func (q *queue) position(ctx context.Context, d *state.Document, w *waiter, at state.Moment) int {
 	if !d.MayHaveQueue(at) {
 		return 1

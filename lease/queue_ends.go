@@ -11,19 +11,20 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A run that comes to a long queue lists only its two ends, or the cost of all arrivals would grow with the square of
-// their number. The waiters at the back are usually enough to show that it has to wait, and for whom. If they are not, it
-// lists the whole queue. So a part of the queue never lets a run go ahead.
+// A run that joins a long queue lists only its head and tail, because listing everything would make the total cost
+// quadratic in the number of waiters. The tail usually shows that the run must wait, and for which waiter. Otherwise
+// the run lists the whole queue, so a lease is never granted on the basis of a partial listing.
 
 const (
-	shortQueue = 24 // is listed whole
-	maxProbes  = 16 // for the back of a long one
+	shortQueue = 24 // a queue of up to this length is listed in full
+	maxProbes  = 16 // limit on binary search steps to find the tail of a longer queue
 )
 
-// listEnds returns at least the last r.Slots places of a queue, the nearest first. If the queue is short, these are all,
-// and front is nil. Otherwise front has the first places.
+// listEnds lists both ends of the queue. back contains at least the last r.Slots entries, newest first, and front
+// contains the first entries. For a short queue, back contains all entries and front is nil.
 func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (back, front []string, err error) {
-	if q.store.Can.Pager == nil || q.store.Billed() { // one long list is cheaper there than several short ones
+	if q.store.Can.Pager == nil || q.store.Billed() {
+		// On these stores, one full listing is cheaper than several partial ones.
 		back, err = q.listAhead(ctx, d, nil)
 		return back, nil, err
 	}
@@ -36,7 +37,7 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 		front = back[:shortQueue]
 		back, err = q.listBack(ctx, directory, front[shortQueue-1], need, at)
 	}
-	if err == nil && front != nil && len(back) == 0 { // all of them have left meanwhile
+	if err == nil && front != nil && len(back) == 0 { // the remaining waiters left between the two requests
 		back, err = q.listAhead(ctx, d, nil)
 		return back, nil, err
 	}
@@ -45,9 +46,9 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 	return back, front, err
 }
 
-// listBack returns the last places of a queue, in order. It is known that need places follow after.
+// listBack returns the last entries of a queue, in order. At least need entries are known to follow the name after.
 //
-// Stores list only forwards. But tickets follow the clock, so it halves the time in which the last ones can have come.
+// Stores can only list forwards, so listBack finds the tail by a binary search on the timestamps in the entry names.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
 	page, tooLate := need+3, at.Now.UnixMicro()
 
@@ -73,7 +74,8 @@ func (q *queue) listBack(ctx context.Context, directory, after string, need int,
 	return q.listBetween(ctx, directory, after, nil)
 }
 
-// listBetween returns the places that follow after and are ahead of w, in order. w may be nil.
+// listBetween returns the names of the queue entries between after and w, exclusive, in order. If w is nil, it lists to
+// the end.
 func (q *queue) listBetween(ctx context.Context, directory, after string, w *waiter) (all []string, _ error) {
 	for n := 8; ; n *= 8 {
 		names, err := q.store.ListFrom(ctx, directory, after, n)
@@ -87,8 +89,9 @@ func (q *queue) listBetween(ctx context.Context, directory, after string, w *wai
 	}
 }
 
-// obstacleNearby is findObstacle for a waiter that knows only the ends of the queue. It lists the places right ahead of it
-// again, since others may have come at the same moment. Only a Sufficient obstacle is certain.
+// obstacleNearby is like findObstacle, for a waiter that has listed only the ends of the queue. It lists the entries
+// just ahead of w again, because other runs may have joined concurrently. The result is reliable only if its Sufficient
+// field is set.
 func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backends.Request, w *waiter, asOf time.Time,
 	at state.Moment) (state.Obstacle, error) {
 	farthest := w.ahead[len(w.ahead)-1]
@@ -104,8 +107,8 @@ func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backend
 	return o, err
 }
 
-// needsWholeQueue reports whether a waiter that knows only the ends of the queue has to list all of it now. One that polls
-// chooses its interval by its position, and can no longer tell that once the front has been served.
+// needsWholeQueue reports whether w, which has listed only the ends of the queue, must now list all of it. A polling
+// waiter derives its interval from its position, which it can no longer estimate once all of w.front has been served.
 func (q *queue) needsWholeQueue(d *state.Document, w *waiter) bool {
 	return w.front != nil && q.store.Can.Watcher == nil && path.Base(w.front[len(w.front)-1]) <= d.Queue.Served
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Record adds a run that had no release. A success marks its run id as done.
+// Record adds r to the history without releasing a lease. A successful record also marks its run id as done.
 func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err
 	}
-	if r.Outcome.Note() { // earlier releases would take it for a failed run
+	if r.Outcome.Note() {
+		// Use the audit log, because older versions would mistake this record for a failed run.
 		return b.RecordAct(ctx, r)
 	}
 	if r.Outcome.Refusal() {
@@ -48,7 +49,7 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	return b.store.Explain("write the record", err)
 }
 
-// earlierRecord returns what the store has about the run of r already, or nil.
+// earlierRecord returns the existing record with the same token as r, or nil.
 func (b *backend) earlierRecord(ctx context.Context, r backends.Record) (*backends.Record, error) {
 	if r.Token == 0 {
 		return nil, nil
@@ -66,7 +67,8 @@ func (b *backend) earlierRecord(ctx context.Context, r backends.Record) (*backen
 	return archive.FindRecord(ctx, b.store, d, r.Token, r.StartedAt)
 }
 
-// recordRefusal records a refusal of a key that may have no document yet. History finds keys by their documents.
+// recordRefusal records a refused run. It creates the key's document if necessary, because history queries only find
+// keys that have one.
 func (b *backend) recordRefusal(ctx context.Context, r backends.Record) error {
 	var d *state.Document
 	err := b.store.Change(ctx, r.Key, "", func(current *state.Document, at state.Moment) error {

@@ -12,30 +12,32 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Of all standbys for one tick or run id, only one can start. So only the first two are ready: they have a place in the
-// queue, and watch the key. The others are in reserve. They read the key now and then, and need no connection in between.
-// A reserve that finds a ready standby gone takes a place itself. So a large fleet costs the store little while a job runs.
+// Only one of the standbys for a run id can take over, so only the first two are "ready": they have queue entries and
+// watch the key. The others are "in reserve": they poll the key occasionally and need no connection in between. A
+// reserve standby joins the queue when it finds that a ready one has left. This keeps the load from a large fleet low
+// while a job runs.
 //
-// This only decides who waits how. A reserve asks for the lease like any run, and the key's document keeps runs apart. But
-// it may sleep through an outage, and then it must not hurry to repeat a job whose host has had no time to report. Only
-// the caller knows for how long the store has answered. So a run goes into reserve only with full.Request.OnReserve.
+// Mutual exclusion is unaffected, because a reserve standby acquires the lease like any other run. However, it can
+// sleep through an outage, and must then give the job's host time to report its result. Only the caller knows how long
+// the store has been reachable, so a run enters the reserve only if it sets full.Request.OnReserve.
 
 const (
 	readyStandbys = 2
 
-	// A reserve's pauses double from the first to the longest, so that it does not outlast a short job by much. The longest
-	// leaves time for backends.Caution within the 30 seconds that the manual promises.
+	// A reserve standby's polling delay starts short and doubles, so that the standby exits soon after a short job. The
+	// maximum leaves room for the settling period (backends.Caution) within the documented 30 seconds.
 	firstReserveDelay = 4 * time.Second
 	maxReserveDelay   = 25 * time.Second
 )
 
-// reserve is what a standby in reserve remembers between its looks.
+// reserve is the state that a reserve standby, which polls instead of queueing, keeps between polls.
 type reserve struct {
-	ready []string      // the places of the ready standbys; nil unless the run is in reserve
-	delay time.Duration // the latest
+	ready []string      // entry names of the queued standbys; nil unless this run is in reserve
+	delay time.Duration // the most recent polling delay
 }
 
-// planWakeup chooses the next pause. That is short if the key is about to be taken, since the ready standbys may have died a moment ago.
+// planWakeup chooses the delay before the next poll. The delay is reset if the key is free or only briefly blocked,
+// because the queued standbys that should take over may just have died.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {
@@ -49,7 +51,8 @@ func mayBeReserve(r full.Request) bool {
 	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && r.OnReserve != nil
 }
 
-// keepInReserve reports whether a run that has no place can do without one. v has the ready standbys of its last look.
+// keepInReserve reports whether a standby can stay out of the queue because enough other standbys are queued. v.Extra
+// holds the entries of the standbys found by the previous poll.
 func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
 	if !mayBeReserve(r) {
 		return false, nil
@@ -67,10 +70,10 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 	return s.ready != nil, err
 }
 
-// moveToReserve gives up the place of a standby if enough others are ahead of it, and reports whether it has.
+// moveToReserve removes a standby from the queue if enough other standbys are ahead of it, and reports whether it did.
 //
-// Standbys that come together all find the queue empty. So each looks again once it has written its place, and at its
-// first beats. By then the earlier ones have written theirs.
+// Standbys that start simultaneously all find the queue empty. Each therefore checks again after writing its entry and
+// at its first few refreshes, by which time the earlier standbys have written theirs.
 func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2
@@ -89,7 +92,8 @@ func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Req
 	return true, nil
 }
 
-// findReady returns the places of the first standbys for r's run id, as far as they are ahead of w. w may be nil.
+// findReady returns the entry names of the first standbys for r.RunID that are ahead of w. If w is nil, it searches the
+// whole queue.
 func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (ready []string, _ error) {
 	after := ""
 	for n := 2 * readyStandbys; len(ready) < readyStandbys; n *= 8 {
@@ -115,8 +119,9 @@ func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Req
 
 // CloseIdleConnections implements full.Backend.
 //
-// A heartbeat must never need a new connection, which a full server would refuse. An owner is added before its first write,
-// so with the owners locked, no connection is closed that a lease has been written on.
+// It does nothing while this process may hold a lease, because a renewal would then need a new connection, which a
+// server at its connection limit would reject. Owners are registered before their first write, so holding the owners
+// mutex prevents a race with Acquire.
 func (b *backend) CloseIdleConnections() {
 	if b.store.Can.IdleCloser == nil || b.queue.hasWaiters() {
 		return

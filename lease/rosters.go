@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosters keeps the roster of each scheduled key. A run writes it only now and then, when it cleans up.
+// rosters maintains each scheduled key's roster, a summary of its runs per host. Runs update it only occasionally,
+// during cleanup.
 type rosters struct {
 	client  *storage.Client
 	history *history.Reports
@@ -41,7 +42,8 @@ func (r rosters) Retire(ctx context.Context, key, holder string) error {
 	return r.client.Explain("retire a host", err)
 }
 
-// change brings a roster up to date, edits it and writes it. It does nothing for a key without ticks.
+// change updates a key's roster from recent records, applies edit and writes the result. It does nothing for an
+// unscheduled key.
 func (r rosters) change(ctx context.Context, key string, edit func(*backends.Roster) error) error {
 	current, err := r.history.CurrentRoster(ctx, key)
 	if err != nil || current == nil {
@@ -56,6 +58,6 @@ func (r rosters) change(ctx context.Context, key string, edit func(*backends.Ros
 		if json.Unmarshal(it.Data, &stored) != nil || stored.Noted.Before(current.Began) {
 			return state.Marshal(current), nil
 		}
-		return state.Marshal(roster.Merge(current, &stored)), nil // another host may have written it meanwhile
+		return state.Marshal(roster.Merge(current, &stored)), nil // merge, because another host may have updated the roster
 	})
 }

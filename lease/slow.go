@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// addHolderHealth adds to a refusal whether the holder that it names is slow, or has missed a heartbeat. It needs only the document
-// that was read for the refusal.
+// addHolderHealth annotates a refusal with whether the current holder is unusually slow or has missed a heartbeat. It
+// sends no requests.
 func addHolderHealth(d *state.Document, no *backends.HeldError, at state.Moment) {
 	no.Slow = holderIsSlow(d, no, at)
 

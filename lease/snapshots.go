@@ -52,7 +52,8 @@ func (b *backend) SnapshotTokens(ctx context.Context, key string) (tokens []int6
 	return tokens, nil
 }
 
-// maxSnapshotConflicts allows for one earlier write whose response was lost, and one that is still in transit.
+// maxSnapshotConflicts is the number of write conflicts to retry: one caused by an earlier write whose response was
+// lost, and one by a write still in flight.
 const maxSnapshotConflicts = 2
 
 // SaveSnapshot implements snapshot.Store. Every write is conditional, so a delayed one cannot replace a newer snapshot.
@@ -60,7 +61,8 @@ func (b *backend) SaveSnapshot(ctx context.Context, s snapshot.Snapshot, version
 	ctx, cancel := context.WithTimeout(ctx, b.store.Timeouts.Request)
 	defer cancel()
 
-	request, stop := storage.Lingering(ctx) // interrupting a write breaks the connection that the release needs
+	// Delay cancellation, because interrupting a write would break the connection that is needed to release the lease.
+	request, stop := storage.Lingering(ctx)
 	defer stop()
 
 	for conflicts := 0; ; conflicts++ {
@@ -84,7 +86,7 @@ func (b *backend) TrimSnapshots(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, b.store.Timeouts.Request)
 	defer cancel()
 
-	ctx, stop := storage.Lingering(ctx) // as in SaveSnapshot
+	ctx, stop := storage.Lingering(ctx) // cancelling a request immediately would break the connection
 	defer stop()
 
 	return b.store.Explain("delete old output snapshots", b.cleaner.TrimSnapshots(ctx, key))

@@ -18,7 +18,7 @@ type spare struct {
 	users   int
 }
 
-// SetReopen is for reopen.Enable.
+// SetReopen sets the function that opens a second connection to the store. It is called by reopen.Enable.
 func (p public) SetReopen(open reopen.Func) { p.spare.open = open }
 
 // get returns the spare backend. After a success, the caller must call put.
@@ -50,6 +50,6 @@ func (s *spare) put() {
 	s.mu.Unlock()
 
 	if unused != nil {
-		_ = unused.Close() // the release has its result already
+		_ = unused.Close() // an error here cannot affect the completed release
 	}
 }

@@ -12,14 +12,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A request to stop is a document of its own, named by the holder's token. In the key's document an older release would
-// drop it. The holder deletes it after its release, and a sweep those that came too late.
-
+// stopRequest is the document that requests a holder to stop, named after the holder's token. It is separate from the
+// key's document, where an older version would drop it. The holder deletes the request after releasing its lease, and
+// cleanup deletes requests that arrive later.
 type stopRequest struct {
 	Reason string `json:"reason"`
 }
 
-// RequestStop implements backends.Stopper. It also asks holders that do not seem to obey: see state.Terms.
+// RequestStop implements backends.Stopper. It also writes requests for holders that are not marked Stoppable, because
+// an older version may have dropped that flag; see state.Terms.
 func (b *backend) RequestStop(ctx context.Context, key string, token int64, reason string) ([]backends.State, error) {
 	var holders []backends.State
 	err := b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
@@ -45,7 +46,7 @@ func askToStop(ctx context.Context, store *storage.Client, key string, token int
 	return err
 }
 
-// stopHolders asks those to stop whom r replaces, each once.
+// stopHolders writes one stop request for each holder that r replaces.
 func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	for _, l := range d.ToReplace(r, at) {
 		token := l.Token
@@ -61,10 +62,11 @@ func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.R
 	return nil
 }
 
-// stoppedEarly is the refusal of a run that was asked to stop under a lease that it never heard of, or nil. That lease has run
-// out, so whoever asked takes the job for gone. It must not start under a new one.
+// stoppedEarly returns a final refusal if a stop was requested for an earlier lease of r whose grant r never received.
+// That lease has expired, so the requester believes that the job has stopped, and the job must not start under a new
+// lease.
 func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
-	if !b.owners.has(r.Owner) { // it has sent no write
+	if !b.owners.has(r.Owner) { // the run has sent no write, so it cannot have had a lease
 		return nil
 	}
 	token := d.UnreceivedToken(r.Owner, at)
@@ -79,7 +81,7 @@ func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backend
 	return &backends.HeldError{Key: r.Key, Final: true, Since: at.Now, Until: at.Now, Reason: "before its job could start, this run was " + why}
 }
 
-// stopDelay comes before the first look, so that a short job sends no request for it.
+// stopDelay is the delay before the first check for a stop request, so that short jobs avoid the extra read.
 const stopDelay = time.Second
 
 // AwaitStop implements backends.Stoppable.
@@ -100,7 +102,7 @@ func (l *held) AwaitStop(ctx context.Context) (string, error) {
 
 // StopRequested implements backends.StopChecker.
 func (l *held) StopRequested(ctx context.Context) bool {
-	if l.asked.Load() { // the release has deleted the request
+	if l.asked.Load() { // releasing the lease may already have deleted the stop request
 		return true
 	}
 
@@ -108,7 +110,8 @@ func (l *held) StopRequested(ctx context.Context) bool {
 	return found
 }
 
-// awaitCreation returns when a document may exist. The embedded store only watches by looking far more often than needed.
+// awaitCreation blocks until the named document may exist. It returns immediately if the store cannot watch, and on
+// SQLite, whose Watch polls far more often than is needed here.
 func (b *backend) awaitCreation(ctx context.Context, name string) {
 	can := b.store.Can
 	for quiet := can.Watcher != nil && can.Witness == nil; quiet && backends.Ended(ctx) == nil; {
@@ -120,10 +123,10 @@ func (b *backend) awaitCreation(ctx context.Context, name string) {
 }
 
 func (b *backend) readStop(ctx context.Context, name string) (reason string, found bool) {
-	ctx, cancel := storage.Lingering(ctx) // the release needs the connection
+	ctx, cancel := storage.Lingering(ctx) // keep the connection intact for releasing the lease
 	defer cancel()
 
-	reason, found, _ = b.loadStop(ctx, name) // the next look may work
+	reason, found, _ = b.loadStop(ctx, name) // on error, the next poll retries
 	return reason, found
 }
 
@@ -134,6 +137,6 @@ func (b *backend) loadStop(ctx context.Context, name string) (reason string, fou
 	}
 
 	var request stopRequest
-	_ = json.Unmarshal(v.Items[0].Data, &request) // it counts without a reason too
+	_ = json.Unmarshal(v.Items[0].Data, &request) // a stop request is valid even if its reason cannot be parsed
 	return request.Reason, true, nil
 }

@@ -11,8 +11,9 @@ import (
 
 // TickTime implements full.TickKeeper.
 //
-// Hosts agree on a tick because they share the store's clock. But the embedded store has only one host, and its clock does not
-// follow a correction while any job runs. The scheduler does, so there the host's clock decides.
+// Hosts normally use the store's clock so that they agree on the current tick. With SQLite there is only one host, and
+// the store's clock ignores system clock changes while a job is running. Cron follows those changes, so the host's
+// clock is used instead.
 func (b *backend) TickTime(shown time.Time) time.Time {
 	if b.store.Can.Witness != nil {
 		return state.Micros(time.Now())

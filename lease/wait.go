@@ -14,29 +14,31 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A waiter watches the place ahead of it, and only the first ones watch the key. So a release wakes one run, however
-// many wait.
+// Each waiter watches the queue entry ahead of it, and only the waiters at the front watch the key. Releasing a lease
+// therefore wakes one run, regardless of the queue's length.
 
-// wakeup is what a waiter has seen, and what it waits for.
+// wakeup describes what a waiter last read, and when it should check the store again.
 type wakeup struct {
 	w       *waiter
 	v       storage.View
 	watched backends.Item
-	enough  bool          // the next version of watched may end the wait without another read, see freed
-	longest time.Duration // until the next look, if the store reports no change
-	poll    time.Duration // until the next look, if the store cannot report changes
+	enough  bool          // a notification for watched can end the wait without a read; see freed
+	longest time.Duration // maximum sleep if no notification arrives
+	poll    time.Duration // polling interval if the store does not support notifications
 
-	inReserve bool // the run has no place, and watches nothing; only longest is set
+	inReserve bool // the run is not queued and only polls; no other field but longest is set
 }
 
-// stall is how long a look may take before it counts as a short outage.
+// stall is the read latency above which a waiter assumes that the store had a brief outage.
 const stall = time.Second
 
-// errStalled tells a waiter of an outage that was too short for a timeout, if it is about to repeat an attempt whose lease
-// has run out meanwhile. That attempt's host has had no time to report yet. See backends.Caution.
+// errStalled reports an outage that was too short to cause a timeout. It is returned when a waiter is about to rerun a
+// job whose lease expired during the outage, because that job's host has not had time to report its result. See
+// backends.Caution.
 var errStalled = errors.New("the store has not answered for a moment")
 
-// Wait returns nil when r may get the lease, or never will, or has left the reserve.
+// Wait blocks until r may be able to acquire the lease, can never acquire it, or has moved from the standby reserve
+// into the queue. It returns nil in all three cases.
 func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
@@ -50,7 +52,9 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			wasInReserve = true
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
-		case wasInReserve: // it has a place now, and its caller has to know from when on it watches the store
+		case wasInReserve:
+			// The standby has joined the queue. Return so that the caller knows when continuous watching of the store
+			// began.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -65,7 +69,7 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	}
 }
 
-// waitFailed returns the error of a wait.
+// waitFailed adds context to err, and wraps it in a NoPlaceError if the run's queue entry was never written.
 func (b *backend) waitFailed(owner string, err error) error {
 	err = b.store.Explain("wait", err)
 
@@ -96,7 +100,8 @@ func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64
 	return ticket, b.store.Explain("wait", err)
 }
 
-// look keeps the run's place, and returns nil if the wait is over.
+// check reads the key, maintains the run's queue entry, and returns what to wait for next. It returns nil if the wait
+// is over.
 func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error) {
 	r := request.Request
 
@@ -122,11 +127,11 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 
 	refusal := memory.see(d, r, w.ownEntry(), at)
 
-	// The wait is over if the run will never get the lease...
+	// The wait is over if the run can never acquire the lease.
 	over := state.IsFinal(refusal) ||
-		// ...or has it already, from a request whose answer was lost...
+		// The wait is also over if the run already holds the lease, from a request whose response was lost.
 		d.LeaseOf(r.Owner, at) != nil ||
-		// ...or finds the key free, with no queue to join.
+		// There is no need to wait if the key is free and no run is queued.
 		(refusal == nil && w == nil && !d.MayHaveQueue(at))
 	if over {
 		return nil, nil
@@ -148,7 +153,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 		if err != nil {
 			return nil, err
 		}
-		v.Extra = nil // they were read for the reserve, and need not be ahead of w
+		// Discard the standbys' queue entries that were read above, because they are not necessarily ahead of w.
+		v.Extra = nil
 	}
 
 	ahead, err := q.maintainEntry(ctx, d, r, w, v, no)
@@ -167,7 +173,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	}
 
 	standsBy := no != nil && no.SameRun
-	if !ahead.Sufficient && !standsBy && request.OnFront != nil { // the next in line prepares its start, but a standby rarely has to start
+	// Let the next run in line prepare to start. Standbys are excluded because they rarely have to start.
+	if !ahead.Sufficient && !standsBy && request.OnFront != nil {
 		request.OnFront()
 	}
 
@@ -177,7 +184,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// maintainEntry keeps the place alive and known, and returns who is ahead. The first waiter sends no request once the key is free.
+// maintainEntry refreshes w's queue entry and the key's queue summary, and returns the waiters that block w. It sends
+// no requests if w is first and the key is free.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -203,7 +211,8 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	}
 
 	standsBy := no != nil && no.SameRun
-	if r.Replace || standsBy { // both wait for the holder alone, whoever else is in the queue
+	// Standbys and runs with --replace wait only for the holder, regardless of other waiters.
+	if r.Replace || standsBy {
 		return state.Obstacle{}, nil
 	}
 
@@ -237,8 +246,8 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	return o, err
 }
 
-// reorder lists the waiters ahead again, once all that have waited through an outage have had time to take their places. A
-// run with several keys does so each time, because others like it move from queue to queue with their tickets.
+// reorder lists the entries ahead of w again after an outage, once the other waiters have had time to rejoin. A run
+// with several keys does so on every call, because such runs keep their tickets when they move between queues.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -253,8 +262,8 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepEntryAlive keeps the place alive and known during a transient refusal. A run keeps asking through such a refusal even
-// after its time to wait is up. It then no longer calls Wait, which would otherwise renew the place.
+// keepEntryAlive refreshes w's queue entry during a transient refusal. A run retries such a refusal even after its wait
+// time is over, when it no longer calls Wait, which normally refreshes the entry.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {
@@ -272,12 +281,12 @@ func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter
 	return q.announce(ctx, d.Key, w, v)
 }
 
-// announce notes the waiter in the key's document.
+// announce records in the key's document that w is waiting.
 func (q *queue) announce(ctx context.Context, key string, w *waiter, v storage.View) error {
 	return q.store.ChangeFrom(ctx, key, "", v, func(d *state.Document, _ state.Moment) error { return w.announceIn(d) })
 }
 
-// announceIn is the storage.Decision of announce.
+// announceIn records in d that w is waiting, or returns storage.ErrUnchanged if d already shows that.
 func (w *waiter) announceIn(d *state.Document) error {
 	if !d.Unannounced(&w.entry) {
 		return storage.ErrUnchanged
@@ -292,7 +301,9 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.Held
 	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, slices.Concat(w.ahead, w.front))}
 	o.enough = len(w.ahead) == 0 && (w.entry.RunID == "" || !d.Archived)
 
-	until := func(left time.Duration) { // with an uncertain clock a lease may outlast left, so never spin
+	// Enforce a minimum sleep to avoid a busy loop: with an imprecise clock, a lease can outlast its reported remaining
+	// time.
+	until := func(left time.Duration) {
 		o.longest = min(o.longest, max(left+time.Millisecond, 2*w.pace.fastest))
 	}
 
@@ -305,18 +316,19 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.Held
 	}
 
 	if ahead.QueueEntry == nil && (!no.SameRun || w.entry.Replace) {
-		o.poll = w.interval(d, nil) // the waiters ahead are dead or have free slots, so poll like the first
+		o.poll = w.interval(d, nil) // no earlier waiter blocks w, so poll as often as the first waiter would
 	}
 
 	if no == nil {
-		until(4 * w.pace.slowest) // the one ahead may give up without touching the key
+		until(4 * w.pace.slowest) // the waiter ahead may leave without modifying the watched key
 	} else if !no.Until.IsZero() {
 		until(no.Left)
 	}
 	return o
 }
 
-// sleep returns when it is worth looking again. It reports true if it has seen already that the run's turn has come.
+// sleep blocks until the store should be checked again. It returns true if a notification has already shown that it is
+// r's turn.
 func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn bool) {
 	ctx, cancel := context.WithTimeout(ctx, o.longest)
 	defer cancel()
@@ -332,20 +344,20 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 		err = q.store.Can.Watcher.Watch(ctx, o.watched.Name, o.watched.Version)
 	}
 
-	if err != nil { // if the store is down, the next look says so
+	if err != nil { // fall back to polling; the next read will report an outage
 		backends.Sleep(ctx, o.poll)
 	}
 	return turn
 }
 
-// freed gives the first waiter its turn if the key's new document allows it. That saves the read before its write.
+// freed reports whether next, the key's document as delivered by a notification, lets the first waiter acquire the
+// lease without another read.
 //
-// The notification brings only the key's document, and the write that follows only proves that this is current. If the key
-// has archived marks, the waiter's run id may be done although the document does not say so. Then the waiter has to look
-// again, and read the archives after the document.
+// The notification does not include the archive. If the key has archived run ids, r.RunID may be done although the
+// document does not show it, so the waiter must read both.
 //
-// Nor does it bring the store's clock. If that was set back, a lease that has just been renewed would seem to have run out.
-// So only a new reading may find a lease expired.
+// The notification does not include the store's time either. If that clock was set back, a newly renewed lease could
+// appear expired, so taking over an expired lease also requires a read.
 func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
 	v.Items, v.Stale = []backends.Item{next}, true

@@ -14,12 +14,12 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// pace is how often a store is asked by those who wait for something.
+// pace holds the polling and refresh intervals for a store.
 type pace struct {
-	beat             time.Duration // how often a waiter writes its place
-	life             time.Duration // how long a place lasts after a write; with an uncertain clock, 2 s more
-	fastest, slowest time.Duration // how often the first waiter reads the key, if the store reports no changes
-	stop             time.Duration // how often a holder looks for a request to stop, if the store reports no changes
+	beat             time.Duration // how often a waiter refreshes its queue entry
+	life             time.Duration // the TTL of a queue entry; effectively 2 s longer if the store's clock is imprecise
+	fastest, slowest time.Duration // bounds of the first waiter's polling interval, on stores without notifications
+	stop             time.Duration // polling interval for stop requests, on stores without notifications
 }
 
 var (
@@ -36,39 +36,39 @@ func paceOf(store *storage.Client) pace {
 	return freePace
 }
 
-// waiter is a run of this process that has a place in a queue. A run sends one request at a time, so its fields need no
-// lock. Only the removal of the place may happen beside other requests, and its fields are atomic.
+// waiter is a queued run in this process. A run sends one request at a time, so the fields need no mutex. Only the
+// deletion of the queue entry can run concurrently, and the flags that it uses are atomic.
 type waiter struct {
-	name   string // of its place
+	name   string // the document name of the queue entry
 	key    string
 	owner  string
 	pace   pace
 	served atomic.Bool
 
 	leaving atomic.Bool
-	left    chan struct{} // closed when the place is gone
+	left    chan struct{} // closed once the queue entry has been removed
 
-	entry state.QueueEntry // as last written
-	ahead []string         // as last listed, the nearest first
-	front []string         // the first places, if the queue is long and ahead has only the nearest; see listEnds
-	asked []int64          // the tokens of the holders that it has asked to stop
+	entry state.QueueEntry // the queue entry as last written
+	ahead []string         // names of the earlier entries as last listed, nearest first
+	front []string         // the head of a long queue, if ahead is incomplete; see listEnds
+	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered says that runs with earlier tickets may have joined since ahead was listed. That happens after an
-	// outage, when each run takes the ticket of its start.
+	// unordered is true if runs with earlier tickets may have joined since ahead was listed. This happens after an
+	// outage, when each run's ticket is backdated to its start time.
 	unordered bool
 
-	seen           time.Time // the store's clock at the last look
-	frozen, thawed time.Time // see asOf
-	counted        time.Time // when it has last counted the standbys ahead, see moveToReserve
+	seen           time.Time // the store's time at the last check
+	frozen, thawed time.Time // after an outage, asOf returns frozen until the clock reaches thawed
+	counted        time.Time // when moveToReserve last counted the standbys ahead
 
-	token int64     // the key's, at the last look
-	moved time.Time // when that changed, by the host's clock
+	token int64     // the key's token at the last check
+	moved time.Time // when token last changed, by the host's clock
 
-	turn   storage.View // in which the run may take the lease
-	turnAt time.Time    // by the host's clock; zero: there is no such view
+	turn   storage.View // the read that showed that it is this run's turn
+	turnAt time.Time    // when turn was set, by the host's clock; zero if it is unset
 }
 
-// waiterOf returns nil if the owner has no place.
+// waiterOf returns the waiter for owner, or nil if that run is not queued.
 func (q *queue) waiterOf(owner string) *waiter {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -80,7 +80,7 @@ func (q *queue) waiterOf(owner string) *waiter {
 	return w
 }
 
-// ownEntry returns nil for a newcomer, which has no waiter.
+// ownEntry returns w's queue entry, or nil if w is nil (the run is not queued).
 func (w *waiter) ownEntry() *state.QueueEntry {
 	if w == nil {
 		return nil
@@ -88,10 +88,12 @@ func (w *waiter) ownEntry() *state.QueueEntry {
 	return &w.entry
 }
 
-// isNotBehind reports whether w does not have to let this place go first. A newcomer, which is nil, is behind all.
+// isNotBehind reports whether the named queue entry is w's own or a later one. A nil waiter is not queued, so it is
+// behind every entry.
 func (w *waiter) isNotBehind(name string) bool { return w != nil && name >= w.name }
 
-// snapshot returns a waiter with the same ticket, for use beside the run's own requests. It reads only what never changes.
+// snapshot returns a partial copy of w with the same ticket. It reads only immutable fields, so it is safe to call
+// concurrently with the run's own requests.
 func (w *waiter) snapshot(r backends.Request, at state.Moment) *waiter {
 	if w == nil {
 		return nil
@@ -101,7 +103,7 @@ func (w *waiter) snapshot(r backends.Request, at state.Moment) *waiter {
 		entry: state.QueueEntry{Replace: r.Replace, Ticket: path.Base(w.name)}}
 }
 
-// join gives a run a ticket. Its place is written later, by refreshEntry.
+// join assigns a ticket to the run and registers its waiter. The queue entry is written later, by refreshEntry.
 func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (*waiter, error) {
 	ahead, front, err := q.listEnds(ctx, d, r, at)
 	if err != nil {
@@ -118,7 +120,8 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 		ticket, ahead = q.memoryOf(r.Owner).ticket, nil
 	case r.Ticket != 0:
 		ticket, ahead = state.Ticket(r.Ticket, r.Owner), nil
-	case r.Caution.Unordered: // who is ahead is known only later, see waiter.unordered
+	case r.Caution.Unordered:
+		// After an outage, backdate the ticket to the run's start. The entries ahead are listed later, by reorder.
 		ticket, ahead = state.Ticket(at.Now.Add(-r.Waited).UnixMicro(), r.Owner), nil
 	}
 
@@ -139,16 +142,18 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	return w, nil
 }
 
-// untilBeat is how long the place need not be written.
+// untilBeat returns the time until the queue entry must be refreshed.
 func (w *waiter) untilBeat(at state.Moment) time.Duration {
 	left := max(0, w.entry.Until.Sub(at.Now))
 	return min(left-w.pace.life, 0) + w.pace.beat
 }
 
-// due reports whether the place is to be written. A waiter that is awake anyway does so a little early.
+// due reports whether the queue entry should be refreshed now. It returns true slightly early to save a separate
+// wakeup.
 func (w *waiter) due(at state.Moment) bool { return w.untilBeat(at) < w.pace.beat/3 }
 
-// refreshEntry writes the place. One that was removed during an outage comes back with its old ticket.
+// refreshEntry writes w's queue entry with a new expiry. An entry that was deleted during an outage is recreated with
+// the same ticket.
 func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) error {
 	ctx, cancel := storage.Lingering(ctx)
 	defer cancel()
@@ -168,10 +173,10 @@ func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) er
 	}
 }
 
-// asOf returns the time at which another waiter's place must have been alive for that waiter to count. Usually that is now.
+// asOf returns the time against which other waiters' queue entries are checked for expiry, normally the current time.
 //
-// After an outage of the store all places have run out, and the first waiter to come back would pass all others. So
-// the time stays at the last look before the outage, until the others have had time to write their places again.
+// After an outage all entries have expired, so the first waiter to reconnect would jump the queue. To prevent that,
+// asOf returns the time of the last check before the outage until the others have had time to refresh their entries.
 func (w *waiter) asOf(at state.Moment) time.Time {
 	if w == nil {
 		return at.Now
@@ -188,7 +193,8 @@ func (w *waiter) asOf(at state.Moment) time.Time {
 	return at.Now
 }
 
-// hasMissedBeat reports whether the waiter's last look is so long ago that the store, or this host, must have been away.
+// hasMissedBeat reports whether so much time has passed since w's last check that the store or this host must have been
+// unavailable.
 func (w *waiter) hasMissedBeat(at state.Moment) bool {
 	return w != nil && at.Now.Sub(w.seen) > w.pace.life-w.pace.beat
 }
@@ -198,7 +204,7 @@ func (w *waiter) giveTurn(v storage.View) {
 	w.turn, w.turnAt = v, time.Now()
 }
 
-// takeTurn returns the view that has just ended the wait, once.
+// takeTurn returns and clears the view saved by giveTurn. It returns false if there is none from the last second.
 func (w *waiter) takeTurn() (storage.View, bool) {
 	if w == nil || time.Since(w.turnAt) > time.Second {
 		return storage.View{}, false
@@ -208,7 +214,8 @@ func (w *waiter) takeTurn() (storage.View, bool) {
 	return w.turn, true
 }
 
-// interval is how long to sleep on a store that reports no changes. It is short at the front of a queue that moves.
+// interval returns the polling interval for a store without notifications. It is shortest for the first waiter when the
+// key has recently changed hands.
 func (w *waiter) interval(d *state.Document, ahead []string) time.Duration {
 	if d.Token != w.token {
 		w.token, w.moved = d.Token, time.Now()
@@ -225,7 +232,7 @@ func (w *waiter) interval(d *state.Document, ahead []string) time.Duration {
 	return time.Duration(position) * first
 }
 
-// leaveQueue returns when the owner has no place any more.
+// leaveQueue removes the owner's queue entry, if any, and waits for the removal to finish.
 func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	q.mu.Lock()
 	w := q.waiters[owner]
@@ -237,8 +244,8 @@ func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	}
 }
 
-// leave removes the place once. A second caller waits for the first. It waits on a channel, because the simulator's clock
-// does not advance while a goroutine waits for a mutex.
+// leave deletes w's queue entry. A concurrent caller waits for the first to finish, using a channel because the
+// simulator's clock does not advance while a goroutine is blocked on a mutex.
 func (q *queue) leave(ctx context.Context, w *waiter) {
 	if w.leaving.Swap(true) {
 		<-w.left
@@ -249,7 +256,7 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Leave)
 	defer cancel()
 	if err := q.store.Raw.Delete(ctx, w.name); err != nil {
-		_ = q.store.Raw.Delete(ctx, w.name) // ending the wait may have broken the connection
+		_ = q.store.Raw.Delete(ctx, w.name) // retry once, because cancelling the wait may have broken the connection
 	}
 	if w.entry.Replace && !w.served.Load() {
 		q.withdraw(ctx, w)
@@ -262,7 +269,8 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	}
 }
 
-// withdraw takes a replacer out of the key's document. If that fails, the note runs out like a place.
+// withdraw removes a waiting --replace run from the key's document. Errors are ignored, because that information
+// expires with the queue entry.
 func (q *queue) withdraw(ctx context.Context, w *waiter) {
 	_ = q.store.Change(ctx, w.key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.WithdrawReplacer(path.Base(w.name)) {
@@ -272,7 +280,7 @@ func (q *queue) withdraw(ctx context.Context, w *waiter) {
 	})
 }
 
-// leaveAll removes the places of all waiters, within one timeout.
+// leaveAll deletes the queue entries of all waiters in this process, under one shared timeout.
 func (q *queue) leaveAll() {
 	q.mu.Lock()
 	owners := slices.Collect(maps.Keys(q.waiters))

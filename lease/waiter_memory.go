@@ -9,29 +9,31 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// waiterMemory is what a run has seen since it first asked. It lasts until the run has its lease, or gives up.
+// waiterMemory is the state that a run keeps from its first request until it acquires the lease or gives up.
 //
-// The key's document alone would mislead a waiter in two ways. A store that loses data shows a free key while the job still
-// runs, and a waiter is always there to take it. And a replacer that was delayed would take itself for the newest.
+// The key's current document is not sufficient, for two reasons. If the store loses data, the key appears free while
+// the job is still running, and a waiter would acquire it immediately. In addition, a delayed run with --replace would
+// consider itself the newest such run.
 type waiterMemory struct {
-	ticket string // a replacer's rank, drawn at its first look
-	born   int64  // of the document in which the leases were seen
+	ticket string // for a run with --replace, the ticket assigned at its first request
+	born   int64  // the Born field of the document in which leases were seen
 	leases []seenLease
 	pause  *backends.HeldError
 
 	reserve reserve
 
-	// crashes were found by a write that got no answer. If it has arrived, the next request no longer finds them.
+	// crashes holds the crashes found by a write that got no response. If that write was applied, the retry will not
+	// find them again.
 	crashes []backends.Record
 }
 
-// seenLease is a lease that was seen alive.
+// seenLease is another run's lease that this run has observed to be live.
 type seenLease struct {
 	state.Slot
-	expiryDeadline time.Duration // on the boot clock; 0 unless the lease has vanished
+	expiryDeadline time.Duration // in boottime; set only if the store has lost the lease
 }
 
-// see notes a document, and returns why r would get no lease now, apart from the waiters ahead.
+// see updates m from d, and returns the reason why r cannot be granted now, ignoring earlier waiters.
 func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
 	if r.Replace && m.ticket == "" {
 		m.ticket = d.ReplacerTicket(r, at)
@@ -52,10 +54,10 @@ func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Que
 	return m.leases[i].RememberedError(r, m.leases[i].expiryDeadline-boottime.Now(), at)
 }
 
-// noteLeases keeps the leases that are alive, and those that have vanished and may still be in use.
+// noteLeases remembers the live leases in d, and any leases that the store has lost but that may still be in use.
 //
-// A lease may have been renewed until the moment of the loss, which is not known. So it gets a whole TTL from now. Usually
-// its holder finds it gone much earlier, stops the job, and writes a record.
+// A lost lease may have been renewed just before the loss, so it is honoured for a full TTL from now. Usually its
+// holder notices much sooner, stops the job and writes a record, which ends the wait.
 func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
 	var leases []seenLease
 
@@ -77,7 +79,7 @@ func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at stat
 	m.leases, m.born = leases, d.Born
 }
 
-// memoryOf returns the memory of an owner, which it creates if there is none. Only the owner's own requests may use it.
+// memoryOf returns the waiterMemory for owner, creating it if necessary. Only that owner's requests may use the result.
 func (q *queue) memoryOf(owner string) *waiterMemory {
 	q.mu.Lock()
 	defer q.mu.Unlock()

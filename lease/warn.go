@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// FirstToWarn implements full.Backend. A conditional write decides, because runs that are refused together may each read the
-// history before the refusal of the other has arrived there.
+// FirstToWarn implements full.Backend. A conditional write selects the one run that warns. Checking the history would
+// be racy, because concurrently refused runs may not see each other's refusals yet.
 func (b *backend) FirstToWarn(ctx context.Context, key, subject, owner string) (first bool, _ error) {
 	err := b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {
 		warner := d.WarnerOf(subject)

@@ -1,8 +1,8 @@
-// Package archive writes the marks that leave a key's document, and finds the records that have left it.
+// Package archive stores the run states that are moved out of a key's document, and looks up archived run records.
 //
-// A mark goes into a document of its own, or into the ranges of ticks. Each write here merges with what is there, so hosts
-// may archive the same marks at once, late or twice. Only EraseRunState takes anything back.
+// A run state is archived either as a separate document or in a compact range of ticks. Every write merges with the
+// existing data, so concurrent, delayed and repeated writes are safe. Only EraseRunState removes information.
 //
-// Nothing here changes the key's document. Package cleanup decides what leaves it, and removes that only after this
-// package has written it. storage.Client.Read reads the archived marks, since it has to do so together with the key.
+// This package never modifies the key's document. Package cleanup selects what to move, and removes it only after it
+// has been archived. Archived states are read by storage.Client.Read, because they must be read together with the key.
 package archive

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Records parses these pages. A page that is missing was dropped in the meantime.
+// Records parses the given history pages, skipping any that have been deleted.
 func Records(pages []backends.Item) (all []backends.Record) {
 	for _, p := range pages {
 		if p.Version != "" {
@@ -20,7 +20,8 @@ func Records(pages []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// FindRecord finds the record of a token that was granted at that time.
+// FindRecord searches d and then its history pages for the record with this token. at is when the token was granted,
+// and limits how far back the search goes.
 func FindRecord(ctx context.Context, store *storage.Client, d *state.Document, token int64, at time.Time) (*backends.Record, error) {
 	if r := d.Log.Find(token); r != nil {
 		return r, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Marks copies the ticks of a schedule into ranges, and other run ids into documents of their own. It returns the ids that
-// are certainly archived, also with an error.
+// RunStates archives the state of ids: scheduled ticks as compact ranges, and other run ids as one document each. It
+// returns the ids that are known to be archived, even if it also returns an error.
 func RunStates(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
 	ticks, schedules := map[string]state.RunState{}, d.Schedules()
 	var others []string
@@ -53,10 +53,11 @@ func RunStates(ctx context.Context, store *storage.Client, d *state.Document, id
 	}), err
 }
 
-// errTombstone means that a mark has to stay in the key's document for now, see storage.IsTombstone.
+// errTombstone means that a run id cannot be archived yet, because its archive document is being deleted; see
+// storage.IsTombstone.
 var errTombstone = errors.New("its name is about to be deleted")
 
-// writeRunState writes what is known about a run id, unless something newer is there.
+// writeRunState writes r to the named archive document, unless that already has the same or a newer revision.
 func writeRunState(ctx context.Context, store *storage.Client, name string, r state.RunState) error {
 	ctx, cancel := context.WithTimeout(ctx, store.Timeouts.Request)
 	defer cancel()
@@ -77,14 +78,15 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 	return err
 }
 
-// ErrTicksFull means that ticks need documents of their own. A schedule of seconds can come to that if many runs fail.
+// ErrTicksFull means that the ticks do not fit in the range document and must be archived individually. This can happen
+// if a job runs every few seconds and often fails.
 var ErrTicksFull = errors.New("the ranges of ticks do not fit into their document")
 
-// Ticks adds marks to the ranges. Their ids must be ticks.
+// Ticks adds runStates, whose keys must be ticks, to the archived tick ranges.
 //
-// It returns ErrTicksFull if the ranges cannot take them, and the caller has to keep them elsewhere. That includes a
-// tombstone. An older release has emptied that document and is about to delete it, whatever its version. Ticks that were
-// added now would go with it, after they had left the key's document.
+// It returns ErrTicksFull if a range document is full, and the caller must then store the states elsewhere. It does the
+// same for a tombstone, a document that an older version has emptied and is about to delete unconditionally, because
+// ticks added to it would be lost.
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
 	for id := range runStates {
@@ -114,7 +116,8 @@ func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runSta
 	return nil
 }
 
-// EraseRunState takes a run id out of one of the documents of storage.ArchiveNames.
+// EraseRunState erases the state of a run id from the named archive document, which must be one of
+// storage.ArchiveNames.
 func EraseRunState(ctx context.Context, store *storage.Client, name, id string, blank state.RunState) error {
 	return store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
 		if _, found := storage.ArchivedRunState(it, id); !found {

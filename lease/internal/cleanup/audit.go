@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// loadAuditedKeys notes which keys have acts, so that pruneKey can tell which of those it removes.
+// loadAuditedKeys initialises p.removed with the keys that appear in the audit log, so that pruneKey can flag the ones
+// that it removes.
 func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	v, err := p.store.Timed().Load(ctx, storage.AuditLogName)
 	if err != nil {
@@ -23,7 +24,7 @@ func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	return nil
 }
 
-// pruneAuditLog removes the acts that are too old, and those of idle keys.
+// pruneAuditLog removes expired audit log entries, and the entries of keys that were removed as idle.
 func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	if len(p.removed) == 0 {
 		return nil
@@ -49,7 +50,8 @@ func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	return err
 }
 
-// prunes leaves the acts for many keys and for hosts to a prune of the whole store.
+// prunes reports whether to remove an audit log entry. Entries for store-wide pauses and for hosts are removed only
+// when the whole store is pruned.
 func (p *pruner) prunes(act state.AuditEntry, at state.Moment) bool {
 	selected := p.Only == nil || (act.Key != "" && p.Only(act.Key))
 	if !strings.HasPrefix(act.Key, p.Prefix) || !selected {

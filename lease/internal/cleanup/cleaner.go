@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Cleaner cleans one store.
+// Cleaner removes expired and obsolete data from one store.
 type Cleaner struct {
 	store        *storage.Client
 	legacy       *legacy.Gate
@@ -17,16 +17,18 @@ type Cleaner struct {
 	updateRoster RosterUpdater
 }
 
-// InUse returns the refusal that a new run would get if it wanted the key for itself, the queue included, or nil.
+// InUse returns the refusal that a new exclusive request for the key would get, or nil if the key is free and has no
+// waiters.
 type InUse func(ctx context.Context, d *state.Document, at state.Moment) error
 
-// New returns the cleaner of a store. It removes no key that is in use.
+// New returns a Cleaner for store. The Cleaner never removes a key that is in use.
 func New(store *storage.Client, gate *legacy.Gate, inUse InUse, updateRoster RosterUpdater) *Cleaner {
 	return &Cleaner{store: store, legacy: gate, inUse: inUse, updateRoster: updateRoster}
 }
 
-// AfterRecord cleans up after a record or a mark was added to d. If the key has paused itself, it adds that to the history.
-// Most calls send no request. What fails is left to a later one.
+// AfterRecord performs any cleanup that is due after a record or run state was added to d. It also adds an automatic
+// pause of the key to the audit log. Most calls send no requests. Errors are ignored, because a later call repeats the
+// work.
 func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.Moment) {
 	if act, found := d.AutoPauseRecord(at); found {
 		ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
@@ -48,7 +50,8 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	all := overdue || d.Log.Next%16 == 15 // older releases drop Swept
+	// Also do a full cleanup every 16 pages, because older versions drop d.Swept.
+	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 
 	for _, directory := range directories {

@@ -9,16 +9,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// compact moves old records and marks out of the key's document, and drops those that have expired. With swept it notes
-// that all folders are being cleaned.
+// compact archives old records and run states from the key's document, and drops expired ones. If swept is true, it
+// also records the time of a full cleanup.
 //
-// No store can write two documents at once, so a move has two steps: write the copy, then remove the original. A reader
-// looks at the key's document first and at the copies afterwards, and so misses nothing. If compact fails or runs twice,
-// something is in both places for a while, which does no harm.
+// Two documents cannot be written atomically, so data is first copied and then removed from the key's document. Readers
+// read the key's document before the archive, so they miss nothing. If compact fails or runs twice, data is temporarily
+// duplicated, which is harmless.
 //
-// The second step is only for what the first has certainly done. If archiving fails, the marks that may be missing in
-// the archive stay. The page and the expired records need not wait for that. A mark that has changed
-// between the steps stays too, see state.Document.DropArchived.
+// Only data that is known to have been copied is removed. If archiving some run states fails, those states stay while
+// the rest of the compaction proceeds. A state that changed between the two steps also stays; see
+// state.Document.DropArchived.
 func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	old := s.d
 	first, err := s.expirePages(ctx)
@@ -66,7 +66,8 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	return cmp.Or(s.delete(ctx, dropped), failure)
 }
 
-// expirePages returns the first page that is still needed, and removes the records from it that are too old.
+// expirePages returns the number of the oldest history page that is still needed, and removes expired records from that
+// page.
 func (s *sweeper) expirePages(ctx context.Context) (first int, err error) {
 	g := &s.d.Log
 	first = g.FirstNeeded(s.retention.Runs)

@@ -11,31 +11,33 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// folder says how a key's documents of one kind are cleaned.
+// directory describes how to clean up one kind of per-key document.
 type directory struct {
 	kind storage.Kind
 	due  due
 
-	// clean gets sorted names. If the key is gone, they were listed before that was seen, so none is of a later run.
+	// clean processes a sorted list of document names. If the key no longer exists, the names were listed before the
+	// key was read, so none can belong to a newer run.
 	clean func(s *sweeper, ctx context.Context, names []string) error
 
-	// step lists and cleans a part of a folder that is too large for one run. nil: it can be listed whole.
+	// step lists and cleans one batch of a directory that is too large for a single run. It is nil if the directory can
+	// be listed in full.
 	step func(s *sweeper, ctx context.Context) error
 }
 
-// due says when a run that compacts the key's document also cleans a folder.
+// due specifies when a run that compacts the key's document also cleans a directory.
 type due int
 
 const (
-	rarely     due = iota // only when it cleans all of them
-	ifGone                // never: only forget and prune do
-	ifArchived            // if the key has archived marks
+	rarely     due = iota // only during a full cleanup
+	ifGone                // never during a run; only in forget and prune
+	ifArchived            // if the key has archived run ids
 	eachTime
 )
 
 var refusalDirectory = directory{kind: storage.Refusals, due: eachTime, clean: (*sweeper).cleanRefusals}
 
-// folders are the kinds of documents that belong to a key, in the order in which they are cleaned.
+// directories lists the kinds of per-key documents in cleanup order.
 var directories = []directory{
 	refusalDirectory,
 	{kind: storage.Ticks, due: ifArchived, clean: (*sweeper).cleanTicks},
@@ -49,7 +51,7 @@ var directories = []directory{
 	{kind: storage.OldQueueEntries, clean: (*sweeper).cleanQueueEntries},
 }
 
-// sweep lists one of the key's folders and cleans it, as far as one run should.
+// sweep lists and cleans one of the key's directories, within the work limit of a single run.
 func (s *sweeper) sweep(ctx context.Context, f directory) error {
 	if f.step != nil {
 		return f.step(s, ctx)
@@ -64,7 +66,8 @@ func (s *sweeper) sweep(ctx context.Context, f directory) error {
 	return f.clean(s, ctx, names)
 }
 
-// deleteUnless cleans a folder whose names alone tell what is needed. A key that is gone needs nothing.
+// deleteUnless returns a cleanup function that deletes the documents for which needs returns false, or all of them if
+// the key no longer exists.
 func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, context.Context, []string) error {
 	return func(s *sweeper, ctx context.Context, names []string) error {
 		needed := func(name string) bool { return !s.d.Gone() && needs(s, name) }
@@ -74,13 +77,15 @@ func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, conte
 
 func (s *sweeper) needsPage(name string) bool { return numberIn(name) >= int64(s.d.Log.First) }
 
-// needsStop also spares a request for a token that was granted after the key's document was read.
+// needsStop reports whether the named stop request targets a live lease, or a token granted after the key's document
+// was read.
 func (s *sweeper) needsStop(name string) bool {
 	token := numberIn(name)
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
 }
 
-// needsOutput looks at the records too: an output is named by the start of its run, which may have been long.
+// needsOutput reports whether a saved output must be kept. The name contains only the run's start time, so the records
+// are also checked in case the run was long.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil
@@ -91,7 +96,7 @@ func numberIn(name string) int64 {
 	return n
 }
 
-// cleanQueueEntries removes the places of waiters that have died.
+// cleanQueueEntries deletes the queue entries of dead waiters.
 func (s *sweeper) cleanQueueEntries(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names[:min(len(names), s.limit)]...)
 	if err != nil {

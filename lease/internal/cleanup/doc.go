@@ -1,12 +1,13 @@
-// Package cleanup keeps a store from growing.
+// Package cleanup keeps the size of a store bounded.
 //
-// There is no daemon. A run that has added a record now and then compacts its key's document, and sweeps a bounded part of
-// the key's folders (Cleaner.AfterRecord). Prune does the same for all keys and without bounds. Forget and ForgetRun
-// remove what an operator names.
+// There is no daemon. After adding a record, a run occasionally compacts its key's document and cleans a limited number
+// of the key's other documents (Cleaner.AfterRecord). Prune does the same for all keys without a limit. Forget and
+// ForgetRun remove a key or run id at an operator's request.
 //
-// All of it runs beside jobs and other cleaners, and may stop at any request. Two rules make that safe:
+// Cleanup runs concurrently with jobs and other cleaners, and can be interrupted at any point. Two rules make this
+// safe:
 //
-//   - What leaves the key's document is written to its new place first. Readers look at the key's document first. So a
-//     done-mark is sometimes in both places, and never in neither. See sweeper.compact and sweeper.fold.
-//   - A document whose name can be used again is removed only if it is still as it was read. See sweeper.remove.
+//   - Data is archived before it is removed from the key's document, and readers read the key's document first. A
+//     done-mark can therefore be seen twice, but is never missed. See sweeper.compact and sweeper.fold.
+//   - A document whose name can be reused is deleted only if it is unchanged since it was read. See sweeper.remove.
 package cleanup

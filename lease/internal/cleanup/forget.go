@@ -19,7 +19,8 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	}
 
 	known, err := c.invalidate(ctx, key)
-	if err == nil { // an unknown key may be left from a Forget that was interrupted
+	// Clean up even if the key is unknown, because an interrupted Forget may have left documents behind.
+	if err == nil {
 		p := &pruner{Cleaner: c, PruneOptions: backends.PruneOptions{Progress: progress}}
 		err = p.cleanDirectories(ctx, func(kind storage.Kind) string { return kind.Dir(key) })
 	}
@@ -33,7 +34,8 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	return c.store.Explain("forget a key", err)
 }
 
-// invalidate takes the first step.
+// invalidate replaces the key's document with a minimal one that invalidates all of its data. known reports whether the
+// key existed.
 func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
@@ -55,8 +57,8 @@ func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err e
 	return known, err
 }
 
-// removeForgotten takes the last step for those of the keys' documents that are minimal. One with a token from a clock
-// that was far ahead stays.
+// removeForgotten deletes those of the named documents that belong to forgotten keys. A document is kept if its token
+// is far ahead of the clock, because later tokens must exceed it.
 func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	if c.store.Can.Remover == nil {
 		return nil
@@ -97,8 +99,9 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	})
 }
 
-// retire keeps new keys from getting any token up to this one. It precedes the removal of a key's document, and a run
-// reads the two in the other order. So a run that misses the key's document finds its token.
+// retire raises the store-wide token floor, so that new keys get tokens above token. It must be called before a key's
+// document is deleted. Runs read the key before the floor, so a run that finds the key missing always sees the new
+// floor.
 func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	if token == 0 {
 		return nil
@@ -117,8 +120,8 @@ func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	})
 }
 
-// ForgetRun implements backends.Cleaner. It blanks the mark in the archives, and then in the key's document. If that has
-// changed meanwhile, it starts again.
+// ForgetRun implements backends.Cleaner. It clears the run id's state first in the archive and then in the key's
+// document, and starts again on a write conflict.
 func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 	if err := backends.CheckKey(key); err != nil {
 		return err

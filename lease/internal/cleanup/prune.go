@@ -17,17 +17,17 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// pruner goes through the keys, and then through each of the other folders. So its memory does not grow with the store,
-// and a key that needs nothing costs no request of its own.
+// pruner holds the state of one Prune call. It scans the keys and then each other directory in batches, so memory use
+// is independent of the store's size, and keys with nothing to prune need no individual requests.
 type pruner struct {
 	*Cleaner
 	backends.PruneOptions
 
-	minimal atomic.Bool  // there are documents of forgotten keys
-	retired atomic.Int64 // no new key gets a token up to this one
+	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
+	retired atomic.Int64 // the token floor that this prune has written; see retire
 	mu      sync.Mutex
 	sum     backends.Pruned
-	removed map[string]bool // has the keys with acts in the journal, and says whether each was idle
+	removed map[string]bool // for each key in the audit log, whether it was removed as idle
 }
 
 // Prune implements backends.Cleaner.
@@ -54,7 +54,8 @@ func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 	return p.sum, c.store.Explain("prune", err)
 }
 
-// eachBatch lists names, and calls f with the names of some keys' documents and what was listed for each.
+// eachBatch lists the documents under prefix, and calls f for each batch of keys that own them. f receives the names of
+// the key documents, and the listed names grouped by key document.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
 	for names, err := range p.store.Scan(ctx, prefix, storage.ListSize) {
 		if err != nil {
@@ -80,10 +81,11 @@ func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []str
 	return nil
 }
 
-// pruneWorkers is how many keys are worked on at once. Each may send many requests at once itself.
+// pruneWorkers is the number of keys pruned concurrently. Each worker may itself send concurrent requests.
 const pruneWorkers = 8
 
-// eachKey lists names, and calls f for each key that has some, with its document.
+// eachKey lists the documents under prefix, and calls f for each key that owns any, passing the key's document and the
+// listed names.
 func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, backends.Item, []string) error) error {
 	return p.eachBatch(ctx, prefix, func(keys []string, listed map[string][]string) error {
 		v, rules, err := p.store.Timed().LoadKeys(ctx, keys...)
@@ -128,7 +130,7 @@ func (p *pruner) sweeper(d *state.Document, at state.Moment) *sweeper {
 	return s
 }
 
-// pruneKey removes a key that is idle, and compacts any other.
+// pruneKey removes the key if it is idle, and compacts it otherwise.
 func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) error {
 	if s.d.Gone() {
 		p.minimal.Store(true)
@@ -142,14 +144,14 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 	}
 	if !idle {
 		if !p.DryRun && s.rosterAtRisk() && s.d.Scheduled() {
-			_ = s.saveRoster(ctx) // pruning is what was asked for
+			_ = s.saveRoster(ctx) // a failure to update the roster must not prevent pruning
 		}
 		return s.compact(ctx, false)
 	}
 
 	if !p.DryRun {
 		if err := p.removeKey(ctx, s.d, it, s.at); err != nil {
-			return storage.IgnoreConflict(err) // it is in use again
+			return storage.IgnoreConflict(err) // a conflict means that the key is in use again
 		}
 	}
 
@@ -165,11 +167,12 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 	return nil
 }
 
-// removeKey begins to forget a key. One without an archive needs no minimal document.
+// removeKey deletes the key's document directly if the key has no archived data and deletion is safe. Otherwise it
+// marks the key as forgotten.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
 		if d.Token > p.retired.Load() {
-			past := at.Early.UnixMicro() // one write serves all idle keys
+			past := at.Early.UnixMicro() // use the current time as the token floor, so one write covers all idle keys
 			if err := p.retire(ctx, past); err != nil {
 				return err
 			}
@@ -187,11 +190,12 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 	return p.store.Replace(ctx, it, d.Encode(at))
 }
 
-// cleanDirectories cleans all other documents of some keys. prefix says how their names begin.
+// cleanDirectories cleans every kind of per-key document. prefix returns the name prefix to scan for each kind.
 func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind) string) error {
 	for _, directory := range directories {
 		err := p.eachKey(ctx, prefix(directory.kind), func(s *sweeper, _ backends.Item, names []string) error {
-			if p.DryRun && !s.d.Gone() { // an idle key would be gone by now
+			// A real prune would already have removed an idle key, so simulate that.
+			if p.DryRun && !s.d.Gone() {
 				idle, err := s.idle(ctx, p.Idle)
 				if err != nil {
 					return err
@@ -211,7 +215,8 @@ func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind)
 	return nil
 }
 
-// idle reports whether the key was not used for so long, and has no lease, pause, waiter, done-mark or count of attempts.
+// idle reports whether the key has not been used for the given duration, and has no lease, pause, waiter, or retained
+// run id that was started.
 func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) {
 	d := s.d
 	if unused == 0 || d.LastUse().After(s.at.Early.Add(-unused)) {

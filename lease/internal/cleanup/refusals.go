@@ -13,13 +13,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Each refusal is written as a document of its own. That way, runs that are refused together do not compete with each
-// other or with the holder. Later they are packed: a pack has a record in each line, and is named after the newest.
+// Each refusal is written as a separate document, so that concurrently refused runs do not conflict with each other or
+// with the holder. Refusals are later combined into packs. A pack has one record per line, and is named after its
+// newest refusal.
 
-// packSize is how many refusals a pack has.
+// packSize is the number of refusal records that are combined into one document.
 const packSize = 32
 
-// RecordRefusal records a refusal of d's key. Now and then it cleans up, since a key that is paused sees no release.
+// RecordRefusal adds a refused run to the key's history. It occasionally cleans up too, because a paused key never
+// reaches the cleanup that follows a release.
 func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner string, rec backends.Record) error {
 	v, err := c.writeRefusal(ctx, d, owner, rec)
 	if err != nil || jitter.N(packSize) != 0 || d.Gone() {
@@ -27,7 +29,8 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	}
 
 	s := c.sweeper(d, c.store.Moment(v))
-	s.settle = time.Minute // or a crowd would pack the same ones many times
+	// Skip recent refusals, or many concurrently refused runs would all try to pack the same ones.
+	s.settle = time.Minute
 	if rec.Schedule != "" && s.takeRosterTurn(ctx, rec.RunID) {
 		_ = s.saveRoster(ctx)
 	}
@@ -43,7 +46,7 @@ func (c *Cleaner) writeRefusal(ctx context.Context, d *state.Document, owner str
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Refusal)
 	defer cancel()
 
-	if d.Gone() { // a pause of many keys also refuses new ones
+	if d.Gone() { // a store-wide pause can refuse a key that has no document yet
 		if err := c.makeKnown(ctx, d.Key); err != nil {
 			return storage.View{}, err
 		}
@@ -55,12 +58,13 @@ func (c *Cleaner) writeRefusal(ctx context.Context, d *state.Document, owner str
 	}
 
 	if d.EnterRefusal(rec) {
-		_ = c.enterRefusal(ctx, rec) // or the tick counts as missed
+		_ = c.enterRefusal(ctx, rec) // on failure, the tick is merely reported as missed
 	}
 	return v, nil
 }
 
-// enterRefusal notes in the key's document that a tick was not missed, since its refusal will not be kept for long.
+// enterRefusal records in the key's ledger that a tick was refused rather than missed, because the refusal record
+// itself is not retained for long.
 func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	return c.store.Change(ctx, rec.Key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.EnterRefusal(rec) {
@@ -72,7 +76,8 @@ func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	})
 }
 
-// makeKnown gives a key a document. Without one, reports would not find its refusals, and prune would delete them.
+// makeKnown creates the key's document if it is missing. Without it, reports would not find the key's refusals, and
+// prune would delete them.
 func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	return c.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.Gone() {
@@ -85,7 +90,7 @@ func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	})
 }
 
-// cleanRefusals deletes the refusals that nobody will be shown any more, and packs the others.
+// cleanRefusals deletes refusal records that exceed the retention limits, and combines the rest into packs.
 func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	if s.d.Gone() {
 		return s.delete(ctx, names)
@@ -129,7 +134,8 @@ func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	return nil
 }
 
-// pack replaces refusals with one document. Hosts that do so at the same time choose the same name.
+// pack combines the named refusals into one document. Its name is deterministic, so concurrent cleaners do not create
+// duplicates.
 func (s *sweeper) pack(ctx context.Context, names []string) error {
 	if s.dry {
 		return s.delete(ctx, names)
@@ -143,7 +149,7 @@ func (s *sweeper) pack(ctx context.Context, names []string) error {
 	var lines [][]byte
 	for _, it := range singles.Items {
 		if it.Version == "" {
-			return nil // somebody else is at it
+			return nil // another process is already packing these refusals
 		}
 		lines = append(lines, it.Data)
 	}
@@ -155,10 +161,10 @@ func (s *sweeper) pack(ctx context.Context, names []string) error {
 	return s.delete(ctx, contained(singles.Items, pack))
 }
 
-// deletePacked finishes the work of a host that wrote the last pack, but did not delete all that is in it. It returns the
-// names that are left.
+// deletePacked deletes individual refusals that are already in the newest pack, which an interrupted cleanup can leave
+// behind. It returns the remaining names.
 func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, error) {
-	var suspects []string // that pack, and the refusals right before it
+	var suspects []string // the newest pack, followed by the individual refusals that precede it
 	for _, name := range slices.Backward(names) {
 		earlierPack := len(suspects) > 0 && storage.IsPack(name)
 		if len(suspects) > packSize || earlierPack {
@@ -182,7 +188,7 @@ func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, e
 	return left, s.delete(ctx, packed)
 }
 
-// contained returns the names of the refusals that a pack has.
+// contained returns the names of the documents in singles whose records appear in pack.
 func contained(singles []backends.Item, pack []byte) (names []string) {
 	for _, it := range singles {
 		if bytes.Contains(pack, it.Data) {

@@ -8,13 +8,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Records say which hosts ask for a job. They are summed up in its roster before they are cleaned away, or a host that has
-// gone silent would vanish with them.
+// A key's records show which hosts try to run the job. They are summarised in the key's roster before they are deleted,
+// so that a host that has stopped participating can still be reported.
 
 // RosterUpdater adds the newest records of a key to its roster.
 type RosterUpdater func(ctx context.Context, key string) error
 
-// saveRoster may fail, since a later call covers the same records.
+// saveRoster updates the key's host roster. Callers may ignore an error, because a later call covers the same records.
 func (s *sweeper) saveRoster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Roster)
 	defer cancel()
@@ -22,11 +22,12 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn reports whether a host that was refused at this tick should save the roster. That reads the refusals of
-// all hosts. So only one host does it at each tick, or the cost of a tick would grow with the square of the fleet.
+// takeRosterTurn reports whether this host, which was refused at tick, should update the roster. An update reads the
+// refusals of all hosts, so only one host per tick performs it to avoid quadratic cost.
 //
-// The usual retention keeps the refusals of two ticks of the largest roster, so none is removed between two turns. A shorter
-// one may not, but it also leaves few to read. If the turn's document is lost, one more host saves the roster.
+// The default retention keeps two ticks' worth of refusals for the largest roster, so none is deleted between updates.
+// With a shorter retention any host may update the roster, which is then cheap. Losing the document that records the
+// turn only causes one extra update.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true
@@ -42,12 +43,14 @@ func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	return s.store.Replace(ctx, v.Items[0], []byte(tick)) == nil
 }
 
-// rosterDue reports whether a run that has ended should save the roster. Usually one in forty does.
+// rosterDue reports whether a finished run should update the host roster. With the default retention, one run in 40
+// does.
 func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	const pagesApart = 4
 
 	switch kept := s.retention.Runs; {
-	case kept < state.PageSize+state.MinRecent: // records leave the key's document without a compaction
+	case kept < state.PageSize+state.MinRecent:
+		// With so short a retention, any run can drop a record without a compaction.
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts
@@ -55,7 +58,7 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	return overdue || (compacts && s.d.Log.Next%pagesApart == pagesApart-1)
 }
 
-// rosterAtRisk reports whether prune may remove records that no run has summed up.
+// rosterAtRisk reports whether pruning could delete records that have not yet been summarised in the host roster.
 func (s *sweeper) rosterAtRisk() bool {
 	if s.retention != s.d.Retention(backends.Keep{}) {
 		return true

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stepThroughRunStates cleans the next few archived marks, of which there may be millions. The key's document remembers where
-// the next run goes on.
+// stepThroughRunStates cleans the next batch of archived run ids, of which there may be millions. Document.Cursor
+// records where the next run continues.
 func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	prefix := storage.RunStates.Dir(s.d.Key)
 	after := ""
@@ -28,7 +28,9 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 		return err
 	}
 
-	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 { // then young periods need not be read
+	// Without ticks to compact or forgotten data to delete, documents that are too recent to have expired need not be
+	// read.
+	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.runStatesSince()) })
 	}
 	if err := s.cleanRunStates(ctx, names); err != nil {
@@ -45,7 +47,8 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	return s.change(ctx, func(d *state.Document) { d.Cursor = cursor })
 }
 
-// cleanRunStates removes archived run ids that no longer count, and moves the ticks among the others into ranges.
+// cleanRunStates deletes archived run ids that have expired or been forgotten, and moves individually archived ticks
+// into the compact ranges.
 func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names...)
 	if err != nil {
@@ -80,17 +83,18 @@ func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	return s.remove(ctx, append(expired, folded...))
 }
 
-// closed reports whether no mark is archived under this name any more, even by a host that is a day behind.
+// closed reports whether the time period in this archive name is over, so that no host will write the name again, even
+// if its clock is a day behind.
 func (s *sweeper) closed(name string) bool {
 	return s.at.Early.Sub(storage.PeriodOf(name)) > storage.Period+24*time.Hour
 }
 
-// fold copies ticks from their own documents into ranges. The caller removes those documents afterwards.
+// fold copies individually archived ticks into the compact ranges. The caller then deletes the individual documents.
 //
-// This move is between two archives, and a store may read those in any order. So a run can read the ranges before the
-// copy, and the tick's own document after its removal. It finds the tick in neither, and would start it again. But it
-// has read the key's document before both, and gets its lease only by writing that. So fold writes the key's document
-// between copy and removal, although nothing in it changes. The run's write then fails, and it reads everything again.
+// A store may read archive documents in any order. A concurrent run could read the ranges before the copy and the
+// individual document after its deletion, find the tick in neither, and run it again. To prevent this, fold rewrites
+// the key's document between the copy and the deletion. The run read that document first, so its compare-and-swap fails
+// and it reads everything again.
 func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) error {
 	if len(ticks) == 0 || s.dry {
 		return nil
@@ -102,7 +106,7 @@ func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) err
 	return s.change(ctx, func(*state.Document) {})
 }
 
-// cleanTicks removes the days whose ticks no longer count.
+// cleanTicks removes expired and forgotten days from the archived tick ranges.
 func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.runStatesSince())
@@ -113,7 +117,7 @@ func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	}
 
 	for _, it := range v.Items {
-		if len(it.Data) <= 1 { // nothing more can be removed, see remove
+		if len(it.Data) <= 1 { // already emptied; see sweeper.remove
 			continue
 		}
 
@@ -126,7 +130,7 @@ func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	return nil
 }
 
-// anyArchivedStarted reports whether the archives have a done-mark or a count of attempts that is retained.
+// anyArchivedStarted reports whether the archive retains any run id that is done or has at least one attempt.
 func (s *sweeper) anyArchivedStarted(ctx context.Context) (bool, error) {
 	for _, kind := range []storage.Kind{storage.Ticks, storage.RunStates} {
 		for names, err := range s.store.Scan(ctx, kind.Dir(s.d.Key), storage.MaxLoad) {

@@ -58,7 +58,8 @@ func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {
 	return s.cleanSnapshots(ctx, names, s.findArchivedRun)
 }
 
-// findArchivedRun distinguishes a crash from a run that ended normally but left a periodic snapshot behind.
+// findArchivedRun searches the history pages for the run that wrote the snapshot. This distinguishes a crash from a run
+// that ended normally without writing a final snapshot.
 func (s *sweeper) findArchivedRun(ctx context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
 	if stored.Final {
 		return stored.PresumedRun(), nil

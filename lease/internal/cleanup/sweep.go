@@ -14,19 +14,19 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// sweepStep is how many documents of one kind a run cleans at most.
+// sweepStep is the maximum number of documents of each kind that one run cleans.
 const sweepStep = 64
 
-// sweeper removes what one key no longer needs. Runs do so in steps, and prune all at once.
+// sweeper removes the obsolete data of one key. Runs use it with a work limit, and Prune without one.
 type sweeper struct {
 	*Cleaner
 	d         *state.Document
 	at        state.Moment
 	retention backends.Keep
-	limit     int           // of the documents of one kind
-	dry       bool          // only count
-	settle    time.Duration // how old a refusal must be to be packed
-	changed   int           // documents removed or shortened
+	limit     int           // maximum number of documents of each kind to process
+	dry       bool          // count changes without making them
+	settle    time.Duration // minimum age of a refusal before it is combined into a pack
+	changed   int           // number of documents deleted or shortened
 }
 
 func (c *Cleaner) sweeper(d *state.Document, at state.Moment) *sweeper {
@@ -40,13 +40,13 @@ func (s *sweeper) recordsSince() time.Time {
 
 func (s *sweeper) runStatesSince() time.Time { return s.at.Early.Add(-s.retention.DoneAge) }
 
-// unexpired returns the lines of a page or a pack that are not too old.
+// unexpired returns data, which has one record per line, without the expired records.
 func (s *sweeper) unexpired(data []byte) []byte {
 	lines := slices.DeleteFunc(strings.Split(string(data), "\n"), func(l string) bool { return state.Expired(state.ParseRecord(l), s.retention, s.at) })
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// change writes the key's document, unless the key was forgotten meanwhile.
+// change applies edit to the key's document and writes it, unless the key has been forgotten in the meantime.
 func (s *sweeper) change(ctx context.Context, edit func(*state.Document)) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Request)
 	defer cancel()
@@ -67,7 +67,8 @@ func (s *sweeper) change(ctx context.Context, edit func(*state.Document)) error 
 	return err
 }
 
-// shorten replaces a document with a part of it, or removes it if nothing is left. One that has changed stays as it is.
+// shorten replaces a document's contents with the shorter data, or deletes the document if data is empty. A document
+// that was modified concurrently is left unchanged.
 func (s *sweeper) shorten(ctx context.Context, it backends.Item, data []byte) error {
 	switch {
 	case it.Version == "":
@@ -85,9 +86,9 @@ func (s *sweeper) shorten(ctx context.Context, it backends.Item, data []byte) er
 	return storage.IgnoreConflict(s.store.Replace(ctx, it, data))
 }
 
-// delete deletes documents whose names are never used again.
+// delete deletes documents unconditionally, which is safe only for names that are never reused.
 func (s *sweeper) delete(ctx context.Context, names []string) error {
-	if len(names) > s.limit { // other runs may be cleaning too
+	if len(names) > s.limit { // pick a random range, because other runs may be cleaning concurrently
 		from := jitter.N(len(names) - s.limit + 1)
 		names = names[from : from+s.limit]
 	}
@@ -99,16 +100,15 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 	return s.store.DeleteAll(ctx, names...)
 }
 
-// remove deletes documents that may be written again, unless they were.
+// remove deletes documents whose names can be reused, unless they have changed since they were read.
 //
-// Without a conditional delete, that is hard: a plain one may arrive at any later time, and takes whatever has the name
-// by then. So ranges of ticks are never deleted there. They are replaced with a blank line, which later ticks can be added
-// to. That leaves one byte for each 100 days.
+// On a store without conditional deletes, a delayed delete could destroy newer data under the same name. Tick ranges
+// are therefore never deleted on such stores. They are replaced with a blank line, which leaves one byte per 100 days.
 //
-// Run ids are too many to leave anything of each. Such a document is replaced with an empty one, if it is unchanged, and
-// then deleted by the one cleaner that has emptied it. Nobody archives into this tombstone, and no other cleaner touches
-// it, so it guards the name until that delete has arrived. If the delete never comes, the tombstone stays until nobody
-// writes its name any more, see cleanRunStates.
+// There are too many run ids to leave a document for each. Such a document is conditionally replaced with an empty
+// tombstone, and then deleted by the cleaner that wrote the tombstone. No other process writes to or deletes a
+// tombstone, so the name is protected until the delete arrives. If it never arrives, cleanRunStates removes the
+// tombstone once the name can no longer be written.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

@@ -13,7 +13,8 @@ import (
 
 var errLimit = errors.New("the limit is reached")
 
-// historyWithAuditLog is history, with what operators did in between. If nothing else is asked for, it reads no key.
+// historyWithAuditLog emits the run records and audit log entries that match q, merged by time. If q selects only
+// operator actions, no keys are read.
 func (r *reporter) historyWithAuditLog(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
 	if !slices.ContainsFunc(backends.Acts, q.AsksFor) {
 		return r.history(ctx, q, emit)
@@ -56,7 +57,7 @@ func (r *reporter) historyWithAuditLog(ctx context.Context, q backends.Query, em
 	return err
 }
 
-// acts returns those that q asks for, newest first.
+// acts returns the audit log entries that match q, newest first.
 func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
 	v, err := r.reader.Load(ctx, storage.AuditLogName)
 	if err != nil {
@@ -76,8 +77,9 @@ func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.R
 	return all, nil
 }
 
-// keyOfAction returns the key under which q lists an act. One for many keys is in the history of each, and otherwise has a
-// pattern like "db/*". One for a host has none.
+// keyOfAction returns the key to display for an audit log entry in the results of q. An action on a key prefix appears
+// under the queried key if that matches, or as a pattern such as "db/*" if q names no key. An action on a host has no
+// key.
 func keyOfAction(act backends.Record, q backends.Query) string {
 	prefix, ofKeys := act.Scope.Prefix()
 

@@ -11,28 +11,28 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// cursor leads back through the runs of one key, or through its refusals. It loads documents only as they are needed.
+// cursor iterates over one key's runs or refusals, newest first, loading documents on demand.
 type cursor struct {
 	key       string
 	store     string
 	query     backends.Query
-	oldest    time.Time         // older records are past their retention, or not asked for
-	until     time.Time         // if not zero, newer records were shown already
-	left      int               // how many more records are within the retention
-	ready     []backends.Record // loaded and asked for, newest first
+	oldest    time.Time         // records before this time are expired or outside the query
+	until     time.Time         // if set, records after this time have already been emitted
+	left      int               // number of records remaining before the retention limit
+	ready     []backends.Record // loaded records that match the query, newest first
 	source    source
-	readahead int // how many documents the next step loads: as many as all before it, and at least one
+	readahead int // number of documents to load next; doubles up to maxReadahead
 }
 
-// source is the documents that a cursor has yet to load.
+// source provides the documents that a cursor has not loaded yet.
 type source interface {
-	// newest returns a time that none of their records is after. ok is false if there are none.
+	// newest returns an upper bound on the times of the remaining records. ok is false if no documents remain.
 	newest() (at time.Time, ok bool)
 
-	// take removes the newest n, and returns their names.
+	// take removes the newest n documents from the source and returns their names.
 	take(n int) []string
 
-	// open returns the records of these documents that it has not returned before, newest first.
+	// open parses items and returns their records, newest first, omitting duplicates of records already returned.
 	open(items []backends.Item) []backends.Record
 }
 
@@ -51,7 +51,7 @@ func (r *reporter) newCursor(s *snapshot, q backends.Query, from source) *cursor
 	return t
 }
 
-// offer makes those records ready that were asked for.
+// offer adds the records that match the query to t.ready.
 func (t *cursor) offer(records ...backends.Record) {
 	for _, rec := range records {
 		if t.query.Matches(rec) {
@@ -64,7 +64,7 @@ func (t *cursor) offer(records ...backends.Record) {
 	t.skipTo(t.until)
 }
 
-// skipTo leaves out the records that ended after until, unless that is zero.
+// skipTo discards the records that ended after until. A zero time discards nothing.
 func (t *cursor) skipTo(until time.Time) {
 	t.until = until
 	for !until.IsZero() && len(t.ready) > 0 && t.ready[0].EndedAt.After(until) {
@@ -72,7 +72,7 @@ func (t *cursor) skipTo(until time.Time) {
 	}
 }
 
-// retained returns those of the next records that are within the retention.
+// retained returns the records that are within the retention limits, and deducts them from t.left.
 func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	for _, rec := range records {
 		if t.left > 0 && !rec.EndedAt.Before(t.oldest) {
@@ -84,19 +84,20 @@ func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	return kept
 }
 
-// unread returns the latest time that a record not yet loaded may have. ok is false if none is worth loading.
+// unread returns an upper bound on the times of the records not yet loaded. ok is false if nothing more needs to be
+// loaded.
 func (t *cursor) unread() (at time.Time, ok bool) {
 	at, ok = t.source.newest()
 	return at, ok && t.left > 0 && !at.Before(t.oldest)
 }
 
-// blocked reports whether the next record may not be loaded yet.
+// blocked reports whether more documents must be loaded before the next record can be determined.
 func (t *cursor) blocked() bool {
 	at, ok := t.unread()
 	return ok && (len(t.ready) == 0 || at.After(t.ready[0].EndedAt))
 }
 
-// next returns the latest time that the next record may have. ok is false at the cursor's end.
+// next returns an upper bound on the time of the next record. ok is false if the cursor is exhausted.
 func (t *cursor) next() (at time.Time, ok bool) {
 	if t.blocked() || len(t.ready) == 0 {
 		return t.unread()
@@ -111,7 +112,7 @@ func (t *cursor) pop() backends.Record {
 	return rec
 }
 
-// advance loads the next documents of the cursors that are blocked.
+// advance loads the next batch of documents for each cursor that needs more data.
 func (r *reporter) advance(ctx context.Context, cursors ...*cursor) error {
 	names := make([][]string, len(cursors))
 	for i, t := range cursors {
@@ -151,7 +152,7 @@ func (r *reporter) drain(ctx context.Context, t *cursor) (all []backends.Record,
 	return all, err
 }
 
-// runsOf returns the cursor of a key's runs. It includes the last success, however old that is.
+// runsOf returns a cursor over a key's runs. The last success is always included, regardless of its age.
 func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	pages := &pageSource{key: s.Key, first: s.Log.First, next: s.Log.Next, before: s.at.Late, seen: map[int64]bool{}}
 	t := r.newCursor(s, q, pages)
@@ -172,13 +173,14 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// pageSource is the pages of a key's log. The key's document was read before them, so no record is missed.
+// pageSource reads a key's history pages. Because the key's document was read first, a record that is archived
+// concurrently is not missed.
 type pageSource struct {
 	key         string
 	first, next int
 	before      time.Time
-	seen        map[int64]bool   // by token. A record that was completed later is there twice, and the newer one counts
-	lastSuccess *backends.Record // the last success, if the cursor has it already
+	seen        map[int64]bool   // tokens already returned; if a record is stored twice, the newer copy wins
+	lastSuccess *backends.Record // set if the cursor already contains the last success
 }
 
 func (p *pageSource) newest() (time.Time, bool) { return p.before, p.first < p.next }
@@ -194,7 +196,7 @@ func (p *pageSource) take(n int) (names []string) {
 
 func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 	for _, item := range items {
-		if item.Version != "" { // otherwise it was dropped in the meantime
+		if item.Version != "" { // skip a page that has been deleted in the meantime
 			page := state.ParsePage(item.Data)
 			slices.Reverse(page)
 			all = append(all, p.unseen(page)...)
@@ -204,8 +206,9 @@ func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// unseen returns the new records of a page. Earlier pages were written before all of them. The newest record of its
-// older half tells when: a single one may have been written long after its run ended.
+// unseen returns the records in page that have not been returned before. It also sets p.before, the time bound for
+// older pages, to the latest end time in the older half of page. A single record would be unreliable, because it may
+// have been written long after its run ended.
 func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 	if len(page) > 0 {
 		p.before = slices.MinFunc(page[len(page)/2:], backends.NewestFirst).EndedAt
@@ -213,7 +216,8 @@ func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 
 	for _, rec := range page {
 		seen := rec.Token != 0 && p.seen[rec.Token]
-		isLastSuccess := p.lastSuccess != nil && sameRecord(&rec, p.lastSuccess) // the key's document has a copy of that one
+		// The cursor already has the last success, from the key's document.
+		isLastSuccess := p.lastSuccess != nil && sameRecord(&rec, p.lastSuccess)
 		if !seen && !isLastSuccess {
 			all = append(all, rec)
 		}

@@ -1,10 +1,9 @@
-// Package history reads a store for status, history and monitoring. It changes no document itself.
+// Package history implements the read-only queries for status, history and monitoring.
 //
-// A key's records are in its document, in older pages, and in the documents of its refusals. A cursor leads back through
-// the runs or the refusals of one key, and loads documents only as they are needed (cursor.go). A survey reports key by
-// key (survey.go). A history merges the cursors of all keys by time (merge.go). Of all keys, both keep only names and
-// bookmarks in memory.
+// A key's records are spread over its document, older history pages and refusal documents. A cursor iterates backwards
+// over one key's runs or refusals, loading documents on demand (cursor.go). A survey reports on one key at a time
+// (survey.go), and a history query merges the cursors of all keys by time (merge.go). To limit memory use, both keep
+// only a name and a position for keys that are not currently being read.
 //
-// Runs and cleaners go on meanwhile. A record that is being moved may be read in both places, so cursors leave out what
-// they have seen.
+// Runs and cleanup continue concurrently. A record that is being moved can be read twice, so cursors remove duplicates.
 package history

@@ -12,10 +12,10 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// outputBatchSize is how many records wait to have their outputs read in one request.
+// outputBatchSize is the number of records whose saved output is fetched in one request.
 const outputBatchSize = 32
 
-// history emits the records that q asks for, newest first.
+// history emits the records that match q, newest first.
 func (r *reporter) history(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
 	r.Keys, r.Prefix = nil, q.Prefix
 	if q.Key != "" {
@@ -44,8 +44,8 @@ func (r *reporter) history(ctx context.Context, q backends.Query, emit func(back
 	}
 }
 
-// historyMerge merges the cursors of all keys by time. If there are many, it keeps only a bookmark of each, and reads
-// the key again when the merge has come back to that time.
+// historyMerge merges the cursors of all keys by time. To save memory when there are many keys, it closes cursors and
+// keeps only their positions, reopening each cursor when the merge reaches its position.
 type historyMerge struct {
 	*reporter
 	query        backends.Query
@@ -53,16 +53,16 @@ type historyMerge struct {
 	emitted      int
 }
 
-// maxOpen is how many cursors stay open while they wait for their turn.
+// maxOpen is the number of open cursors above which the merge starts closing them.
 const maxOpen = 16 * keyBatchSize
 
-// bookmark is where the merge stands in a cursor.
+// bookmark is the merge's position in one cursor.
 type bookmark struct {
 	key      string
 	refusals bool
-	begun    bool      // the records after at were emitted
-	at       time.Time // none of the remaining records is later
-	cursor   *cursor   // nil while it is closed
+	begun    bool      // true once the cursor has emitted a record
+	at       time.Time // upper bound on the times of the remaining records
+	cursor   *cursor   // nil while the cursor is closed
 }
 
 func (m *historyMerge) start(ctx context.Context) error {
@@ -98,7 +98,7 @@ func (m *historyMerge) asksFor(kind []backends.Outcome) bool {
 	return m.query.Outcomes == nil || slices.ContainsFunc(m.query.Outcomes, ofKind)
 }
 
-// openCursors gives each bookmark its cursor, unless the key is gone. It returns the cursors.
+// openCursors opens and returns a cursor for each bookmark whose key still exists.
 func (m *historyMerge) openCursors(ctx context.Context, marks []bookmark) (all []*cursor, err error) {
 	byKey := map[string][]*bookmark{}
 	for i := range marks {
@@ -128,7 +128,8 @@ func (m *historyMerge) openCursors(ctx context.Context, marks []bookmark) (all [
 	return all, m.listRefusals(ctx, all)
 }
 
-// runsAndGapsOf returns the cursor of a key's runs, with its gaps among them. Those need no page.
+// runsAndGapsOf returns a cursor over a key's runs and missed ticks. No history pages are loaded if the query selects
+// only missed ticks.
 func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	t := m.runsOf(s, q)
 	t.offer(m.gaps(s, q)...)
@@ -139,7 +140,7 @@ func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// put lets a cursor wait for its turn, unless it has ended.
+// put pushes mark onto the heap of open or closed cursors, unless its cursor is exhausted.
 func (m *historyMerge) put(mark bookmark, open bool) {
 	more := false
 	if mark.cursor != nil {
@@ -155,7 +156,7 @@ func (m *historyMerge) put(mark bookmark, open bool) {
 	}
 }
 
-// reopen opens the closed cursors that come next.
+// reopen opens the next batch of closed cursors, in merge order.
 func (m *historyMerge) reopen(ctx context.Context) error {
 	marks := make([]bookmark, min(len(m.closed), keyBatchSize, cmp.Or(m.query.Limit, keyBatchSize)))
 	for i := range marks {
@@ -190,7 +191,8 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark := heap.Pop(&m.open).(bookmark)
 		t := mark.cursor
 		if t.blocked() {
-			t.readahead = min(t.readahead, 1+4*maxReadahead/(1+len(m.open))) // the cursors share the memory
+			// Reduce the readahead when many cursors are open, to bound the total memory use.
+			t.readahead = min(t.readahead, 1+4*maxReadahead/(1+len(m.open)))
 			err = m.advance(ctx, t)
 			m.put(mark, true)
 			continue
@@ -200,15 +202,16 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 
 		following, _ := t.next()
-		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at)) // a bookmark cannot part records of one time
+		// Keep the cursor open if its next record has the same time, because a bookmark cannot point between the two.
+		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at))
 	}
 	m.emitted += len(all)
 
 	return all, err
 }
 
-// closedComesFirst reports whether the next record may belong to a closed cursor. Names tell the time of a refusal only
-// to the millisecond, so that is as exact as the order gets with too many cursors open.
+// closedComesFirst reports whether the next record may belong to a closed cursor. Refusal names have only millisecond
+// precision, so smaller differences are ignored when too many cursors are open.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0
@@ -218,7 +221,7 @@ func (m *historyMerge) closedComesFirst() bool {
 	return ahead > time.Millisecond || (ahead > 0 && len(m.open) < 2*maxOpen)
 }
 
-// bookmarks is a heap with the latest first.
+// bookmarks is a heap ordered by time, latest first.
 type bookmarks []bookmark
 
 func (h bookmarks) Len() int { return len(h) }

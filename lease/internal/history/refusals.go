@@ -13,21 +13,23 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// refusalSource is the documents with a key's refusals: single ones, and packs. A name has the time of the newest.
+// refusalSource reads a key's refusal records, which are stored individually or combined into packs. Each document's
+// name contains the time of its newest record.
 type refusalSource struct {
 	prefix, after string
 	listed        bool
 	names         []string        // oldest first
-	taken         map[string]bool // by name
+	taken         map[string]bool // names of the documents already loaded
 	seen          map[uint64]copies
 }
 
-// copies counts equal records. While refusals are being packed, they are in two places.
+// copies counts identical records seen individually and in packs. A refusal exists in both forms while it is being
+// packed.
 type copies struct{ single, packed int32 }
 
 var refusalSeed = maphash.MakeSeed()
 
-// refusalsOf returns the cursor of a key's refusals. It is empty until listRefusals has seen it.
+// refusalsOf returns a cursor over a key's refusals. The cursor is empty until it is passed to listRefusals.
 func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
 	refusals := &refusalSource{prefix: storage.Refusals.Dir(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
 	t := r.newCursor(s, q, refusals)
@@ -60,7 +62,7 @@ func (s *refusalSource) open(items []backends.Item) (all []backends.Record) {
 	for _, item := range items {
 		s.taken[item.Name] = true
 		if item.Version == "" {
-			s.listed = false // it may be in a pack by now
+			s.listed = false // list again, because the deleted refusal may have been moved into a pack
 			continue
 		}
 		all = append(all, s.unseen(strings.Split(string(item.Data), "\n"))...)
@@ -70,7 +72,7 @@ func (s *refusalSource) open(items []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// unseen parses the lines of one document, except those that another had.
+// unseen parses the lines of one document, skipping records already read from another document.
 func (s *refusalSource) unseen(lines []string) (all []backends.Record) {
 	here := map[uint64]int32{}
 	for _, text := range slices.Backward(lines) {
@@ -94,10 +96,10 @@ func (s *refusalSource) unseen(lines []string) (all []backends.Record) {
 	return all
 }
 
-// end follows all names of the source.
+// end returns a string that sorts after all of the source's document names.
 func (s *refusalSource) end() string { return s.prefix + "~" }
 
-// fill takes the source's own names from a sorted list.
+// fill sets s.names to the unread documents in names that belong to this source. names must be sorted.
 func (s *refusalSource) fill(names []string) {
 	from, _ := slices.BinarySearch(names, s.after)
 	to, _ := slices.BinarySearch(names, s.end())
@@ -106,10 +108,11 @@ func (s *refusalSource) fill(names []string) {
 	s.listed = true
 }
 
-// fewSources is how many are listed one by one without trying to save requests.
+// fewSources is the number of keys up to which refusals are listed with one request per key instead of a combined
+// request.
 const fewSources = 32
 
-// listRefusals finds the names for the cursors that lack them.
+// listRefusals lists the refusal documents for each cursor that has no current listing.
 func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	var sources []*refusalSource
 	for _, t := range cursors {
@@ -132,7 +135,8 @@ func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	})
 }
 
-// listTogether fills as many sources as one request covers. In a store with many keys, most have few refusals or none.
+// listTogether lists the refusals of as many sources as fit in one request. This is effective in large stores, where
+// most keys have few refusals or none.
 func (r *reporter) listTogether(ctx context.Context, sources []*refusalSource) (err error) {
 	prefix := storage.Refusals.Prefix(r.Prefix)
 	names, more := r.refusals, false

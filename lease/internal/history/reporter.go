@@ -11,18 +11,18 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// keyBatchSize is how many documents a report asks for in one request.
+// keyBatchSize is the number of documents that a report loads per request.
 const keyBatchSize = 128
 
-// reporter reads the store for one report. Of all keys it keeps only the names in memory.
+// reporter reads the store for one report. It keeps all key names in memory, but loads their documents in batches.
 type reporter struct {
 	backends.Selection
 	*Reports
 	reader   storage.Reader
-	copies   *storage.Copies // nil unless the report is repeated
-	refusals []string        // the names of all refusals, once a store that has no pages was asked for them
+	copies   *storage.Copies // document cache; nil unless the caller is polling
+	refusals []string        // cached names of all refusals, for stores without paginated listing
 
-	expiredToo bool // it reads all records that are still there
+	expiredToo bool // also read expired records that have not been deleted yet
 }
 
 // keys returns the selected keys.
@@ -39,16 +39,17 @@ func (r *reporter) keys(ctx context.Context) (keys []string, err error) {
 
 	for _, name := range names {
 		key := storage.KeyOf(name)
-		if key != "" && storage.KeyName(key) == name { // object stores also list folder markers
+		if key != "" && storage.KeyName(key) == name { // object stores also list directory markers
 			keys = append(keys, key)
 		}
 	}
-	slices.Sort(keys) // escaping changes the order
+	slices.Sort(keys) // escaped names sort differently from the keys
 
 	return keys, err
 }
 
-// requireMigrated keeps a store that has only old data from looking empty.
+// requireMigrated returns an error if the store has only unmigrated 0.1.0 data, which would otherwise make it appear
+// empty.
 func (r *reporter) requireMigrated(ctx context.Context, d *state.Document) error {
 	ctx, cancel := r.reader.Bound(ctx)
 	defer cancel()
@@ -60,11 +61,11 @@ type snapshot struct {
 	*state.Document
 	at      state.Moment
 	known   bool
-	runs    []backends.Record // in the document, the last written first
-	crashes []backends.Record // that nobody has recorded yet
+	runs    []backends.Record // the records in the document, most recently written first
+	crashes []backends.Record // crashes that have not been recorded yet
 }
 
-// olderSuccess returns the last success, unless it is among the runs.
+// olderSuccess returns the last success, or nil if there is none or s.runs already contains it.
 func (s *snapshot) olderSuccess() *backends.Record {
 	lastSuccess := s.Log.LastSuccess
 	if lastSuccess == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, lastSuccess) }) {
@@ -77,10 +78,10 @@ func sameRecord(a, b *backends.Record) bool {
 	return a.Token == b.Token && (a.Token != 0 || a.EndedAt.Equal(b.EndedAt))
 }
 
-// snapshots reads the documents of these keys.
+// snapshots reads the documents of the given keys.
 //
-// A holder that releases its lease and exits just after the read looks dead. So a holder only counts as dead if it is
-// still in a document that was read after its end.
+// A holder that releases its lease and exits just after the read would appear to have crashed. If any holder has
+// exited, the documents are therefore read again, and only leases that are still present count as crashes.
 func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, error) {
 	all, err := r.documents(ctx, keys)
 	if len(r.Keys) > 0 {
@@ -118,7 +119,8 @@ func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, e
 	return all, err
 }
 
-// documents loads and decodes. Unless the keys were named, it leaves out those that are gone or of a newer format.
+// documents loads and decodes the documents of keys. Missing keys and keys in a newer format are skipped, unless they
+// were requested by name.
 func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapshot, err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
@@ -153,7 +155,8 @@ func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapsho
 	return all, nil
 }
 
-// listQueues returns the waiting runs by key, the next one first. prefix says how the names of their places begin.
+// listQueues returns the waiting runs of each key, in queue order. prefix returns the name prefix to list for each kind
+// of queue entry.
 func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) string) (map[string][]backends.Queued, error) {
 	if err := r.store.Ready(ctx); err != nil {
 		return nil, err
@@ -183,7 +186,8 @@ func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) str
 	return all, nil
 }
 
-// readOutputs puts what the runs printed in the place of the names. One that was deleted, or is not wanted, is empty.
+// readOutputs replaces the document name in each record's Output with the output itself. Output is left empty if it was
+// deleted or not requested.
 func (r *reporter) readOutputs(ctx context.Context, all []backends.Record) error {
 	var names []string
 	var of []*backends.Record

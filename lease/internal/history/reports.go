@@ -12,24 +12,24 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Reports reads one store for people and for monitoring.
+// Reports serves status, history and monitoring queries for one store.
 type Reports struct {
 	store  *storage.Client
 	legacy *legacy.Gate
-	polled storage.Copies // the documents and rosters of the keys that a repeated survey has read
+	polled storage.Copies // key documents and rosters, cached between polls
 }
 
-// New returns the reports of a store.
+// New returns a Reports that reads from store.
 func New(store *storage.Client, gate *legacy.Gate) *Reports {
 	return &Reports{store: store, legacy: gate}
 }
 
-// begin starts a report. timeout bounds each of its requests; with 0, only the caller's deadline does.
+// begin starts a report. timeout limits each request; if it is 0, only the caller's deadline applies.
 func (h *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
 	return &reporter{Selection: s, Reports: h, reader: h.store.Reader(keyBatchSize, timeout)}
 }
 
-// Status is that of backends.Backend.
+// Status implements backends.Backend.Status.
 func (h *Reports) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
 	r := h.begin(backends.Selection{Keys: keys, Queues: true}, 0)
 	err = r.survey(ctx, func(e *backends.Entry) error {
@@ -40,7 +40,7 @@ func (h *Reports) Status(ctx context.Context, keys ...string) (all []backends.St
 	return all, h.store.Explain("read the status", err)
 }
 
-// Query is History of backends.Backend.
+// Query implements backends.Backend.History.
 func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
 	r := h.begin(backends.Selection{Outputs: true}, 0)
 	err = r.historyWithAuditLog(ctx, q, func(rec backends.Record) error {
@@ -51,7 +51,7 @@ func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.R
 	return all, h.store.Explain("read the history", err)
 }
 
-// Survey is that of backends.Surveyor.
+// Survey implements backends.Surveyor.
 func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
 	return sequence(func(emit func(*backends.Entry) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)
@@ -62,7 +62,7 @@ func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*b
 	})
 }
 
-// Records is that of backends.Surveyor.
+// Records implements backends.Surveyor.
 func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
 	return sequence(func(emit func(backends.Record) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)
@@ -70,7 +70,7 @@ func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Sele
 	})
 }
 
-// sequence yields what produce emits, and then its error.
+// sequence converts produce into an iterator that yields each emitted value, followed by any error.
 func sequence[T any](produce func(emit func(T) error) error) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		enough := errors.New("the reader has enough")

@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readRosters gives the entries their rosters, if these were asked for. It comes before the records, some of which may be
-// summed up and deleted in between.
+// readRosters loads the host roster of each entry, if requested. It must be called before the records are read, because
+// cleanup may concurrently summarise records in the roster and delete them.
 func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
@@ -23,7 +23,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		mayHaveTicks := len(s.runs) == 0 || s.Scheduled() // a key that was always paused has only refusals
+		// A scheduled key has no runs if it has always been paused.
+		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)
 		}
@@ -40,8 +41,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	return nil
 }
 
-// CurrentRoster returns the roster of a key as of now, or nil if it has none. It reads the records that are past their retention
-// too, since those are about to be deleted.
+// CurrentRoster returns a key's up-to-date host roster, or nil if it has none. Expired records are included, because
+// they are about to be deleted.
 func (h *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
 	r := h.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
 	r.expiredToo = true

@@ -62,11 +62,11 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 	return nil
 }
 
-// maxCachedKeys bounds the memory of a repeated survey. A store with more keys has one for each order or customer, and
-// their documents are small.
+// maxCachedKeys is the number of keys above which documents are not cached between polls, to bound memory use. Larger
+// stores typically have a key per order or customer, whose documents are small.
 const maxCachedKeys = 20_000
 
-// limitCopies drops the copies that a survey of these keys will not use.
+// limitCopies evicts cached documents that do not belong to keys, and disables the cache if there are too many keys.
 func (r *reporter) limitCopies(keys []string) {
 	switch {
 	case r.copies == nil:
@@ -90,7 +90,7 @@ func (r *reporter) queues(ctx context.Context) (map[string][]backends.Queued, er
 	return r.listQueues(ctx, func(kind storage.Kind) string { return kind.Prefix(r.Prefix) })
 }
 
-// entry describes a key by its document alone.
+// entry builds the report entry for a key from its document, without further requests.
 func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	e := &backends.Entry{Key: s.Key, Known: s.known, At: s.at.Now, Claim: s.Claim(), States: s.States(s.at)}
 	e.Store, e.Ticks = r.store.Name(), s.Fates(s.at)
@@ -132,7 +132,7 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	return e
 }
 
-// cursorsTo returns the cursors that lead to this depth.
+// cursorsTo returns cursors over the runs and refusals that depth selects.
 func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) {
 	query := func(since *time.Time) backends.Query { return backends.Query{Since: *since, Limit: depth.Limit} }
 
@@ -146,8 +146,8 @@ func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) 
 	return all
 }
 
-// emitWithRecords reads the cursors of each entry, and emits it. All cursors take their first step together, which is
-// the only one for most keys of a large store.
+// emitWithRecords fills each entry's Records from its cursors, and emits the entry. The first read of all cursors is
+// batched, because most keys in a large store need only that read.
 func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entry, cursors [][]*cursor,
 	emit func(*backends.Entry) error) error {
 	if err := r.listRefusals(ctx, slices.Concat(cursors...)); err != nil {
@@ -173,7 +173,7 @@ func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entr
 		if err := emit(e); err != nil {
 			return err
 		}
-		entries[i], cursors[i] = nil, nil // long histories need not be in memory together
+		entries[i], cursors[i] = nil, nil // let each history be garbage collected before the next is loaded
 	}
 
 	return nil

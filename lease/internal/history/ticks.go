@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// gaps returns the records of a key's missed ticks, if q asks for them. They are kept as long as done-marks.
+// gaps returns records for a key's missed ticks, if q selects them. Missed ticks are retained for as long as completed
+// run ids.
 func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	if !q.AsksFor(backends.Missed) {
 		return nil
@@ -33,7 +34,7 @@ func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error
 	return s.Started(ranges, r.Within), nil
 }
 
-// EndedTicks is that of full.TickKeeper.
+// EndedTicks implements full.TickKeeper.EndedTicks.
 func (h *Reports) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
 	r := h.begin(backends.Selection{Keys: []string{key}}, h.store.Timeouts.Request)
 
@@ -49,7 +50,7 @@ func (h *Reports) EndedTicks(ctx context.Context, key string, within []backends.
 	return snapshots[0].Ended(ranges, within), nil
 }
 
-// ranges reads the archived ticks of some stretches.
+// ranges loads the archived ticks for the given intervals.
 func (r *reporter) ranges(ctx context.Context, s *snapshot, within []backends.Stretch) (ranges []state.TickLines, _ error) {
 	var names []string
 	if s.Archived {
@@ -67,7 +68,7 @@ func (r *reporter) ranges(ctx context.Context, s *snapshot, within []backends.St
 	return ranges, nil
 }
 
-// rangeNames returns the documents of ranges that cover some stretches.
+// rangeNames returns the names of the tick archive documents that cover the given intervals.
 func rangeNames(key string, all []backends.Stretch) (names []string) {
 	for _, s := range all {
 		for t := s.First; t.Before(s.Last); t = t.Add(state.TicksSpan * time.Second) {

@@ -10,10 +10,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readUnresolved adds the unresolved runs to entries, if ctx requests them.
+// readUnresolved adds the unresolved runs (those whose last permitted attempt was interrupted) to entries, if ctx
+// requests them.
 //
-// A host of an earlier release may have resolved a run and then archived its mark, so the marks that have left a key's
-// document are read too. Keys without an interrupted final attempt need no request.
+// An older version may have resolved a run and then archived its state, so the archive is read too. Keys without an
+// interrupted final attempt need no request.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil
@@ -28,7 +29,7 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalRunStates adds the archived marks of their final attempts to snapshots.
+// restoreFinalRunStates loads the archived state of each run id in FinalAttempts into its snapshot.
 func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot
@@ -36,7 +37,7 @@ func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snaps
 		keep  backends.Keep
 	}
 
-	lookups := map[string][]lookup{} // by document name
+	lookups := map[string][]lookup{} // keyed by document name
 	for _, s := range snapshots {
 		keep := s.Retention(r.store.Settings)
 		for _, a := range s.FinalAttempts {

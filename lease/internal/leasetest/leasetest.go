@@ -1,4 +1,4 @@
-// Package leasetest has the helpers that the tests of lease and its internal packages share. Their key is "k".
+// Package leasetest provides test helpers for package lease and its internal packages. The helpers use the key "k".
 package leasetest
 
 import (
@@ -16,21 +16,21 @@ import (
 // Day is 24 hours.
 const Day = 24 * time.Hour
 
-// Clock is a moment of a store whose clock is exact.
+// Clock returns an exact clock reading at the given offset from a fixed start time.
 func Clock(since time.Duration) state.Moment {
 	t := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(since)
 	return state.Moment{Early: t, Now: t, Late: t}
 }
 
-// Request is that of a new run with this run id, or without one.
+// Request returns a request with a new owner and the given run id, which may be empty.
 func Request(id string) backends.Request {
 	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1, RunID: id}
 }
 
-// Success is the end of a run that went well.
+// Success is the result of a successful run.
 var Success = backends.End{Outcome: backends.Succeeded}
 
-// Must ends the test on an error.
+// Must fails the test immediately if err is not nil.
 func Must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -38,7 +38,7 @@ func Must(t *testing.T, err error) {
 	}
 }
 
-// Acquired takes a lease.
+// Acquired acquires a lease, failing the test on error.
 func Acquired(t *testing.T, b backends.Backend, r backends.Request) backends.Lease {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), r)
@@ -46,13 +46,13 @@ func Acquired(t *testing.T, b backends.Backend, r backends.Request) backends.Lea
 	return l
 }
 
-// Ran takes a lease and releases it.
+// Ran acquires a lease and releases it with the given result.
 func Ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End) {
 	t.Helper()
 	Must(t, Acquired(t, b, r).Release(t.Context(), end))
 }
 
-// Said is an answer in a few words.
+// Said summarises err in a few words, for comparison in tests.
 func Said(err error) string {
 	var held *backends.HeldError
 	var done *backends.DoneError
@@ -82,7 +82,7 @@ func Said(err error) string {
 	return Describe(s)
 }
 
-// Describe is a state in a few words.
+// Describe summarises s in a few words, for comparison in tests.
 func Describe(s backends.State) string {
 	text := s.State
 	if s.Holder != "" {
@@ -97,7 +97,7 @@ func Describe(s backends.State) string {
 	return text
 }
 
-// WantHistory returns the records of a query, which must be n.
+// WantHistory returns the records that match q, failing the test unless there are exactly n.
 func WantHistory(t *testing.T, b backends.Backend, q backends.Query, n int) []backends.Record {
 	t.Helper()
 	records, err := b.History(t.Context(), q)
@@ -107,7 +107,7 @@ func WantHistory(t *testing.T, b backends.Backend, q backends.Query, n int) []ba
 	return records
 }
 
-// WantSmallDocument checks that the key's document has not grown.
+// WantSmallDocument checks that the key's document is within its expected size limits.
 func WantSmallDocument(t *testing.T, s backends.Store) {
 	t.Helper()
 	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
@@ -119,7 +119,7 @@ func WantSmallDocument(t *testing.T, s backends.Store) {
 	}
 }
 
-// Listed returns the names in a folder.
+// Listed returns the names of the documents under prefix.
 func Listed(t *testing.T, s backends.Store, prefix string) []string {
 	names, err := s.List(t.Context(), prefix)
 	Must(t, err)
@@ -134,7 +134,7 @@ func Stored(t *testing.T, s backends.Store, name string) string {
 	return string(items[0].Data)
 }
 
-// Rewritten changes the document of k, as another release would.
+// Rewritten edits the raw document of key "k", to simulate a write by another version of lockrun.
 func Rewritten(t *testing.T, s backends.Store, change func(string) string) {
 	t.Helper()
 	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
@@ -144,13 +144,13 @@ func Rewritten(t *testing.T, s backends.Store, change func(string) string) {
 	Must(t, err)
 }
 
-// Full hides nothing, unlike Basic.
+// Full returns s with all of its optional interfaces, unlike Basic.
 func Full(s backends.Store) backends.Store { return s }
 
-// Basic hides all that is optional.
+// Basic wraps s to hide its optional interfaces.
 func Basic(s backends.Store) backends.Store { return struct{ backends.Store }{s} }
 
-// Backend is all that lease.New returns.
+// Backend combines the interfaces that tests use on the result of lease.New.
 type Backend interface {
 	backends.Backend
 	backends.Cleaner
@@ -158,7 +158,7 @@ type Backend interface {
 	backends.Surveyor
 }
 
-// Pruned prunes a store.
+// Pruned prunes a store, failing the test on error.
 func Pruned(t *testing.T, b backends.Cleaner, o backends.PruneOptions) backends.Pruned {
 	t.Helper()
 	sum, err := b.Prune(t.Context(), o)

@@ -1,8 +1,9 @@
-// Package legacy deals with what earlier releases have stored. Other packages ask a Gate, and know no more about it.
+// Package legacy handles data written by older versions of lockrun. Other packages access it through a Gate.
 //
-// The first release, 0.1.0, has another layout, which internal/layout0 reads. It cannot see today's documents, nor they
-// its data. The Gate keeps a run from starting beside one of its jobs (gate.go), and migrates its data (migrate*.go).
+// Version 0.1.0 uses a different storage layout, which package internal/layout0 reads. Locks in the two layouts do not
+// exclude each other, so the Gate prevents runs from overlapping with 0.1.0 jobs (gate.go) and migrates the old data
+// (migrate*.go).
 //
-// Release 0.2.0 has today's layout, but copies successes without done-marks, and archives each tick under a hash.
-// marks.go makes up for both. The fields that it drops from a document are a matter for package state.
+// Version 0.2.0 uses the current layout, but copies success records without marking their run ids as done, and archives
+// each tick under a hash. marks.go compensates for both. Package state handles the fields that 0.2.0 drops.
 package legacy

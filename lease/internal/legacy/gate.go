@@ -14,29 +14,30 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// migratedName is the document which says that the store's own old data has been merged.
+// migratedName is the name of the document that marks the migration of the store's own 0.1.0 data as complete.
 const migratedName = string(storage.Migrations) + "layout"
 
-// Gate is what today's code asks about the old data of one store. It remembers what it has found out.
+// Gate checks one store for data from older versions, and caches the result.
 type Gate struct {
 	store *storage.Client
 
-	absent   atomic.Bool // there is none to look for
+	absent   atomic.Bool // true if the store is known to have no 0.1.0 data
 	upgraded atomic.Bool // Upgrade has nothing more to do
 
 	mu   sync.Mutex
-	next time.Time                      // when Upgrade looks again
-	busy map[string]*backends.HeldError // the keys that it had to leave to old jobs
+	next time.Time                      // the earliest time at which Upgrade checks again
+	busy map[string]*backends.HeldError // keys that 0.1.0 jobs still hold
 }
 
 // NewGate returns the gate of a store. It does not use the network.
 func NewGate(store *storage.Client) *Gate { return &Gate{store: store} }
 
-// source returns the store's old data, or nil if the first release did not support it.
+// source returns a reader for the store's 0.1.0 data, or nil if that version did not support this kind of store.
 func (g *Gate) source() layout0.Source { return layout0.Of(g.store.Raw, g.store.Timeouts.Request) }
 
-// Admit says why old data keeps r from a lease, and notes in d if there is none. A key that 0.2.0 has run beside old
-// data only gets a warning, since a refusal would stop a job that has been working.
+// Admit returns an error if data from version 0.1.0 prevents granting r, and sets d.Layout.Checked if nothing is left
+// to migrate. A key that version 0.2.0 has already used despite unmigrated data only gets a warning, because an error
+// would break a working job.
 func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request) (warning string, err error) {
 	if err := doneEarly(d.Layout, r); err != nil {
 		return "", err
@@ -61,8 +62,8 @@ func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request)
 	return "", err
 }
 
-// Preview is Admit for a caller that only asks whether r would run. It changes nothing in the store, but may add a mark
-// to d, see RestoreCopied.
+// Preview is like Admit, for callers that only check whether r would run. It does not write to the store, but may add a
+// run state to d; see RestoreCopied.
 func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if err := cmp.Or(g.RequireMigrated(ctx, d), doneEarly(d.Layout, r)); err != nil {
 		return err
@@ -70,8 +71,8 @@ func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Reques
 	return g.RestoreCopied(ctx, d, r, at)
 }
 
-// doneEarly refuses a tick that has succeeded under another name. The first release named a run after the nearest
-// tick, and today it is named after the last one.
+// doneEarly refuses a tick whose run already succeeded under a different run id. Version 0.1.0 named a run after the
+// nearest tick, which could be in the future, whereas later versions use the most recent tick.
 func doneEarly(n state.LayoutNote, r backends.Request) error {
 	if n.Early.IsZero() || r.Schedule == "" || r.Rerun {
 		return nil
@@ -94,16 +95,19 @@ func (g *Gate) heldByOldJob(key string) error {
 	return nil
 }
 
-// RequireMigrated is Admit for the operators' commands, which would find a key free that an old job holds.
+// RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0. Without this check,
+// operator commands would show a key as free while a 0.1.0 job holds it.
 func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
-	hadLease := func(r backends.Record) bool { return r.Token > 0 } // a store for records grants none itself
+	// Check the records too, because a --record store grants no leases, so its d.Token stays 0.
+	hadLease := func(r backends.Record) bool { return r.Token > 0 }
 	if d.Layout.Checked || d.Token > 0 || d.Log.Newest(hadLease) != nil {
 		return nil
 	}
 	return g.checkLayout(ctx, "")
 }
 
-// RequireMigratedOrUsed is RequireMigrated for a command that is meant for many keys.
+// RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It also succeeds if any key exists
+// in the current layout.
 func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	unmigrated := g.checkLayout(ctx, "")
 	if !errors.Is(unmigrated, layout0.ErrUnmigrated) {
@@ -117,7 +121,7 @@ func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	return unmigrated
 }
 
-// Operate is storage.Client.Change for such a command.
+// Operate calls storage.Client.Change for an operator command, after checking that the store has been migrated.
 func (g *Gate) Operate(ctx context.Context, key string, decide storage.Decision) error {
 	err := g.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if err := g.RequireMigrated(ctx, d); err != nil {
@@ -129,11 +133,11 @@ func (g *Gate) Operate(ctx context.Context, key string, decide storage.Decision)
 		return err
 	}
 
-	g.expire() // an old job has to learn of an unlock now
+	g.expire() // synchronise now, so that a 0.1.0 job sees an unlock immediately
 	return g.Upgrade(ctx)
 }
 
-// expire makes the next Upgrade look again.
+// expire forces the next call to Upgrade to check the old data again.
 func (g *Gate) expire() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -141,7 +145,8 @@ func (g *Gate) expire() {
 	g.next = time.Time{}
 }
 
-// checkLayout returns layout0.ErrUnmigrated if lockrun migrate is due. key is about to be granted, unless it is "".
+// checkLayout returns layout0.ErrUnmigrated if "lockrun migrate" must be run. key is the key about to be granted, or
+// "".
 func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	source := g.source()
 	switch source.(type) {
@@ -174,7 +179,7 @@ func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	return requireNote(ctx, g.store, mergedName("", old))
 }
 
-// requireNote returns layout0.ErrUnmigrated unless a migration has left this document.
+// requireNote returns layout0.ErrUnmigrated unless the named migration marker exists.
 func requireNote(ctx context.Context, store *storage.Client, name string) error {
 	items, _, err := store.Raw.Load(ctx, name)
 	if err == nil && items[0].Version == "" {
@@ -183,7 +188,8 @@ func requireNote(ctx context.Context, store *storage.Client, name string) error 
 	return err
 }
 
-// Checks has a finding if lockrun migrate is due. Any other fault is for the store's own checks to report.
+// Checks returns a failed doctor check if "lockrun migrate" must be run. Other errors are left to the store's own
+// checks.
 func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	err := g.checkLayout(ctx, "")
 	if !errors.Is(err, backends.ErrVersion) {
@@ -192,7 +198,8 @@ func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	return []backends.Check{backends.Checked(g.store.Raw, "layout", "", err)}
 }
 
-// UpgradeNow is Upgrade for a caller that can wait, and leaves any error to the operations that follow.
+// UpgradeNow calls Upgrade if an embedded (SQLite) store has 0.1.0 data. Errors are ignored, because later operations
+// report them.
 func (g *Gate) UpgradeNow(ctx context.Context) {
 	source := layout0.Of(g.store.Raw, g.store.Timeouts.OldLayout)
 	if _, embedded := source.(layout0.Embedded); !embedded {
@@ -204,7 +211,8 @@ func (g *Gate) UpgradeNow(ctx context.Context) {
 	}
 }
 
-// Upgrade migrates an embedded store. While old jobs hold keys there, or it may only read, it looks again each second.
+// Upgrade migrates an embedded (SQLite) store from version 0.1.0. While 0.1.0 jobs still hold keys, or the store is
+// read-only, later calls repeat the migration at most once per second.
 func (g *Gate) Upgrade(ctx context.Context) error {
 	if g.upgraded.Load() {
 		return nil
@@ -239,7 +247,8 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 	return nil
 }
 
-// unfinished makes a version error of any other, since an old job may have the key.
+// unfinished wraps a migration failure in a permanent version error. It must not be treated as an outage, because a
+// 0.1.0 job may hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "then run lockrun migrate", Permanent: true}

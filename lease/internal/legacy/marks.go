@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RestoreCopied finds the success of a run id among the records that an older release copied here without a done-mark.
-// The current tick of a schedule would be among the newest, so no page is read for it.
+// RestoreCopied marks r.RunID as done in d if an older version copied a success record for it to this store without
+// doing so. History pages are not read for a scheduled run, because its current tick would be among the recent records.
 func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if _, known := d.Runs[r.RunID]; known || r.RunID == "" {
 		return nil
@@ -51,8 +51,9 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	return nil
 }
 
-// InferTick finds the tick of a mark that an older release archived. Only its hash was kept, but most runs end soon
-// after their tick. The marks of the others stay where they are until they expire.
+// InferTick recovers the tick of a run state that an older version archived under the hash of its run id. Most runs end
+// soon after their tick, so it hashes each preceding minute until one matches. States without a match stay where they
+// are until they expire.
 func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
 	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)

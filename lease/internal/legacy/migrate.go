@@ -15,15 +15,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Options are those of lease.MigrateOptions.
+// Options mirrors lease.MigrateOptions.
 type Options struct {
-	From      *storage.Client // nil for the store itself
+	From      *storage.Client // the source of the old data; nil means the target store
 	MarksOnly bool
 	DryRun    bool
 	Progress  func(Counts)
 }
 
-// Counts is lease.Migrated.
+// Counts mirrors lease.Migrated, which documents the fields.
 type Counts struct {
 	Found   bool
 	Total   int
@@ -34,7 +34,7 @@ type Counts struct {
 	Ahead []backends.DoneError
 }
 
-// Migrate is lease.Migrate.
+// Migrate implements lease.Migrate.
 func (g *Gate) Migrate(ctx context.Context, o Options) (Counts, error) {
 	from, origin, op := g.store, "", "migrate"
 	if o.From != nil {
@@ -55,12 +55,12 @@ func (g *Gate) Migrate(ctx context.Context, o Options) (Counts, error) {
 	return m.count, g.store.Explain(op, err)
 }
 
-// migration is one pass over the old keys.
+// migration holds the state of one pass over the keys written by version 0.1.0.
 type migration struct {
 	Options
 	into   *storage.Client
 	source layout0.Source
-	origin string // names a source that is not the store's own
+	origin string // identifies the source if it is a different store; otherwise empty
 
 	target backends.Store
 	count  Counts
@@ -72,7 +72,9 @@ func (m *migration) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keys, err := m.source.Keys(ctx) // before the fence too: whoever cannot read must not stop the old hosts
+	// List the keys before blocking the 0.1.0 hosts, so that a user without read permission fails without disrupting
+	// them.
+	keys, err := m.source.Keys(ctx)
 	if err != nil || (!found && len(keys) == 0) {
 		return err
 	}
@@ -85,7 +87,7 @@ func (m *migration) run(ctx context.Context) error {
 		}
 	}
 
-	// In random order, runs that start at once share the work.
+	// Shuffle the keys so that concurrent migrations share the work.
 	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	m.count.Total, m.busy = len(keys), map[string]*backends.HeldError{}
 	for _, k := range keys {
@@ -101,7 +103,7 @@ func (m *migration) run(ctx context.Context) error {
 	return m.finish(ctx)
 }
 
-// fence shuts the old release out once the target is known to work, and returns the keys as they are then.
+// fence verifies that the target is writable, blocks version 0.1.0 from the source, and returns the final list of keys.
 func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 	if staged, ok := m.source.(layout0.Staged); ok && m.origin == "" {
 		stage, err := staged.Stage(ctx)
@@ -111,7 +113,8 @@ func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 		m.target = timedStore{Store: stage, timeout: m.into.Timeouts.Request}
 	}
 
-	if !m.embedded() { // whose table comes with the fence
+	// An embedded store skips this test write, because its table is only created by Fence.
+	if !m.embedded() {
 		if err := m.note(ctx, string(storage.Migrations)+"begun"); err != nil {
 			return nil, err
 		}
@@ -138,7 +141,8 @@ func (m *migration) finish(ctx context.Context) error {
 	return nil
 }
 
-// migrateKey leaves a key to an old job that holds it. An embedded store is in use meanwhile, so it gets what there is.
+// migrateKey migrates one key, unless a 0.1.0 job holds it. In an embedded store, which stays in use during the
+// migration, a held key's current data is migrated anyway.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	if m.embedded() && !m.DryRun {
 		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
@@ -163,7 +167,7 @@ func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	err := requireNote(ctx, merge.store, mergedName(m.origin, k))
 	switch {
 	case err == nil && held != nil:
-		return merge.state(ctx) // its lease may have been renewed
+		return merge.state(ctx) // the 0.1.0 job may have renewed its lease
 	case err == nil:
 		m.count.Earlier++
 		return nil
@@ -201,8 +205,9 @@ func (m *migration) countKey(ctx context.Context, k layout0.Key) error {
 	return err
 }
 
-// mergedName is the document which says that a key has been merged in this state. With it, a repeated migration goes on
-// where the last one ended, and brings back nothing that was resumed, unlocked or pruned since.
+// mergedName returns the name of the marker showing that k has been migrated in its current state. Markers let a
+// repeated migration continue where it stopped, without restoring pauses, leases or records that have since been
+// removed.
 func mergedName(origin string, k layout0.Key) string {
 	var paused time.Time
 	if k.Pause != nil {
@@ -233,7 +238,7 @@ func (m *migration) report() {
 	}
 }
 
-// timedStore limits each request, since a whole migration has no deadline.
+// timedStore applies a timeout to each request, because a migration has no overall deadline.
 type timedStore struct {
 	backends.Store
 	timeout time.Duration

@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// entry is a record as it is stored, with what is needed to unite two logs.
+// entry is an encoded record, together with the fields needed to merge two histories.
 type entry struct {
 	text      string
 	token     int64
@@ -32,7 +32,7 @@ func entryOf(r backends.Record, text string) entry {
 	return entry{text: text, token: r.Token, ended: r.EndedAt, succeeded: r.Outcome == backends.Succeeded}
 }
 
-// identity is the same for two records of one run.
+// identity returns a deduplication key that is equal for records of the same run.
 func (e entry) identity() string {
 	if e.token == 0 {
 		return e.text
@@ -47,7 +47,7 @@ func entryTexts(entries []entry) (texts []string) {
 	return texts
 }
 
-// withCrashes adds the leases that have run out without a record.
+// withCrashes appends a crash record for each lease of k that expired without being recorded.
 func withCrashes(records []layout0.Record, k layout0.Key, now time.Time) []layout0.Record {
 	for _, l := range k.Leases {
 		if l.Live || l.Recorded || slices.ContainsFunc(records, func(r layout0.Record) bool { return r.Token == l.Token }) {
@@ -73,7 +73,7 @@ func (m *merger) history(ctx context.Context) error {
 	var runs, refusals []entry
 	records = withCrashes(records, m.old, now)
 	for i, r := range records {
-		records[i] = layout0.Record{} // so that a long history is not in memory twice
+		records[i] = layout0.Record{} // avoid holding a long history in memory twice
 		if r.Outcome.Refusal() {
 			refusals = append(refusals, entryOf(r.Record, state.EncodeRecord(r.Record)))
 		} else {
@@ -82,7 +82,8 @@ func (m *merger) history(ctx context.Context) error {
 		}
 	}
 
-	// The old release did not store its settings. What it has kept shows them, until a run brings its own.
+	// Version 0.1.0 did not store its retention settings. Keep at least as many records as it did, until a run supplies
+	// its own settings.
 	err = m.change(ctx, func(d *state.Document, _ state.Moment) error {
 		keep := d.Retention(m.store.Settings)
 		d.Log.Runs = max(keep.Runs, len(runs), len(refusals))
@@ -104,7 +105,8 @@ func (m *merger) history(ctx context.Context) error {
 	}
 }
 
-// refusals names each one by its content, so that it is written once.
+// refusals migrates refusal records. Each document is named by a hash of its content, so repeating the migration
+// creates no duplicates.
 func (m *merger) refusals(ctx context.Context, all []entry) error {
 	for some := range slices.Chunk(all, layout0.Batch) {
 		err := backends.Each(len(some), func(i int) error {
@@ -123,8 +125,8 @@ func (m *merger) refusals(ctx context.Context, all []entry) error {
 
 var errLogMoved = errors.New("somebody else has written a page")
 
-// runs unites the old runs with the log. Pages are in the order of time, so it writes all of them anew under unused
-// numbers. Then one write of the key's document switches to those.
+// runs merges the old run records into the key's history. Pages must be in time order, so all pages are rewritten under
+// unused numbers, and one write to the key's document then switches to them.
 func (m *merger) runs(ctx context.Context, old []entry) error {
 	was, have, err := m.readLog(ctx)
 	if err != nil {
@@ -135,7 +137,8 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 		return nil
 	}
 
-	stale, err := m.target.List(ctx, storage.Pages.Dir(m.old.Name)) // also those of interrupted migrations
+	// The listing includes pages left behind by interrupted migrations.
+	stale, err := m.target.List(ctx, storage.Pages.Dir(m.old.Name))
 	if err != nil {
 		return err
 	}
@@ -173,7 +176,7 @@ func (m *merger) readLog(ctx context.Context) (log *state.Log, all []entry, err 
 	return &d.Log, all, nil
 }
 
-// unite puts the old runs that are missing between the others, which keep their order.
+// unite merges the entries of old into have by end time, skipping duplicates and preserving the order of have.
 func unite(have, old []entry) (all []entry) {
 	known := map[string]bool{}
 	for _, e := range have {
@@ -192,7 +195,8 @@ func unite(have, old []entry) (all []entry) {
 	return append(all, have...)
 }
 
-// unusedPage leaves a gap for the pages that runs write meanwhile. It is random, because of other migrations.
+// unusedPage returns a page number far above all existing ones, leaving room for pages that runs write concurrently. A
+// random offset avoids collisions with other migrations.
 func unusedPage(log *state.Log, names []string) int {
 	last := log.Next
 	for _, name := range names {
@@ -222,7 +226,8 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog replaces the log as it was with all, whose beginning is in new pages. It keeps what runs have added since.
+// switchLog points g at the merged history, all, whose older entries have been written to new pages starting at first.
+// was is the log as read before the merge; records added since then are kept.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

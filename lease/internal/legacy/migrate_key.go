@@ -16,14 +16,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// merger adds one old key to today's documents, which other hosts may be using. Each step can be repeated.
+// merger merges one 0.1.0 key into the current documents, which other hosts may be using concurrently. Every step is
+// idempotent.
 type merger struct {
 	*migration
-	store *storage.Client // on the target
+	store *storage.Client // client for the target store
 	old   layout0.Key
 
 	marksSeen int
-	lastRun   time.Time // the end of the old release's last one
+	lastRun   time.Time // when the last 0.1.0 run ended
 }
 
 func (m *migration) merger(k layout0.Key) *merger {
@@ -31,7 +32,8 @@ func (m *migration) merger(k layout0.Key) *merger {
 	return &merger{migration: m, store: store, old: k}
 }
 
-// all merges the state last, since that lets runs start.
+// all migrates the key's run ids, history and lease state. The lease state comes last, because migrating it allows runs
+// to start.
 func (m *merger) all(ctx context.Context) error {
 	err := m.source.Marks(ctx, m.old.Name, func(marks []layout0.Mark) error { return m.marks(ctx, marks) })
 	if err != nil || m.MarksOnly {
@@ -71,8 +73,8 @@ func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
 	return d, err
 }
 
-// marks archives run ids. Those in the key's document are merged there, both before and after, since a run may move
-// one in or out meanwhile.
+// marks migrates the state of old run ids into the archive. Run ids that are in the key's document are updated there
+// both before and after archiving, because a concurrent run may move them between the two.
 func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
 	if len(marks) == 0 {
 		return nil
@@ -116,7 +118,7 @@ func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
 	}
 }
 
-// mergeMark has the higher number of attempts, and is done if either one is.
+// mergeMark combines r and old. The result has the higher attempt count, and is done if either is.
 func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	merged := r
 	merged.Attempts, merged.At, merged.Done = max(r.Attempts, old.Attempts), schedule.Latest(r.At, old.At), cmp.Or(r.Done, old.Done)
@@ -126,8 +128,8 @@ func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	return merged
 }
 
-// archiveMarks gives each run id a document, which every release reads. Only the past ticks of a busy schedule go into
-// ranges.
+// archiveMarks archives each run id as a separate document, which all versions can read. Only old ticks of a key with
+// very many run ids are stored in the compact ranges.
 func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
 	const busySchedule, past = 1024, 48 * time.Hour
 
@@ -179,12 +181,12 @@ func (m *merger) archiveMark(ctx context.Context, d *state.Document, old layout0
 	}
 }
 
-// state merges token, attempts, pause and slots.
+// state migrates the key's token, attempt count, pause and leases.
 func (m *merger) state(ctx context.Context) error {
 	busy := m.old.Held() != nil
 	return m.change(ctx, func(d *state.Document, at state.Moment) error {
 		if busy && d.Layout.Checked {
-			return storage.ErrUnchanged // another process has seen the job end
+			return storage.ErrUnchanged // another process has already migrated the key after the job ended
 		}
 
 		d.Token = max(d.Token, m.old.Token)
@@ -204,7 +206,7 @@ func (m *merger) state(ctx context.Context) error {
 	})
 }
 
-// mergePause takes an old pause that still lasts, unless somebody has paused or resumed the key since.
+// mergePause imports a 0.1.0 pause that is still active, unless the key has been paused or resumed since.
 func mergePause(d *state.Document, old *layout0.Pause, at state.Moment) {
 	lasts := old != nil && (old.Until.IsZero() || at.Now.Before(old.Until))
 	if !lasts {

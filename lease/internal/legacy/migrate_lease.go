@@ -12,14 +12,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// An embedded store is in use while old jobs and scripts hold keys there. Each of their leases has a slot, which today's
-// unlock, renew and release act on.
+// An embedded (SQLite) store remains usable while 0.1.0 jobs and scripts still hold keys in it. Each of their leases is
+// mirrored in a slot, on which the current unlock, renew and release commands operate.
 
-// mergeLease adds a slot for a minimum hold, or one that shows a live lease to waiters and reports.
+// mergeLease mirrors a 0.1.0 lease in d if it is live or within its minimum hold time, so that waiters and reports see
+// it.
 func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	owner := fmt.Sprint(state.OldOwner, old.Token)
 	have := d.FindSlot(func(l *state.Slot) bool { return l.Owner == owner })
-	if have != nil && old.Live { // both releases renew it
+	if have != nil && old.Live { // either version may have renewed the lease, so keep the later expiry
 		have.Expires, have.For = schedule.Latest(have.Expires, old.Expires), max(have.For, old.Expires.Sub(old.At))
 	}
 
@@ -44,12 +45,13 @@ func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	slices.SortFunc(d.Slots, func(a, b state.Slot) int { return a.N - b.N })
 }
 
-// mirrorsOldLease reports whether the slot only shows an old lease. Once renewed here, it lasts by itself.
+// mirrorsOldLease reports whether l is only a mirror of a 0.1.0 lease. Once the current version renews the slot, it
+// becomes an independent lease.
 func mirrorsOldLease(l *state.Slot) bool {
 	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }
 
-// settle brings a key's old leases in line with what today's commands have done to their slots.
+// settle updates a key's 0.1.0 leases to reflect any unlock, renewal or release of the slots that mirror them.
 func (m *migration) settle(ctx context.Context, source layout0.Embedded, k *layout0.Key) error {
 	open := func(l layout0.Lease) bool { return l.Live || !l.Recorded }
 	if !slices.ContainsFunc(k.Leases, open) {
@@ -74,7 +76,7 @@ func (m *migration) settle(ctx context.Context, source layout0.Embedded, k *layo
 			}
 			*old = layout0.Lease{Token: old.Token, Recorded: true}
 		case d.FindSlot(renewed) != nil:
-			old.Recorded = true // whoever ends the slot does that
+			old.Recorded = true // the run will be recorded when its slot is released or taken over
 		}
 	}
 	return nil

@@ -10,16 +10,19 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// An attempt is counted with its grant, before the command starts, so that a crash cannot hide it. It is taken back only if
-// the command is known not to have started.
+// An attempt is counted when its lease is granted, before the command starts, so that a crash cannot hide the attempt.
+// The count is decremented only if the command is known not to have started.
 
-// maxAttemptsInRanges is the highest count that the ranges of ticks can show. A tick with more attempts keeps a document of its own.
+// maxAttemptsInRanges is the highest attempt count that the one-letter encoding of archived ticks can represent. A tick
+// with more attempts is archived in a separate document.
 const maxAttemptsInRanges = 'z' - 'a'
 
-// countStart counts the attempt of a new lease, and returns its number. A run id has one count in all slots. Other runs
-// have one in each, since they are no repetition of the run beside them.
+// countStart increments the attempt counter for the new lease l, and returns the attempt number. A run id has one
+// counter across all slots. Runs without a run id are counted per slot, because concurrent runs are not retries of each
+// other.
 func (d *Document) countStart(l *Slot, at Moment) int {
-	if l.Job != "" { // another job holds this key with --with, and its starts are counted under its own key
+	if l.Job != "" {
+		// Another job holds this key through --with. Its attempts are counted under that job's own key.
 		return 0
 	}
 	if l.RunID == "" {
@@ -28,7 +31,8 @@ func (d *Document) countStart(l *Slot, at Moment) int {
 	return d.countAttempts(l.RunID, 1, time.Time{}, at)
 }
 
-// countOutcome counts how a run ended.
+// countOutcome updates the attempt counters for a run that ended with outcome o, and marks its run id as done if it
+// succeeded.
 func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	if l.Job != "" {
 		return
@@ -55,7 +59,7 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	}
 }
 
-// countInSlot adds n to the starts of runs without a run id, and returns them.
+// countInSlot adds n to the slot's attempt counter for runs without a run id, and returns the new count.
 func (d *Document) countInSlot(slot, n int) int {
 	if slot == 0 {
 		d.Starts = max(0, d.Starts+n)
@@ -73,21 +77,22 @@ func (d *Document) countInSlot(slot, n int) int {
 	return d.SlotStarts[slot]
 }
 
-// unused reports whether a lease has run out before its command can have started. That is certain in two cases.
+// unused reports whether the lease expired before its command could have started. That is certain in two cases:
 //
-// A provisional lease is confirmed before the command starts. And if r still asks although the lease is its own, it never
-// got the answer that granted it. The second case matters only if r has a limit of attempts.
+//   - The lease is still provisional, and a command starts only after its lease is confirmed.
+//   - The lease's owner is still sending request r, so it never received the grant. This matters only if r limits
+//     attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && l.Owner == r.Owner
 	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
 }
 
-// findUnused returns such a lease with the run id of r, or nil.
+// findUnused returns a lease for r.RunID that expired before its command could start, or nil.
 func (d *Document) findUnused(r backends.Request, at Moment) *Slot {
 	return d.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID && l.unused(r, at) })
 }
 
-// attemptsOf returns how often the run id of r may have been started.
+// attemptsOf returns the number of attempts of r.RunID that may have started the command.
 func (d *Document) attemptsOf(r backends.Request, at Moment) int {
 	n := d.Runs[r.RunID].Attempts
 	for i := range d.Slots {
@@ -98,7 +103,7 @@ func (d *Document) attemptsOf(r backends.Request, at Moment) int {
 	return max(n, 0)
 }
 
-// attemptsRefusal refuses a run id that has had all the attempts that r allows.
+// attemptsRefusal returns a final refusal if r.RunID has reached the limit r.Attempts, and nil otherwise.
 func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.HeldError {
 	n := d.attemptsOf(r, at)
 	if r.Attempts == 0 || r.Rerun || n < r.Attempts {
@@ -123,7 +128,7 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 	return no
 }
 
-// halfDone adds to a final refusal that the last attempt was cut short.
+// halfDone extends the refusal with a warning that the last attempt was interrupted, so its work may be incomplete.
 func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError {
 	how := string(last.Outcome)
 	if last.Outcome == backends.Failed {
@@ -134,12 +139,14 @@ func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError
 	return cause.With(no, cause.Cause{Kind: cause.HalfDone})
 }
 
-// InterruptedBefore returns the attempt before that of a new lease, if it was interrupted. Otherwise it returns nil.
+// InterruptedBefore returns the record of the attempt that preceded the new lease l, or nil unless that attempt was
+// interrupted.
 func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *backends.Record {
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt is startedAttempt, if that has ended in a way after which a standby would start the job again.
+// interruptedAttempt returns the record found by startedAttempt if that attempt was interrupted, meaning that a standby
+// would run the job again. Otherwise it returns nil.
 func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
 		return nil
@@ -152,16 +159,20 @@ func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *bac
 	return last
 }
 
-// startedAttempt returns the newest of the first n attempts of r's run id that may have started the job, or nil.
+// startedAttempt searches backwards from attempt n of r.RunID, and returns the record of the latest attempt that may
+// have started the job, or nil.
 func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	for ; n > 0; n-- {
 		rec := d.attempt(r, n, at)
 
 		switch {
-		case rec == nil: // it has moved to a page, and the mark alone cannot tell an interruption from a failure
+		case rec == nil:
+			// The record has been archived, and the RunState alone cannot distinguish an interruption from a failure.
 			return nil
-		case rec.Owner == r.Owner && r.Owner != "": // this run never heard of that lease
-		case rec.Outcome == backends.Lost && rec.Tries == 0: // its lease was too old to use
+		case rec.Owner == r.Owner && r.Owner != "":
+			// Skip this run's own earlier lease, whose grant it never received.
+		case rec.Outcome == backends.Lost && rec.Tries == 0:
+			// Skip a lease that was lost before the command could start.
 		default:
 			return rec
 		}
@@ -169,7 +180,8 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 	return nil
 }
 
-// attempt returns the record of an attempt of a run id that does not run now, if the document still has it.
+// attempt returns the record of attempt n of r.RunID, or nil if the document no longer contains it. The run id must not
+// be running.
 func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Record {
 	crashed := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == n && !l.Recorded && !l.unused(r, at) }
 	if l := d.FindSlot(crashed); l != nil {

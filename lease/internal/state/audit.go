@@ -8,22 +8,24 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// What operators did is in one document for the whole store, a record in each line, the oldest first. There it outlasts a
-// key that is forgotten, and earlier releases never take it for a run.
+// The audit log records operator actions in one document for the whole store, one record per line, oldest first.
+// Because it is separate from the keys' documents, an entry survives when its key is forgotten, and older versions
+// never mistake an entry for a run.
 
-// maxAuditLogSize has room for several hundred acts.
+// maxAuditLogSize is the audit log's size limit in bytes, enough for several hundred entries.
 const maxAuditLogSize = 128 << 10
 
-// Journal is the lines of that document.
+// AuditLog is the list of recorded operator actions, oldest first.
 type AuditLog []AuditEntry
 
-// AuditEntry keeps its text, and so the fields of later releases.
+// AuditEntry is one line of the audit log. It keeps the original text so that fields added by newer versions are
+// preserved.
 type AuditEntry struct {
 	backends.Record
 	text string
 }
 
-// ParseAuditLog leaves out what is not a record.
+// ParseAuditLog parses the stored audit log, skipping lines that are not valid records.
 func ParseAuditLog(data []byte) (j AuditLog) {
 	for text := range strings.SplitSeq(string(data), "\n") {
 		if r := ParseRecord(text); r.Outcome != "" {
@@ -33,7 +35,7 @@ func ParseAuditLog(data []byte) (j AuditLog) {
 	return j
 }
 
-// Encode is never empty, since that would be a tombstone.
+// Encode serialises the audit log. The result is never empty, because an empty document marks a pending deletion.
 func (j AuditLog) Encode() (text []byte) {
 	for _, l := range j {
 		text = append(append(text, l.text...), '\n')
@@ -44,7 +46,8 @@ func (j AuditLog) Encode() (text []byte) {
 	return text
 }
 
-// Add appends an act, unless it is there. Forgetting a key takes its earlier acts along, like the rest of its history.
+// Add appends r unless the log already contains it. If r records that a key was forgotten, that key's earlier entries
+// are removed, like the rest of its history.
 func (j AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
 	if r.Owner != "" && slices.ContainsFunc(j, func(l AuditEntry) bool { return l.Owner == r.Owner && l.Key == r.Key }) {
 		return j
@@ -60,7 +63,7 @@ func (j AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
 	return j
 }
 
-// RemovesKey reports whether an act forgot a whole key.
+// RemovesKey reports whether r records that an operator forgot a whole key rather than a single run id.
 func RemovesKey(r backends.Record) bool {
 	return r.Outcome == backends.Forgotten && r.Key != "" && r.RunID == ""
 }
@@ -72,8 +75,8 @@ func (j AuditLog) size() (n int) {
 	return n
 }
 
-// withoutOne drops the oldest act of the subject that has most. So a script that pauses one key at each deployment, or
-// forgets a thousand, does not push out what people did.
+// withoutOne drops the oldest entry of the subject (key or pause scope) that has the most entries. This prevents a
+// script that pauses a key at every deployment, or forgets a thousand keys, from evicting all other entries.
 func (j AuditLog) withoutOne() AuditLog {
 	subject := func(l AuditEntry) [2]string {
 		if RemovesKey(l.Record) {

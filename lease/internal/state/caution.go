@@ -8,11 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// A store that has just come back does not tell the whole truth yet. A job may have ended during the outage, and its host
-// has not reported that. Runs may have waited, and have no places. So a run that has heard from the store only for a short
-// time asks with a backends.Caution, and these rules hold it back for a few seconds.
+// Just after an outage, the store's contents may be out of date: a job may have finished without its host having
+// reported the result, and waiters may not have restored their queue entries. A run that has only recently reached the
+// store therefore sets backends.Caution in its request, and the rules in this file delay it for a settling period of a
+// few seconds.
 
-// cautionRefusal is why r has to wait although the key is free, or nil.
+// cautionRefusal returns a refusal if r must wait for the settling period after an outage even though the key is free,
+// and nil otherwise.
 func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	if err := d.unreportedRefusal(r, at); err != nil || !r.Caution.Unordered {
 		return err
@@ -20,7 +22,8 @@ func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	return d.settlingRefusal(backends.HeldError{Holder: "the queue", Since: at.Now, Reason: reason.Unordered}, at)
 }
 
-// unreportedRefusal gives the host of the last attempt time to report its end. It returns nil if r need not wait for that.
+// unreportedRefusal delays r after an outage, so that the host of the previous attempt has time to report its result.
+// It returns nil if r need not wait.
 func (d *Document) unreportedRefusal(r backends.Request, at Moment) error {
 	if !r.Caution.Unreported {
 		return nil
@@ -41,8 +44,9 @@ func (d *Document) settlingRefusal(no backends.HeldError, at Moment) error {
 	return cause.With(&no, cause.Cause{Kind: cause.Doubt})
 }
 
-// UnreportedAttempt returns the last attempt of r's run id if its lease ran out and nobody knows how the job has ended.
-// Otherwise it returns nil. A guard that has seen the job die leaves no such doubt, and neither does a dead witness.
+// UnreportedAttempt returns the last attempt of r.RunID if its lease expired and the job's result is unknown, and nil
+// otherwise. The result counts as known if the guard process or the store (see backends.Witness) detected the holder's
+// death.
 func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Record {
 	runState := d.Runs[r.RunID]
 	if r.RunID == "" || r.Rerun || d.attemptsOf(r, at) == 0 || runState.Failed == runState.Attempts {
@@ -57,11 +61,11 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 		return new(l.Record(d.Key))
 	}
 
-	// Another run has taken the slot since, and has recorded a crash. That is only a guess, even in a store that can see a holder
-	// die: the record does not say whether it has.
+	// Another run has since taken over the slot and recorded a crash. Treat the crash as unconfirmed, because the
+	// record does not show whether the holder was seen to die or its lease merely expired.
 	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == runState.Attempts })
 	switch {
-	case last == nil: // its record has moved to a page
+	case last == nil: // the record has been archived
 		return &backends.Record{Holder: "an earlier attempt", StartedAt: runState.At}
 	case last.Outcome == backends.Crashed && last.Owner != r.Owner:
 		return last

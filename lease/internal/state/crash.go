@@ -6,15 +6,17 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Nobody is there to tell of a crash when it happens. So the job's next request does, whether it is granted or not, and marks
-// the slot so that no later one does it again. Another job that only holds the key has no hook for it, and leaves a note.
+// A crashed run cannot report its own crash. The job's next lease request reports it instead, whether or not that
+// request is granted, and flags the slot so that the crash is reported only once. A different job that holds the key
+// through --with does not have the crashed job's hooks, so it saves the token in Document.PendingCrashes.
 
-// crashed reports whether r finds this lease of another run ended without a release.
+// crashed reports whether l belongs to a run other than r, may have started its job, and ended without being released.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
 }
 
-// UnreceivedToken returns the token of a lease that has run out although its owner still asks for one, or 0.
+// UnreceivedToken returns the token of an expired lease of owner, or 0. It is called while owner is still trying to
+// acquire the key, so owner never received that grant.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -25,13 +27,13 @@ func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	return 0
 }
 
-// mustIgnoreCrashes reports whether r must not act on a crash. A drained host touches no key. And a run that still doubts the
-// store has to give the host of that lease time for its report: the crash may be none.
+// mustIgnoreCrashes reports whether request r must neither record nor report crashes. A drained host must not modify
+// keys. After an outage, an apparently crashed holder must first be given time to report its result.
 func (d *Document) mustIgnoreCrashes(r backends.Request, at Moment) bool {
 	return d.Rules.drainRefusal(r, at) != nil || d.cautionRefusal(r, at) != nil
 }
 
-// CollectCrashes returns the crashes of the key's own runs that nobody has been told of, and marks them as told.
+// CollectCrashes returns the crashes of the key's own job that have not been reported yet, and flags them as reported.
 func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	for i := range d.Slots {
 		l := &d.Slots[i]
@@ -44,7 +46,8 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		if rec.Outcome == backends.Crashed { // an earlier release records a lost lease without freeing its slot
+		// The outcome can differ, because older versions record a lost lease without freeing its slot.
+		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder
 			crashes = append(crashes, *rec)
@@ -54,17 +57,19 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 	return append(d.collectPendingCrashes(r, at), crashes...)
 }
 
-// maxPendingCrashes limits Document.Untold.
+// maxPendingCrashes is the maximum length of Document.PendingCrashes.
 const maxPendingCrashes = 16
 
-// deferCrash keeps the news of a crash for the key's own job, if r is of another and is about to clear that slot.
+// deferCrash is called before r clears slot l. If l crashed and r belongs to a different job, the token is saved so
+// that the crashed job's next run can report the crash.
 func (d *Document) deferCrash(l *Slot, r backends.Request, at Moment) {
 	if r.Job != "" && l.Job == "" && !l.CrashReported && l.crashed(r, at) {
 		d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], l.Token)
 	}
 }
 
-// collectPendingCrashes is CollectCrashes for those of deferCrash. A late report may have corrected one since.
+// collectPendingCrashes clears d.PendingCrashes and returns the matching crash records. It omits runs that have since
+// reported a result.
 func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	if len(d.PendingCrashes) == 0 || d.mustIgnoreCrashes(r, at) {
 		return nil
@@ -81,7 +86,8 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 	return crashes
 }
 
-// ShowsCrash reports whether a write of CollectCrashes for this token has arrived, and no report has corrected it since.
+// ShowsCrash reports whether the document shows the run with this token as crashed, with the crash flagged as reported
+// by CollectCrashes.
 func (d *Document) ShowsCrash(token int64) bool {
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 

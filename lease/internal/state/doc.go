@@ -1,21 +1,23 @@
-// Package state has the document of a key, and the rules that change it.
+// Package state defines the document stored for each key, and the rules that modify it.
 //
-// A rule is a function of a Document and a Moment. It changes the document, or returns why not. It sends nothing, reads no
-// clock, draws no random number and starts no goroutine, so the same input always gives the same result. A caller may
-// therefore apply a rule, lose the race for the write, and apply it again to a newer document. A rule that refuses may
-// have changed the document already; the caller drops that copy.
+// A rule is a function of a Document and a Moment that either modifies the document or returns a refusal. Rules are
+// deterministic: they perform no I/O, read no clock, use no randomness and start no goroutines. A caller whose
+// compare-and-swap fails can therefore apply the rule again to the newer document. A rule that refuses may already have
+// modified the document, so the caller must discard that copy.
 //
-// The rules keep these promises, as long as each write is conditional on the version that was read:
+// Provided that every write is conditional on the version that was read, the rules guarantee the following:
 //
-//   - No more leases are live than their holders allow, and no two have one run id (rules.go).
-//   - Each token is higher than all before it, even if the key was removed in between (rules.go, forget.go).
-//   - A run id that has succeeded is refused as long as its mark is retained (marks.go, ticks.go, retention.go).
-//   - A paused key grants no new lease, except to a run inside a job that the pause covers too (pause.go).
-//   - The write that records one failure too many also pauses the key (streak.go).
-//   - Waiters are served in the order of their tickets (queue.go).
-//   - Each tick that has not run to its end has one fate, and none is taken for missed that was not (ledger.go).
+//   - The number of live leases never exceeds any holder's limit, and no two live leases have the same run id
+//     (rules.go).
+//   - Fencing tokens always increase, even if the key is removed and created again (rules.go, forget.go).
+//   - A run id that has succeeded is refused for as long as its RunState is retained (run_state.go, ticks.go,
+//     retention.go).
+//   - A paused key grants no new lease, except to a run nested inside a job that the same pause covers (pause.go).
+//   - The write that reaches the limit of consecutive failures also pauses the key (streak.go).
+//   - Waiters are served in ticket order (queue.go).
+//   - Each incomplete tick has exactly one status, and no tick is wrongly reported as missed (ledger.go).
 //
-// Hosts of several releases share one document. Fields that a later release adds are carried along (unknown.go). Release
-// 0.2.0 drops those that it does not know, so the loss of any newer field has to be safe. What must survive goes into a
-// document of its own.
+// Hosts running different versions share the document. Fields added by newer versions are preserved (unknown.go).
+// Version 0.2.0 drops unknown fields, however, so losing any newer field must be safe. Data that must survive belongs
+// in a separate document.
 package state

@@ -12,52 +12,53 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// format is the version of the document. Older releases fail on another one, and drop the fields that they do not know.
-// So the format stays, and the loss of any field in the second group of a struct here must be safe.
+// format is the version of the document format. It must not change, because older versions of lockrun reject any other
+// value. They may also drop unknown fields, so it must be safe to lose any field added since 0.2.0 (the second group of
+// fields in each stored struct).
 const format = 1
 
-// Document is all that is known about one key, except for what was archived.
+// Document is the stored state of one key, excluding archived data.
 type Document struct {
 	Format   int                 `json:"lockrun"`
-	Did      string              `json:"did"` // the last change, for people who read the store
+	Did      string              `json:"did"` // describes the last change, for people inspecting the store
 	Key      string              `json:"key"`
-	Rev      int64               `json:"rev"`              // rises with each change; it tells which copy of a run's mark is newer
-	Token    int64               `json:"token"`            // the last one granted
-	Starts   int                 `json:"starts,omitempty"` // since the last success, of runs without a run id in slot 0
-	Pause    *Pause              `json:"pause,omitempty"`  // the one that lasts longest, see pause_stored.go
-	Pauses   []Pause             `json:"pauses,omitempty"` // those that have ended
-	Slots    []Slot              `json:"slots,omitempty"`  // by number; one that ran out stays until somebody takes it
-	Runs     map[string]RunState `json:"runs,omitempty"`   // by run id, the newest
-	Archived bool                `json:"moved,omitempty"`  // older run ids were archived
+	Rev      int64               `json:"rev"`              // increases with each write; used to order copies of a RunState
+	Token    int64               `json:"token"`            // the last fencing token granted
+	Starts   int                 `json:"starts,omitempty"` // attempts since the last success, for runs in slot 0 without a run id
+	Pause    *Pause              `json:"pause,omitempty"`  // the active pause that ends last; see pause_stored.go
+	Pauses   []Pause             `json:"pauses,omitempty"` // past pauses
+	Slots    []Slot              `json:"slots,omitempty"`  // sorted by number; an expired lease stays until its slot is reused
+	Runs     map[string]RunState `json:"runs,omitempty"`   // the state of recent run ids
+	Archived bool                `json:"moved,omitempty"`  // true if older run ids have been archived
 	Log      Log                 `json:"log"`
 
 	Born           int64         `json:"born,omitempty"` // the first revision; see Slot.LostIn
 	Queue          QueueNote     `json:"queue,omitzero"`
-	Age            time.Duration `json:"age,omitempty"`      // how long records are kept; 0: the default
-	DoneAge        time.Duration `json:"done_age,omitempty"` // the same for done-marks
-	Swept          int64         `json:"swept,omitempty"`    // when all of the key's folders were last cleaned, in Unix time
-	Cursor         string        `json:"cursor,omitempty"`   // where cleaning goes on among the archived run ids
+	Age            time.Duration `json:"age,omitempty"`      // retention period of run records; 0 means the default
+	DoneAge        time.Duration `json:"done_age,omitempty"` // retention period of Runs; 0 means the default
+	Swept          int64         `json:"swept,omitempty"`    // Unix time of the last full cleanup
+	Cursor         string        `json:"cursor,omitempty"`   // the archived run id after which cleanup resumes
 	Forgot         Forgetting    `json:"forgot,omitzero"`
 	Layout         LayoutNote    `json:"layout,omitzero"`
 	Ledger         Ledger        `json:"ticks,omitzero"`
-	Broken         []int64       `json:"broken,omitempty"` // the last tokens that were unlocked without a record, see Unlock
-	PendingCrashes []int64       `json:"untold,omitempty"` // the tokens of crashes that only another job has found, see deferCrash
-	Warned         []string      `json:"warned,omitempty"` // the last warnings that only one run is to give, see NoteWarning
+	Broken         []int64       `json:"broken,omitempty"` // tokens of recently unlocked leases that have no record; see Unlock
+	PendingCrashes []int64       `json:"untold,omitempty"` // tokens of crashes that are yet to be reported; see deferCrash
+	Warned         []string      `json:"warned,omitempty"` // recent warnings, kept to avoid duplicates; see NoteWarning
 	Streak         Streak        `json:"streak,omitzero"`
-	Main           string        `json:"main,omitempty"` // see Claim
+	Main           string        `json:"main,omitempty"` // the primary store that claimed this key; see Claim
 	MainKey        string        `json:"main_key,omitempty"`
 	unknown        unknown
 
-	SlotStarts map[int]int `json:"slot_starts,omitempty"` // Starts, for the other slots
+	SlotStarts map[int]int `json:"slot_starts,omitempty"` // like Starts, for slots other than 0
 
 	FinalAttempts []FinalAttempt `json:"final_attempts,omitempty"` // oldest first; see unresolved.go
 
-	RulesSeen   time.Time  `json:"rules,omitzero"` // PauseRules.Changed, when they were last copied
-	Used        time.Time  `json:"used,omitzero"`  // see noteLastUse
-	Rules       PauseRules `json:"-"`              // the store's, if they were read with the document
-	RulesUnread bool       `json:"-"`              // they were not
+	RulesSeen   time.Time  `json:"rules,omitzero"` // the value of PauseRules.Changed when the rules were last copied here
+	Used        time.Time  `json:"used,omitzero"`  // time of last use, if no other field shows it; see noteLastUse
+	Rules       PauseRules `json:"-"`              // the store-wide pause rules, if they were read with the document
+	RulesUnread bool       `json:"-"`              // true if Rules was not loaded
 
-	resumedSelf bool // see restartStreak
+	resumedSelf bool // true if restartStreak has just ended an automatic pause
 }
 
 var errForeign = &backends.Error{Err: errors.New("what is stored under this key was not written by this version of lockrun"),
@@ -69,7 +70,8 @@ var errNewer = &backends.Error{
 	Permanent: true,
 }
 
-// Decode reads a document. Without data it returns that of a key never seen. Without key any key will do.
+// Decode parses a key's document. If data is nil, it returns an empty document. If key is empty, the stored key is not
+// checked.
 func Decode(key string, data []byte) (*Document, error) {
 	if data == nil {
 		return &Document{Format: format, Key: key}, nil
@@ -93,24 +95,25 @@ func Decode(key string, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// formatOf returns the format of a document whose other fields may have changed their types.
+// formatOf parses only the format version, so it works even if the types of other fields have changed.
 func formatOf(data []byte) int {
 	var head struct {
 		Format int `json:"lockrun"`
 	}
-	_ = json.NewDecoder(bytes.NewReader(data)).Decode(&head) // a foreign value has format 0
+	_ = json.NewDecoder(bytes.NewReader(data)).Decode(&head) // data that is not a lockrun document yields format 0
 	return head.Format
 }
 
-// sound reports whether the counters are plausible, so that a forged one cannot cause an endless loop. Tokens fit into a float, see backends.Grant.
+// sound reports whether the counters are within range, so that a forged value cannot cause an endless loop. Tokens must
+// be exactly representable as a float64; see backends.Grant.
 func (d *Document) sound() bool {
 	g := &d.Log
 	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0 &&
 		d.Age >= 0 && d.DoneAge >= 0
 }
 
-// Encode returns the document as text. Its first line is JSON. Each further line is a record, which most operations never
-// need to parse.
+// Encode advances the revision and serialises the document. The first line is a JSON object. Each following line is a
+// run record, which most operations do not need to parse.
 func (d *Document) Encode(at Moment) []byte {
 	if d.Rev == 0 {
 		d.Born = d.NextRev(at)
@@ -136,15 +139,17 @@ func (d *Document) Encode(at Moment) []byte {
 	return text
 }
 
-// NextRev follows the clock, so that it rises even if the store has lost the document.
+// NextRev returns the next revision. It is based on the clock, so revisions increase even if the store loses the
+// document.
 func (d *Document) NextRev(at Moment) int64 { return max(d.Rev+1, at.Now.UnixMicro()) }
 
-// LayoutNote is a part of a key's document. Release 0.2.0 drops it, which costs the next run another look.
+// LayoutNote records the status of a key's migration from version 0.1.0. If version 0.2.0 drops it, the next run simply
+// checks for old data again.
 type LayoutNote struct {
-	// Checked says that the key has no old data left to merge. So a key in use needs no further request.
+	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`
 
-	// Early is when a run succeeded that the first release had named after a tick still to come.
+	// Early is the completion time of a successful run that version 0.1.0 assigned to a future tick.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown
@@ -177,11 +182,11 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 }
 
-// Claim returns whose the key is, if the store is a fallback. Losing it is safe: the key is then as earlier releases left
-// it, and the next main store that needs it claims it.
+// Claim returns the primary store that has claimed this key in a fallback store. Losing the claim is safe: the key
+// becomes unclaimed, as in older versions, and the next primary store that needs the key claims it.
 func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
 
-// SetClaim gives the key to a main store.
+// SetClaim assigns this key of a fallback store to the primary store named in c.
 func (d *Document) SetClaim(c backends.Claim) {
 	d.Main, d.MainKey = c.Main, c.Key
 	d.Did = "claimed as a fallback"

@@ -10,12 +10,13 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// An operator can declare that a run id has succeeded. That is stored as an ordinary done-mark, and as a success without a
-// token. So every release obeys it, and sees the job as healthy again.
+// An operator can declare that a run id has succeeded (lockrun done). This is stored as an ordinary done-mark plus a
+// success record without a token, so every version of lockrun honours it and considers the job healthy again.
 
-// MarkDone marks the run id of rec as done, and records that. The document must have the mark of that id.
+// MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any archived state of the run
+// id must already have been restored into the document.
 //
-// It refuses while a run with that id has a slot, since its work may still go on. It counts no attempt.
+// MarkDone fails while a run with that id occupies a slot, because its work may still be in progress.
 func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) error {
 	id := rec.RunID
 
@@ -48,7 +49,8 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	return nil
 }
 
-// recordCrashesOf records the leases of a run id that have run out. After the mark they would count as new failures.
+// recordCrashesOf records a crash for each expired lease of the run id. If these crashes were recorded after the run id
+// is marked as done, they would count as new failures.
 func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	for i := range d.Slots {
 		if l := &d.Slots[i]; l.RunID == id && !l.Recorded && !l.Released && !l.Provisional {
@@ -58,19 +60,22 @@ func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	}
 }
 
-// ForgetDone lets a run id run again, and returns the mark that replaces its copies in the archives.
+// ForgetDone allows a completed run id to run again, and returns the blank state with which to overwrite its archived
+// copies.
 //
-// After a real success, the count of attempts starts anew. But to undo an operator's mark restores what was before it: a
-// payment that had no attempt left must not start again by itself, and has to need a look again.
+// Forgetting a real success resets the attempt count. Undoing "lockrun done" restores the previous state instead: a
+// payment job that had used all its attempts must not restart automatically, and must be reported as needing attention
+// again.
 func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	blank = RunState{Rev: d.NextRev(at), At: at.Now}
 
 	runState := blank
-	hadRecord := d.Log.undoManualSuccess(id) // release 1.3.0 does not set Mark.Declared
+	hadRecord := d.Log.undoManualSuccess(id) // version 1.3.0 does not set RunState.Declared
 	if hadRecord || d.Runs[id].isDeclared() {
 		runState = d.Runs[id]
 		runState.Declared = time.Time{}
-		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{} // so that it replaces the blank copies
+		// The higher revision takes precedence over the blank archived copies.
+		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{}
 	}
 
 	d.SetRunState(id, runState)
@@ -78,8 +83,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	return blank
 }
 
-// undoManualSuccess notes in each of the document's copies of an operator's mark that it no longer counts. It reports false if the
-// last success of the run id was a real one, or is no longer among the recent records.
+// undoManualSuccess invalidates every copy of the success record that "lockrun done" wrote for the run id. It returns
+// false if the run id's last success was a real run, or is no longer in g.Recent.
 func (g *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Fates settles the ledger, and returns the ticks that have come and have not run to their end, the oldest first.
+// Fates updates the ledger and returns the ranges of past ticks that have not run to completion, oldest first.
 func (d *Document) Fates(at Moment) (all []backends.Stretch) {
 	d.Settle(at)
 
@@ -47,7 +47,8 @@ func (b *bookkeeper) fates(c *Calendar) (all []backends.Stretch) {
 	return all
 }
 
-// dueTick returns the newest tick at a time, and whether a host may still have been about to start it.
+// dueTick returns the most recent tick as of now. isDue is true if the tick has not started but is still within its
+// grace period.
 func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue bool) {
 	tick = c.cron().Before(now)
 	unstarted := !c.Over && c.Open.at(tick.Unix()) == missed
@@ -55,7 +56,8 @@ func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue 
 	return tick, unstarted && now.Sub(tick) < b.gracePeriod(c.cron(), tick)
 }
 
-// patience is how long the newest tick counts as due and not yet as missed. A job that usually starts late gets more.
+// gracePeriod returns how long the latest tick may remain unstarted before it counts as missed. The period is longer
+// for a job that usually starts late.
 func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.Duration {
 	var delay time.Duration
 	for _, r := range b.records() {
@@ -68,7 +70,7 @@ func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.D
 	return min(delay, latestStart) + min(max(interval/10, 2*time.Minute), time.Hour)
 }
 
-// SeenSchedules returns the schedules that the ledger knows, which must be settled.
+// SeenSchedules returns the schedules recorded in the ledger. The caller must call Settle first.
 func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	for _, c := range d.Ledger.Calendars {
 		all = append(all, backends.SeenSchedule{Schedule: c.Schedule, Zone: c.Zone, Since: time.Unix(c.Since, 0).UTC()})
@@ -76,8 +78,9 @@ func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	return all
 }
 
-// Uncounted returns the first tick that may have been missed while the schedule of r was out of force, or the zero time.
-// It does so only if r puts the schedule back, so that one run hears of it. The ledger must be settled.
+// Uncounted returns the first tick that may have been missed while r's schedule was inactive, or the zero time. Only
+// the request that reactivates the schedule gets a result, so the gap is reported once. The caller must call Settle
+// first.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
 	own, isTick := TickOf(r.RunID)
@@ -91,7 +94,8 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 		return time.Time{}
 	}
 
-	// Jobs may share a key so that they exclude each other. The one that loses the race at a tick has not missed it.
+	// Different jobs may share a key for mutual exclusion. Backdate each lease slightly, so that a job that lost the
+	// race for the key is not considered to have missed its tick.
 	past := d.obstacles(newBookkeeper(d, at).records(), at)
 	race := min(time.Minute, cron.After(own).Sub(own)/4)
 	for i := range past.leases {
@@ -114,7 +118,8 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	return time.Time{}
 }
 
-// Ended returns the ticks in some stretches that are done or have failed for good, in order. ranges are as for Started.
+// Ended returns the ticks in the given intervals that succeeded or failed permanently, in order. ranges must contain
+// the archived ticks for those intervals.
 func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.Time {
 	over := func(runState RunState) bool {
 		return !runState.Done.IsZero() || (runState.Failed > 0 && runState.Failed == runState.Attempts)
@@ -132,7 +137,8 @@ func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.T
 	})
 }
 
-// Started returns the ticks in some stretches that were started, in order. ranges are the documents that cover them.
+// Started returns the ticks in the given intervals that were started, in order. ranges must contain the archived ticks
+// for those intervals.
 func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks []time.Time) {
 	add := func(tick time.Time) {
 		if slices.ContainsFunc(within, func(s backends.Stretch) bool { return s.Has(tick) }) {
@@ -149,7 +155,8 @@ func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks
 			add(tick)
 		}
 	}
-	for _, line := range d.Log.Recent { // a store for records marks only the successes
+	// Check the records too, because a --record store adds only successful runs to d.Runs.
+	for _, line := range d.Log.Recent {
 		r := ParseRecord(line)
 		if tick, isTick := TickOf(r.RunID); isTick && r.Outcome.Started() {
 			add(tick)

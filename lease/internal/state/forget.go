@@ -6,10 +6,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key is forgotten in three steps. One write leaves a minimal document, which says that all before it is void. Then the
-// key's other documents are deleted. Last the minimal one goes, if no run has changed it and the store can check that.
+// A key is forgotten in three steps. First, its document is replaced with a minimal one that invalidates all earlier
+// data. Second, the key's other documents are deleted. Finally, the minimal document is deleted, provided that it is
+// unchanged and the store supports conditional deletes.
 
-// Forgetting is when a key was last forgotten. If it gets lost, some old records and done-marks may count again.
+// Forgetting records when a key was last forgotten. If this information is lost, old records and done-marks that have
+// not been deleted yet may become valid again.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
 	At      time.Time `json:"at"`
@@ -18,13 +20,14 @@ type Forgetting struct {
 
 func (f Forgetting) covers(runState RunState) bool { return f.Rev > 0 && runState.Rev <= f.Rev }
 
-// Forgotten reports whether this is such a minimal document.
+// Forgotten reports whether d is the minimal document that Forget leaves behind.
 func (d *Document) Forgotten() bool { return d.Rev > 0 && d.Rev == d.Forgot.Rev }
 
-// Gone reports whether the store knows nothing about the key.
+// Gone reports whether the key does not exist or has been forgotten.
 func (d *Document) Gone() bool { return d.Rev == 0 || d.Forgotten() }
 
-// Forget keeps only the counters. It skips a page, which a run may still be writing.
+// Forget clears everything except the counters. It skips one history page number, because a run may still be writing
+// that page.
 func (d *Document) Forget(at Moment) {
 	*d = Document{
 		Format: format,
@@ -38,19 +41,19 @@ func (d *Document) Forget(at Moment) {
 	}
 }
 
-// creationTime is how long a token for a new document stays good.
+// creationTime is the longest that creating a key's document may take before the token in it must be replaced.
 const creationTime = time.Second
 
 // CreationTooSlow reports whether the write that created a document took so long that its token must not be used.
 //
-// A version protects a write only while the document exists. A write that expects no document is also accepted if, while
-// it was on its way, another run got a higher token and the key was forgotten again. UntilRemovable keeps a forgotten
-// key for creationTime after its last token. So a write that was faster than that cannot have missed a run, and a slower
-// one is followed by another with a new token.
+// Compare-and-swap has an ABA problem for missing documents: a delayed create still succeeds if, in the meantime,
+// another run obtained a higher token and the key was removed again. UntilRemovable therefore keeps a forgotten key for
+// creationTime after its last token. A faster create cannot have missed a run, and a slower one is followed by a second
+// write with a new token.
 func CreationTooSlow(decided, now time.Time) bool { return now.Sub(decided) > creationTime }
 
-// UntilRemovable is how long the document has to stay. After that the clock alone gives higher tokens and revisions, and
-// any lower token counts as too slow, see CreationTooSlow.
+// UntilRemovable returns how long to wait before the document can safely be deleted. After that time, tokens and
+// revisions derived from the clock exceed the document's, and CreationTooSlow rejects any lower token.
 func (d *Document) UntilRemovable(at Moment) time.Duration {
 	uncertainty := at.Now.Sub(at.Early)
 	safe := schedule.Latest(time.UnixMicro(d.Token).Add(creationTime), time.UnixMicro(d.Rev)).Add(uncertainty + time.Millisecond)

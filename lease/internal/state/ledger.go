@@ -10,17 +10,18 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Nobody is there when a tick is missed. But between two writes, a key's document says all that happened to the key: who
-// held it until when, and when it was paused. So whoever writes it next enters the ticks that have come since, and a reader
-// does the same in its copy (settle.go). A tick leaves the ledger when its run has ended. So the ledger of a healthy job is
-// empty, and a gap takes the same few bytes however long it is.
+// The ledger tracks ticks (scheduled times) whose runs have not completed. No process is running when a tick is missed,
+// but the key's document shows when the key was held or paused since the last write. The next writer uses this to
+// classify the ticks that have passed, and readers do the same in memory (settle.go). A tick is removed when its run
+// completes, so a healthy job's ledger is empty. Consecutive missed ticks are stored as one range of constant size.
 //
-// If the ledger is dropped, it begins anew with the records in the document. That loses gaps, and invents none.
+// If the ledger is lost, it is rebuilt from the records in the document. This can lose missed ticks, but never reports
+// false ones.
 
-// Ledger has the ticks of a key that have not run to their end.
+// Ledger tracks a key's ticks (scheduled times) whose runs have not completed.
 type Ledger struct {
-	Token     int64      `json:"token"`               // the last run that was entered
-	Calendars []Calendar `json:"schedules,omitempty"` // only the last can be in force
+	Token     int64      `json:"token"`               // token of the last run that the ledger has processed
+	Calendars []Calendar `json:"schedules,omitempty"` // one per schedule; only the last can be active
 	unknown   unknown
 }
 
@@ -28,25 +29,26 @@ type Ledger struct {
 type Calendar struct {
 	Schedule    string    `json:"schedule"`
 	Zone        string    `json:"zone"`
-	Latest      int64     `json:"latest"`            // the schedule is known to have been in force until then
-	Until       int64     `json:"until"`             // the ticks up to then were entered
-	Over        bool      `json:"over,omitempty"`    // the key no longer runs by it
-	ManualTicks []int64   `json:"by_hand,omitempty"` // the ticks since Latest that a run without a schedule has followed
+	Latest      int64     `json:"latest"`            // the latest time at which the schedule is known to have been active
+	Until       int64     `json:"until"`             // ticks up to this time have been classified
+	Over        bool      `json:"over,omitempty"`    // true if the key no longer uses this schedule
+	ManualTicks []int64   `json:"by_hand,omitempty"` // ticks since Latest after which the job ran without a schedule
 	Open        stretches `json:"open,omitempty"`
 
-	// Since is when the store first saw the schedule. No tick up to then is owed. Without it, any tick may be.
+	// Since is when the store first saw the schedule. Only later ticks are eligible for catch-up. Zero means no
+	// restriction.
 	Since   int64 `json:"since,omitempty"`
 	unknown unknown
 }
 
-// What a ledger keeps at most, besides the limit of age. The newest stay.
+// Size limits of a ledger, which apply in addition to the age limit. The oldest entries are dropped first.
 const (
 	maxGaps      = 200
-	maxOthers    = 32 // stretches of each other kind
+	maxOthers    = 32 // tick ranges per status other than missed
 	maxCalendars = 6
 )
 
-// current returns the calendar that is in force, or nil.
+// current returns the calendar of the active schedule, or nil.
 func (g *Ledger) current() *Calendar {
 	if n := len(g.Calendars); n > 0 && !g.Calendars[n-1].Over {
 		return &g.Calendars[n-1]
@@ -54,12 +56,12 @@ func (g *Ledger) current() *Calendar {
 	return nil
 }
 
-// readable reports whether this host understands each schedule, and knows its zone.
+// readable reports whether this host can parse every schedule and time zone in the ledger.
 func (g *Ledger) readable() bool {
 	return !slices.ContainsFunc(g.Calendars, func(c Calendar) bool { return c.cron() == nil })
 }
 
-// find returns the calendar of a schedule, in force or not, or nil.
+// find returns the calendar for the given schedule, whether or not it is active, or nil.
 func (g *Ledger) find(expr, zone string) *Calendar {
 	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
 		return &g.Calendars[i]
@@ -67,7 +69,7 @@ func (g *Ledger) find(expr, zone string) *Calendar {
 	return nil
 }
 
-// begin puts a schedule in force, with the ticks after a time. No other may be in force.
+// begin activates a schedule for the ticks after the given Unix time. No other schedule may be active.
 func (g *Ledger) begin(expr, zone string, after int64) *Calendar {
 	c := Calendar{Schedule: expr, Zone: zone, Since: after}
 	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
@@ -81,7 +83,7 @@ func (g *Ledger) begin(expr, zone string, after int64) *Calendar {
 	return g.current()
 }
 
-// trim drops what has ended before a time, and what is too much.
+// trim drops entries that ended before the given Unix time, and entries that exceed the size limits.
 func (g *Ledger) trim(before int64) {
 	kept := map[entry]int{}
 
@@ -95,14 +97,16 @@ func (g *Ledger) trim(before int64) {
 				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
-			settled := s.entry == ended && s.last <= c.Until // its time has come, so no entry is needed to pass it over
+			// An entry for a tick that completed early is needed only until the tick's time has passed.
+			settled := s.entry == ended && s.last <= c.Until
 			if expired || tooMany || settled {
 				c.Open = slices.Delete(c.Open, j, j+1)
 			}
 		}
 	}
 
-	// A calendar that is over stays even without gaps, since its schedule may come back. But it is the first to make room.
+	// Keep an inactive calendar even if it is empty, because its schedule may be used again. Such calendars are evicted
+	// first when there are too many.
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
 	g.Calendars = slices.DeleteFunc(g.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
@@ -120,7 +124,8 @@ func (g *Ledger) visit(tree object, f visitor) {
 	}
 }
 
-// is reports whether a run has this schedule. Release 0.2.0 has recorded no zone.
+// is reports whether expr and zone produce the same ticks as c. An empty zone matches, because version 0.2.0 did not
+// record zones.
 func (c *Calendar) is(expr, zone string) bool {
 	if zone == "" {
 		zone = c.Zone
@@ -128,26 +133,27 @@ func (c *Calendar) is(expr, zone string) bool {
 	return schedule.SameTicks(c.Schedule, c.Zone, expr, zone)
 }
 
-// cron returns nil if this host cannot read the schedule.
+// cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether a time is a tick that has yet to be entered. Early hosts and backfills ask for those.
+// ahead reports whether tick belongs to the active schedule but has not been classified yet. A host that starts early,
+// or a backfill, can request such a tick.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }
 
-// entry is what the ledger says about a tick. The letters are stored. A capital one means that the tick was started later,
-// and that this run has not come to its own end. It goes back to the small one if the lease is given back unused.
+// entry is the status of a tick in the ledger, stored as a letter. Upper case means that a run for the tick has since
+// started but not completed. The letter reverts to lower case if the lease is released without starting the job.
 type entry rune
 
 const (
-	absent  entry = 0 // it ran to its end, or was never due
+	absent  entry = 0 // the tick's run completed, or the tick was never due
 	missed  entry = 'm'
 	skipped entry = 's'
 	paused  entry = 'p'
-	ended   entry = 'e' // it ran to its end before it was due
+	ended   entry = 'e' // the tick's run completed before the scheduled time
 
-	// Only a reader makes these. They depend on the moment, and are never stored.
+	// These statuses depend on the current time, so they are computed when reading and never stored.
 	running entry = -1
 	due     entry = -2
 )
@@ -155,7 +161,7 @@ const (
 func (e entry) started() entry   { return entry(unicode.ToUpper(rune(e))) }
 func (e entry) unstarted() entry { return entry(unicode.ToLower(rune(e))) }
 
-// fate returns "" for an entry that reports leave out.
+// fate converts e to the status shown in reports, or "" if reports omit the tick.
 func (e entry) fate() backends.Fate {
 	switch e {
 	case missed:

@@ -8,11 +8,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle enters what a key's document shows. The rules here enter what it cannot show: a start that got no lease, and a
-// run in another store. The ledger must be settled before each.
+// Settle derives the ledger from the key's document. This file adds the events that the document does not show: refused
+// runs, and runs in another store. Call Settle before any function in this file.
 
-// EnterRefusal enters a tick that a host has asked for in vain, although nothing was in the way at its very moment. It
-// reports whether that has changed the ledger, which must be settled. Most refusals change nothing.
+// EnterRefusal changes the tick of the refused run r from missed to skipped or paused. This is needed if the key was
+// free at the scheduled time but not when the request arrived, so most refusals change nothing. It reports whether the
+// ledger changed. The caller must call Settle first.
 func (d *Document) EnterRefusal(r backends.Record) bool {
 	if reason.IsNewSchedule(r.Reason) {
 		return d.enterNewSchedule(r)
@@ -24,7 +25,7 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 		return false
 	}
 
-	// A start much later says nothing about the tick's own time.
+	// Ignore a request made long after the tick, because it does not explain why the tick did not run on time.
 	asked, tick := r.StartedAt.Add(-r.Waited), t.Unix()
 	if !c.cron().Tick(asked).Equal(t) || asked.Sub(t) > latestStart {
 		return false
@@ -40,10 +41,10 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 	return true
 }
 
-// latestStart is how long after its tick a scheduler is taken to start a job, --splay included.
+// latestStart is the longest assumed delay between a tick and the start of its job, including --splay.
 const latestStart = time.Hour
 
-// refusalEntry reads from the reason of a refusal what was in the way, see backends.Request.Refused.
+// refusalEntry derives a tick's status from the reason text of the refusal r; see backends.Request.Refused.
 func refusalEntry(r backends.Record) entry {
 	switch obstacle := reason.Obstacle(r.Reason); {
 	case reason.IsHeld(obstacle):
@@ -54,8 +55,8 @@ func refusalEntry(r backends.Record) entry {
 	return absent
 }
 
-// enterNewSchedule puts the schedule of a start in force that had nothing to do, because the store did not know the
-// schedule. The ticks from then on are owed, even if no start ever comes at the time of one.
+// enterNewSchedule activates the schedule of r, a run that had nothing to catch up because its schedule was new to the
+// store. Later ticks are then eligible for catch-up, even if lockrun is never started at a scheduled time.
 func (d *Document) enterNewSchedule(r backends.Record) bool {
 	if schedule.Recorded(r.Schedule, r.Zone) == nil || !d.Ledger.readable() || d.Ledger.find(r.Schedule, r.Zone) != nil {
 		return false
@@ -70,7 +71,8 @@ func (d *Document) enterNewSchedule(r backends.Record) bool {
 	return true
 }
 
-// CloseTicks takes ticks out of the ledger that have run to their end in another store. It reports whether any was there.
+// CloseTicks removes ticks that were completed in another store from the ledger, and reports whether the ledger
+// changed.
 func (d *Document) CloseTicks(ticks []time.Time) (changed bool) {
 	if !d.Ledger.readable() {
 		return false

@@ -8,17 +8,18 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// EncodeRecord returns a record as it is stored: one line of JSON, without the members that are null or follow from the
-// outcome. The others keep their order, because lines are compared as they are.
+// EncodeRecord serialises r as one line of JSON, omitting members that are null or implied by the outcome. The order of
+// members must be stable, because lines are compared as strings.
 func EncodeRecord(r backends.Record) string {
-	text, _ := r.MarshalJSON() // it has only texts and finite numbers
+	text, _ := r.MarshalJSON() // cannot fail: a record contains only strings and finite numbers
 
-	// A text has no bare quote, so this cuts before each name. It also cuts a text that ends with a comma, which is mended.
+	// Quotes inside JSON strings are escaped, so this splits before each member name. It also splits at the end of a
+	// string value that ends with a comma, but the Join below restores that value.
 	members := slices.DeleteFunc(strings.Split(string(text[1:len(text)-1]), `,"`), func(member string) bool {
 		name, value, _ := strings.Cut(member, `"`)
 		return value == ":null" || (name == "failures" && r.Outcome == backends.Succeeded)
 	})
-	if r.Owner != "" { // an earlier release may drop it
+	if r.Owner != "" { // older versions may drop this member
 		members = append(members, `owner":`+string(Marshal(r.Owner)))
 	}
 	if !r.LastSeen.IsZero() {
@@ -29,11 +30,11 @@ func EncodeRecord(r backends.Record) string {
 
 // ParseRecord reads what EncodeRecord wrote.
 func ParseRecord(l string) (r backends.Record) {
-	_ = r.UnmarshalJSON([]byte(l)) // what cannot be read is shown as an empty record
+	_ = r.UnmarshalJSON([]byte(l)) // an invalid line yields an empty record
 	return r
 }
 
-// ParsePage returns the records of a page.
+// ParsePage parses a history page, which contains one record per line.
 func ParsePage(text []byte) (all []backends.Record) {
 	for l := range strings.SplitSeq(string(text), "\n") {
 		all = append(all, ParseRecord(l))
@@ -41,7 +42,7 @@ func ParsePage(text []byte) (all []backends.Record) {
 	return all
 }
 
-// rewrite returns the line of r, with the unknown fields of the line that it replaces.
+// rewrite encodes r, preserving any unknown fields of old, the line that r replaces.
 func rewrite(old string, r backends.Record) string {
 	rest := parseObject(old)
 	delete(rest, "owner")
@@ -56,7 +57,8 @@ func rewrite(old string, r backends.Record) string {
 	return strings.TrimSuffix(EncodeRecord(r), "}") + "," + string(Marshal(rest)[1:])
 }
 
-// storedRecord is a record in the document's first line. Its text stays as it is until the record is replaced.
+// storedRecord is a record embedded in the document's JSON header. Its original encoding is preserved until the record
+// is replaced.
 type storedRecord struct {
 	json.RawMessage
 	parsed *backends.Record

@@ -7,25 +7,28 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A lock delay keeps a slot taken for a while after a job that did not end by itself. Work that the job has sent elsewhere, like
-// an SQL statement, may go on after its processes are gone.
+// A lock delay keeps a slot occupied for a while after a job is killed or crashes, because remote work such as an SQL
+// statement can outlive the job's processes.
 //
-// The delay is stored as the slot's minimum hold, which every release obeys. Nobody can write it for a host that has died. So
-// the grant and each renewal move the hold ahead, and only the release of a job that ended by itself takes it back.
+// The delay is stored as the slot's minimum hold time, which all versions honour. A dead host cannot write the delay,
+// so the grant and every renewal extend the hold in advance. Releasing the lease cancels the delay only if the job
+// exited on its own.
 
-// startLockDelay keeps the slot taken for its lock delay, which began so long ago. A provisional lease has no job yet, and so
-// no delay.
+// startLockDelay extends l.Hold to the end of the lock delay. ago is the part of the delay that has already elapsed. A
+// provisional lease needs no delay, because its job has not started.
 func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	if l.LockDelay <= 0 || l.Provisional {
 		return
 	}
 
-	// A hold is judged by Now, which may be ahead of the true time, and by a clock that may run fast.
+	// Add a safety margin, because Hold is compared with a clock reading that may be ahead of the true time, and the
+	// clock may run fast.
 	margin := at.Now.Sub(at.Early) + Drift(l.LockDelay)
 	l.Hold = schedule.Latest(l.Hold, at.Late.Add(l.LockDelay+margin-ago))
 }
 
-// settleLockDelay decides whether the slot stays taken for its lock delay, after a job that ended so long ago.
+// settleLockDelay cancels the lock delay if the job exited on its own, and starts the delay otherwise. ago is the time
+// since the job ended.
 func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	switch {
 	case l.LockDelay <= 0:
@@ -38,16 +41,16 @@ func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	}
 }
 
-// LiftOwnHold is for an owner that asks again after its lease has run out. It never heard of that lease, and has started no job.
-// So no minimum hold or lock delay is due.
+// LiftOwnHold clears the minimum hold and lock delay of an expired lease whose owner is still trying to acquire the
+// key. That owner never received the grant, so no job was started.
 func (d *Document) LiftOwnHold(owner string, at Moment) {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released && !l.Live(at) }); l != nil {
 		l.Hold = time.Time{}
 	}
 }
 
-// endedByItself reports whether a job came to its own end, good or bad. A script that a signal has killed cannot be told from
-// one that reports this of its command, so the exit codes that shells use for signals count as a kill.
+// endedByItself reports whether the job exited on its own, successfully or not. Exit codes 129 to 192 count as being
+// killed, because shells use them to report that a command died from a signal.
 func endedByItself(end backends.End) bool {
 	const firstKilled, lastKilled = 128 + 1, 128 + 64
 
@@ -58,7 +61,7 @@ func endedByItself(end backends.End) bool {
 	return finished && !askedToEnd && !killed
 }
 
-// holdReason says why a slot is taken although its lease has ended.
+// holdReason returns the reason why the slot is still occupied after its lease has ended.
 func (l *Slot) holdReason() string {
 	if l.LockDelay > 0 && l.Hold.After(l.At.Add(l.HoldAtLeast)) {
 		return backends.LockDelay
@@ -66,8 +69,8 @@ func (l *Slot) holdReason() string {
 	return backends.MinimumHold
 }
 
-// lockDelayRefusal refuses a run id during the lock delay of its last attempt, even if another slot is free. A minimum
-// hold that lasts longer hides the end of the delay, so the refusal lasts as long.
+// lockDelayRefusal refuses a run id during the lock delay of its previous attempt, even if another slot is free. If the
+// minimum hold ends later, the refusal lasts until then, because only the later of the two times is stored.
 func (d *Document) lockDelayRefusal(id string, at Moment) error {
 	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.LockDelay > 0 })
 	if l == nil {

@@ -8,42 +8,46 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Log has the records of finished runs: the newest in the key's document, the others in pages.
+// Log holds the records of finished runs. The newest are stored in the key's document, and older ones in separate
+// documents called pages.
 type Log struct {
-	Recent []string `json:"-"`               // each a record in JSON, oldest first
+	Recent []string `json:"-"`               // JSON-encoded records, oldest first
 	First  int      `json:"first,omitempty"` // pages First to Next-1 exist
 	Next   int      `json:"next,omitempty"`
-	Runs   int      `json:"keep,omitempty"` // how many records are kept, and as many refusals
+	Runs   int      `json:"keep,omitempty"` // number of run records to retain; the same limit applies to refusals
 
-	// Good is the last success. It is kept however many failures came after it, since people ask when a job last succeeded.
+	// LastSuccess is kept regardless of how many failures follow it, so that reports can always show when the job last
+	// succeeded.
 	LastSuccess     *backends.Record `json:"-"`
 	LastSuccessLine storedRecord     `json:"good,omitzero"`
 
-	// Unanswered is the last run that could not reach its main store. Only a --record-to store has such records.
+	// LastUnavailable is the last run that could not reach its primary store. Only a --record store has such records.
 	LastUnavailable     *backends.Record `json:"-"`
 	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
-	// Traces are the times and outcomes of the records that have expired since the last run. Without them, a job that
-	// has stopped running would no longer be missed.
+	// Traces holds the times and outcomes of records that have expired since the last run. Health checks need them to
+	// detect that a job has stopped running.
 	Traces []string `json:"traces,omitempty"`
 
-	// Pinned are records that health needs, although backfills may have pushed them out of Recent. See log_pinned.go.
+	// Pinned holds records that health checks need but that backfills may have evicted from Recent. See log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Unmarked is the page before which copied successes may lack a done-mark. nil: all of them may.
+	// Unmarked is a page number. Earlier pages may contain successes that were copied from another store without
+	// marking their run ids as done. If it is nil, any page may contain them.
 	Unmarked *int `json:"unmarked,omitempty"`
 
-	added   []addedRecord // since the document was read, see streak.go
+	added   []addedRecord // records added since the document was read; see streak.go
 	unknown unknown
 }
 
-// A page has 10 records. The document has 5 to 14: each renewal writes it, and only one release in 10 writes a page.
+// A history page holds 10 records, and the key's document keeps the latest 5 to 14. This keeps the document small,
+// since every renewal rewrites it, while only one run in 10 has to write a page.
 const (
 	PageSize  = 10
 	MinRecent = 5
 )
 
-// add appends a record, or completes the one with the same token, and forgets old ones.
+// add appends r, or merges it into an existing record with the same token, and then drops expired records.
 func (g *Log) add(r backends.Record, k backends.Keep, at Moment) {
 	i := g.indexOf(r.Token)
 	corrects := i >= 0
@@ -67,7 +71,8 @@ func (g *Log) add(r backends.Record, k backends.Keep, at Moment) {
 	g.Traces = nil
 }
 
-// Counted fills in the Failures of a record that is about to be added. A record from another store has them already.
+// Counted returns r with Failures set to the number of consecutive failures. A record copied from another store keeps
+// its existing count.
 func (g *Log) Counted(r backends.Record) backends.Record {
 	if r.Failures == 0 && r.Outcome != backends.Succeeded && !r.Outcome.Note() {
 		r.Failures = g.Failures() + 1
@@ -75,7 +80,8 @@ func (g *Log) Counted(r backends.Record) backends.Record {
 	return r
 }
 
-// Failures returns how many runs in a row have not succeeded. Those of earlier releases carry no count.
+// Failures returns the number of consecutive unsuccessful runs. Records written by older versions have no running
+// total, so they are counted individually.
 func (g *Log) Failures() (n int) {
 	for _, line := range slices.Backward(g.Recent) {
 		switch r := ParseRecord(line); {
@@ -88,7 +94,8 @@ func (g *Log) Failures() (n int) {
 	return n
 }
 
-// about returns the last description that a run had. A run by hand often has none.
+// about returns the most recent job description in the log. It searches backwards because manual runs often have no
+// description.
 func (g *Log) about() string {
 	for _, line := range slices.Backward(g.Recent) {
 		if strings.Contains(line, `"about":"`) {
@@ -98,7 +105,8 @@ func (g *Log) about() string {
 	return ""
 }
 
-// expire forgets old records. The newest stays, so that a job which failed and never ran again does not look healthy.
+// expire drops records that exceed the retention limits. The newest record is always kept, so that a job that failed
+// and never ran again does not appear healthy.
 func (g *Log) expire(k backends.Keep, at Moment) {
 	for len(g.Recent) > 1 && (len(g.Recent) > k.Runs || Expired(ParseRecord(g.Recent[0]), k, at)) {
 		g.Traces = append(g.Traces, EncodeRecord(trace(ParseRecord(g.Recent[0]))))
@@ -106,7 +114,7 @@ func (g *Log) expire(k backends.Keep, at Moment) {
 	}
 }
 
-// trace returns as much of a record as tells when the job is due.
+// trace reduces r to the fields needed to work out when the job is due.
 func trace(r backends.Record) backends.Record {
 	return backends.Record{Key: r.Key, Token: r.Token, Slot: r.Slot, Outcome: r.Outcome,
 		StartedAt: r.StartedAt, EndedAt: r.EndedAt, Schedule: r.Schedule, Zone: r.Zone}
@@ -122,7 +130,7 @@ func (g *Log) Newest(match func(backends.Record) bool) *backends.Record {
 	return nil
 }
 
-// Records returns those in the document, the last written first. The last success is among them, however old.
+// Records returns the records in the key's document, most recently written first. The last success is always included.
 func (g *Log) Records() (all []backends.Record) {
 	for _, line := range slices.Backward(g.Recent) {
 		all = append(all, ParseRecord(line))
@@ -135,8 +143,8 @@ func (g *Log) Records() (all []backends.Record) {
 	return all
 }
 
-// recordDeaths records the crashes of holders that are known to have died. Until then such a crash is dated now, so it would
-// seem newer than all runs in the other slots.
+// recordDeaths records a crash for each holder that is known to be dead. An unrecorded crash is reported with the
+// current time, so it would always appear newer than the runs in other slots.
 func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {
@@ -151,7 +159,7 @@ func Expired(r backends.Record, k backends.Keep, at Moment) bool {
 	return r.EndedAt.Before(at.Early.Add(-k.Age))
 }
 
-// indexOf returns the position of a token's record in Recent, or -1. Token 0 stands for none, and is never found.
+// indexOf returns the index in Recent of the record with this token, or -1. Token 0 means "no token" and never matches.
 func (g *Log) indexOf(token int64) int {
 	if token == 0 {
 		return -1
@@ -175,14 +183,14 @@ func (g *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked remembers in which pages the records so far will end up.
+// NoteUnmarked initialises g.Unmarked to the first page number that will contain none of the existing records.
 func (g *Log) NoteUnmarked() {
 	if g.Unmarked == nil {
 		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
 	}
 }
 
-// Dated returns the record with the times that its writer left to the store.
+// Dated returns r with any missing start or end time set to the store's current time.
 func Dated(r backends.Record, at Moment) backends.Record {
 	if r.StartedAt.IsZero() {
 		r.StartedAt = at.Now
@@ -193,7 +201,7 @@ func Dated(r backends.Record, at Moment) backends.Record {
 	return r
 }
 
-// FullPage is the text for the next page, nil if there are too few records.
+// FullPage returns the contents of the next history page, or nil if there are too few records to fill it.
 func (g *Log) FullPage() []byte {
 	if len(g.Recent) < PageSize+MinRecent {
 		return nil
@@ -201,11 +209,12 @@ func (g *Log) FullPage() []byte {
 	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
 }
 
-// DropPaged removes the records that page n has by now. page is what the store has under that name, which another host
-// may have written from an earlier document. A record that was completed since differs from its line there, and stays.
+// DropPaged removes from Recent the records that have been written to page n. page is the stored content, which another
+// host may have written from an older document. A record that has been updated since then no longer matches its line in
+// page, and is kept.
 func (g *Log) DropPaged(n int, page []byte) {
 	if n != g.Next {
-		return // somebody else did it
+		return // another process has already handled this page
 	}
 
 	have := strings.Split(string(page), "\n")
@@ -213,7 +222,7 @@ func (g *Log) DropPaged(n int, page []byte) {
 	g.Next++
 }
 
-// FirstNeeded is the oldest page with one of the newest n records.
+// FirstNeeded returns the number of the oldest page needed to retain the newest n records.
 func (g *Log) FirstNeeded(n int) int {
 	if len(g.Recent) >= n {
 		return g.Next

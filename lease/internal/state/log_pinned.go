@@ -7,10 +7,10 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// A job's health is judged by the key's document alone, which has only the last few records. A series of backfills would
-// push last night's failure out of those, and the job would look healthy. So while backfills are the newest runs, the
-// records that decide are pinned in the document. If a release drops them, health is judged by the last records, as there.
-// The same applies to a series of marks, or of runs that did not start.
+// A job's health is evaluated from the key's document alone, which holds only the last few records. A series of
+// backfills, "lockrun done" commands or runs that did not start could evict last night's failure and make the job
+// appear healthy. While such records are the newest, the records that determine health are therefore pinned in the
+// document. If an older version drops the pinned records, health is evaluated from the recent ones, as in that version.
 
 // pin updates the pinned records after r was added.
 func (g *Log) pin(r backends.Record) {
@@ -29,7 +29,8 @@ func (g *Log) pin(r backends.Record) {
 	g.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
-		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) { // r is still in Recent when the next is added
+		// r itself needs no pin yet, because it will still be in Recent when the next record is added.
+		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) {
 			g.Pinned = append(g.Pinned, line)
 		}
 	}
@@ -47,7 +48,8 @@ func (g *Log) PinnedOnly() (all []backends.Record) {
 	return all
 }
 
-// sameRecord reports whether a and b describe the same run or mark. A mark has no token.
+// sameRecord reports whether a and b describe the same event. Records written by "lockrun done" have no token, so they
+// are compared by owner and time.
 func sameRecord(a, b backends.Record) bool {
 	return a.Token == b.Token && (a.Token != 0 || (a.Owner == b.Owner && a.EndedAt.Equal(b.EndedAt)))
 }

@@ -7,10 +7,11 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// LostIn reports whether a store has lost this lease, which was alive in an earlier document born at that revision.
+// LostIn reports whether d shows that the store has lost lease l. born is the Born field of the earlier document in
+// which l was live.
 //
-// A lease that is gone without a record proves nothing: it may have been given back unused, or its record may have moved
-// to a page. But the last token never falls, a renewal is never undone, and a document is born only once.
+// A missing lease is not sufficient evidence, because it may have been released unused or its record may have been
+// archived. Only data loss, however, can decrease the token, undo a renewal or change Born.
 func (l *Slot) LostIn(d *Document, born int64) bool {
 	if l.KnownTo(d) {
 		return false
@@ -22,7 +23,7 @@ func (l *Slot) LostIn(d *Document, born int64) bool {
 	return renewalUndone || tokenFell || bornAgain
 }
 
-// KnownTo reports whether a later document knows at least as much of the lease.
+// KnownTo reports whether d's information about the lease is at least as recent as l.
 func (l *Slot) KnownTo(d *Document) bool {
 	if later := l.copyIn(d); later != nil {
 		ended := later.Recorded && (later.Job == "" || later.Released)
@@ -35,7 +36,8 @@ func (l *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
 }
 
-// RememberedError is the refusal of r by a lease that the store no longer shows, and that may last for so long.
+// RememberedError returns the refusal of r caused by l, a lease that the store has lost but that may still be in use.
+// left is the lease's maximum remaining time.
 func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	no.Left = left
@@ -44,8 +46,8 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return cause.With(no, cause.Cause{Kind: cause.Remembered})
 }
 
-// renewalTime dates a renewal, never before the last one. The store's clock may be uncertain, or set back. A waiter would
-// take the earlier time for a renewal that was undone, and wait for a whole TTL.
+// renewalTime returns the timestamp for a renewal. It never precedes the previous renewal, even if the store's clock is
+// imprecise or was set back, because waiters would interpret that as data loss and wait for a full TTL.
 func (l *Slot) renewalTime(at Moment) time.Time {
 	if l.Renewed.After(at.Now) {
 		return l.Renewed.Add(time.Microsecond)

@@ -2,21 +2,21 @@ package state
 
 import "time"
 
-// Moment is the store's clock, which is only known to be between Early and Late.
+// Moment is a reading of the store's clock. The true time lies between Early and Late.
 //
-// Other leases are judged by Early, so that a live one is never taken for dead. A new lease is counted from Late, so that it
-// lasts at least as long as its holder believes. Pauses end and old data is deleted by Early too. Everything else is
-// dated by Now.
+// Lease expiry is checked against Early, so that a live lease is never considered expired. A new lease's TTL starts at
+// Late, so that the lease lasts at least as long as its holder assumes. Pauses and old data also expire according to
+// Early. All other timestamps use Now.
 type Moment struct {
 	Early, Now, Late time.Time
-	Died             func(proof string) bool // reports that a holder has died; nil if the store cannot know
+	Died             func(proof string) bool // reports whether a holder has died; nil if the store cannot detect that
 }
 
-// spread is how far two readings of the clock at this moment may differ.
+// spread returns the maximum difference between two simultaneous readings of the clock.
 func (m Moment) spread() time.Duration { return m.Late.Sub(m.Early) }
 
-// Drift is how far two clocks may run apart in d.
+// Drift returns the maximum assumed drift between two clocks over the duration d.
 func Drift(d time.Duration) time.Duration { return d / 1000 }
 
-// Micros is t as precise as every store keeps it.
+// Micros returns t in UTC, truncated to microseconds, the precision that every store supports.
 func Micros(t time.Time) time.Time { return t.UTC().Truncate(time.Microsecond) }

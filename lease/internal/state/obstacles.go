@@ -9,16 +9,16 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// obstacles are the times at which a key could not have been granted, as far as its document still tells.
+// obstacles lists the periods during which a key was paused or held, as far as its document still shows them.
 type obstacles struct{ pauses, leases []period }
 
-// period has the whole seconds after from, up to and including to.
+// period is the interval (from, to] in Unix seconds.
 type period struct {
 	from, to int64
-	limit    int // of a lease: how many holders it allows
+	limit    int // for a lease, the maximum number of concurrent holders
 }
 
-// periodOf takes a zero end for none.
+// periodOf converts a time interval to a period. If to is zero, the period never ends.
 func periodOf(from, to time.Time, limit int) period {
 	p := period{from: from.Add(-1).Unix(), to: math.MaxInt64, limit: max(limit, 1)}
 	if !to.IsZero() {
@@ -32,7 +32,8 @@ func (p period) has(second int64) bool { return p.from < second && second <= p.t
 func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles) {
 	pauses, _ := d.ownPauses()
 	pauses = append(pauses, d.rulesInForce(at)...)
-	if d.hasCopy() && !d.Pause.Until.IsZero() { // its rule may have run out so long ago that the store has dropped it
+	// Include the key's copy of a store-wide pause, because the original rule may have expired and been deleted.
+	if d.hasCopy() && !d.Pause.Until.IsZero() {
 		pauses = append(pauses, *d.Pause)
 	}
 
@@ -44,7 +45,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// A provisional lease runs no job. If it counted, a tick would be hidden as skipped while a further store is down.
+		// Ignore provisional leases, which run no job. Otherwise a tick that was missed because another of the job's
+		// stores was down would be reported as merely skipped.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}
@@ -56,20 +58,21 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	return o
 }
 
-// occupiedUntil is when a slot has become free, or will without a renewal. A record tells of the time up to a release.
+// occupiedUntil returns when the slot became free, or will become free unless it is renewed. For a released lease only
+// the minimum hold counts, because the run's record covers the time until the release.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {
 	case l.Released:
 		end = l.At
-	case l.Died(at): // at some time before its next heartbeat
+	case l.Died(at): // the holder died before its next heartbeat was due
 		end = l.Renewed.Add(l.For / 2)
 	}
 
 	return schedule.Latest(end, l.Hold)
 }
 
-// changes cuts the time after from into parts in which nothing changes. It returns their ends, of which to is the last.
+// changes splits (from, to] wherever a pause or lease begins or ends, and returns the end of each interval in order.
 func (o obstacles) changes(from, to int64) []int64 {
 	ends := []int64{to}
 	for _, p := range slices.Concat(o.pauses, o.leases) {
@@ -81,7 +84,7 @@ func (o obstacles) changes(from, to int64) []int64 {
 	return slices.Compact(ends)
 }
 
-// entryAt returns the entry for a tick at this second, unless it runs.
+// entryAt returns the status of a tick that was scheduled at this second but did not run: paused, skipped or missed.
 func (o obstacles) entryAt(second int64) entry {
 	if slices.ContainsFunc(o.pauses, func(p period) bool { return p.has(second) }) {
 		return paused

@@ -8,22 +8,23 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key is paused while any pause covers it: one of its own, or one of the store's PauseRules. Each has its own end.
-// How they fit into the one pause that earlier releases know is in pause_stored.go.
+// A key is paused while at least one pause applies to it, either its own or one of the store-wide PauseRules. Each
+// pause ends independently. Older versions support only one pause per key; pause_stored.go explains how compatibility
+// is maintained.
 
-// Pause keeps a key, or all in its scope, from being granted.
+// Pause prevents new leases on one key, or on all keys in Scope.
 type Pause struct {
 	By     string    `json:"by"`
 	Reason string    `json:"reason,omitempty"`
 	At     time.Time `json:"at"`
 	Until  time.Time `json:"until,omitzero"`
 
-	Bulk    bool                `json:"bulk,omitempty"` // without it, a key's own pause has to be resumed by name
+	Bulk    bool                `json:"bulk,omitempty"` // set by a bulk pause; if false, the key must be resumed by name
 	Scope   backends.PauseScope `json:"scope,omitempty"`
 	unknown unknown
 }
 
-// maxEndedPauses is how many pauses are remembered, so that somebody who asks why a job did not run can see it.
+// maxEndedPauses is the number of past pauses that are kept to explain why a job did not run.
 const maxEndedPauses = 8
 
 func newPause(p backends.Pause, at Moment) Pause {
@@ -37,17 +38,18 @@ func newPause(p backends.Pause, at Moment) Pause {
 	return pause
 }
 
-// lasts reports whether the pause is in force. With an uncertain clock it rather lasts too long.
+// lasts reports whether the pause is active. If the clock is imprecise, it errs on the side of staying paused.
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
-// mayLast reports whether the pause is in force by any reading of an uncertain clock. A resume has to end such a pause too.
+// mayLast reports whether any host could still consider the pause active, given the clock's uncertainty. Resuming must
+// end such a pause too.
 func (p Pause) mayLast(at Moment) bool { return p.lasts(Moment{Early: at.Early.Add(-at.spread())}) }
 
 func (p Pause) outlasts(o Pause) bool {
 	return !o.Until.IsZero() && (p.Until.IsZero() || p.Until.After(o.Until))
 }
 
-// longest returns the index of the first pause that no other outlasts, or -1 if none is in force.
+// longest returns the index of the active pause that ends last (the first in a tie), or -1 if none is active.
 func longest(all []Pause, at Moment) int {
 	best := -1
 	for i, p := range all {
@@ -58,7 +60,7 @@ func longest(all []Pause, at Moment) int {
 	return best
 }
 
-// endPauses moves the pauses that match, and those that have run out, to the ended ones.
+// endPauses moves matching and expired pauses from all to ended, and returns the two updated lists.
 func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, past []Pause) {
 	past = slices.Clone(ended)
 	for _, p := range all {
@@ -75,10 +77,11 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 	return left, past[max(0, len(past)-maxEndedPauses):]
 }
 
-// pause returns the pause that keeps the key longest, or nil.
+// pause returns the key's active pause that ends last, or nil.
 func (d *Document) pause(at Moment) *Pause { return d.pauseFor(backends.Request{}, at) }
 
-// pauseFor is pause for one request. It leaves out the pauses that also cover a job around a nested run.
+// pauseFor returns the longest active pause that applies to r, or nil. A nested run is exempt from pauses that also
+// cover an enclosing job.
 func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 	own, _ := d.ownPauses()
 	all := append(own, d.rulesInForce(at)...)
@@ -97,7 +100,8 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused, but not for r. The waiters then cannot run, so r need not let them go first.
+// passesPause reports whether the key is paused but r, a nested run, is exempt. r may then bypass the queue, because
+// the waiters cannot run.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
@@ -116,13 +120,13 @@ func (d *Document) PauseRefusal(r backends.Request, at Moment) *backends.HeldErr
 	return h
 }
 
-// SetPause gives the key a pause of its own, which replaces an earlier one of the same kind.
+// SetPause pauses this key, replacing any earlier pause with the same Bulk and Scope.
 func (d *Document) SetPause(p backends.Pause, at Moment) {
 	d.addPause(newPause(p, at), at)
 	d.Did = "paused by " + p.By
 }
 
-// AdoptPause takes over a pause by name from the first release, unless somebody has paused or resumed the key since.
+// AdoptPause imports a pause from version 0.1.0, unless the key has been paused or resumed since that pause began.
 func (d *Document) AdoptPause(p Pause, at Moment) {
 	own, ended := d.ownPauses()
 	pausedSince := slices.ContainsFunc(own, func(o Pause) bool { return !o.At.Before(Micros(p.At)) })
@@ -140,8 +144,8 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends the key's pause by name, or returns backends.ErrNotHeld. A pause that an earlier release has set for many
-// keys may stand in for it, as it did there.
+// Resume ends the pause that was set on this key by name. If there is none, it ends a bulk pause set by an older
+// version, as that version would. It returns backends.ErrNotHeld if neither exists.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -150,7 +154,7 @@ func (d *Document) Resume(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeBulk ends the key's own pauses that were set for many keys, or returns backends.ErrNotHeld.
+// ResumeBulk ends the bulk pauses stored in the key's document, or returns backends.ErrNotHeld if there are none.
 func (d *Document) ResumeBulk(at Moment) error {
 	if d.endOwn(Pause.bulk, at) {
 		return nil
@@ -158,11 +162,12 @@ func (d *Document) ResumeBulk(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeScope ends the key's own pauses of this scope, and those that an earlier release has set for many keys. The rules
-// must have been read after the document. It reports whether it has ended a pause, or the copy of a rule.
+// ResumeScope ends the key's bulk pauses that have this scope or were set by an older version. It reports whether a
+// pause, or the key's copy of a store-wide rule, was ended. d.Rules must have been read after the document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	if d.hasCopy() { // also one whose rule the store has lost
+	// Treat d.Rules as current, so that the key's copy of a rule is removed even if the store has lost the original.
+	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}
 
@@ -171,14 +176,14 @@ func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	return ended || (wasCopied && !d.hasCopy())
 }
 
-// CopyRules brings the copy of the rules up to date.
+// CopyRules updates the key's copy of the store-wide pause rules.
 func (d *Document) CopyRules(at Moment) {
 	d.noteLastUse()
 	d.endOwn(func(Pause) bool { return false }, at)
 	d.Did = "the pauses of many keys changed"
 }
 
-// endOwn ends those of the key's own pauses that match, and reports whether one of them was in force.
+// endOwn ends the key's own pauses that satisfy match, and reports whether any of them was active.
 func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	own, ended := d.ownPauses()
 	found := slices.ContainsFunc(own, func(p Pause) bool { return p.mayLast(at) && match(p) })
@@ -189,10 +194,10 @@ func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	return found
 }
 
-// IgnorePauses is for a key that is about to be forgotten.
+// IgnorePauses clears the active pauses, so that they do not prevent the key from being forgotten.
 func (d *Document) IgnorePauses() { d.Pause, d.Rules = nil, PauseRules{} }
 
-// pastPauses returns the last pauses of any kind that have ended, the oldest first.
+// pastPauses returns the key's most recently ended pauses, including store-wide ones, oldest first.
 func (d *Document) pastPauses(at Moment) (all []backends.PastPause) {
 	own, past := d.ownPauses()
 	past = slices.DeleteFunc(slices.Clone(past), func(p Pause) bool { return p.role() == covered })

@@ -8,22 +8,24 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A drain is a rule whose scope is one holder. It pauses no key, so no key has a copy of it, and earlier releases do not
-// obey it.
+// A drain is a pause rule that applies to one host rather than to keys. It is not copied into any key's document, so
+// older versions ignore it.
 
-// Ended drains tell which ticks a host has not missed. Each run reads them, so few are kept.
+// Past drains are kept so that a host is not reported as missing ticks while it was drained. The limits are low because
+// every run reads the list.
 const (
 	maxUndrained = 32
 	undrainedAge = 100 * 24 * time.Hour
 )
 
-// isDrain is also true for a drain that a fallback keeps for one main store.
+// isDrain reports whether p pauses a host rather than keys. This includes drains that a fallback store keeps on behalf
+// of a primary store.
 func (p Pause) isDrain() bool {
 	_, ofKeys := p.Scope.Prefix()
 	return !ofKeys
 }
 
-// endDrains moves the drain of this scope, and those that have run out, to the ended ones.
+// endDrains moves the drain with this scope, and any expired drains, from s.Rules to s.Undrained.
 func (s *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	var left []Pause
 	for _, p := range s.Rules {
@@ -48,7 +50,7 @@ type endedDrain struct {
 	Until time.Time           `json:"until"`
 }
 
-// Drains returns the last drains that have ended, and then the others.
+// Drains returns the recently ended drains, followed by the current ones.
 func (s *PauseRules) Drains() (all []backends.PauseRule) {
 	for _, d := range s.Undrained {
 		all = append(all, backends.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
@@ -61,10 +63,12 @@ func (s *PauseRules) Drains() (all []backends.PauseRule) {
 	return all
 }
 
-// drainRefusal returns nil unless the holder of r is drained. It is final: other hosts do the work, so nobody waits for it.
+// drainRefusal returns a refusal if r.Holder is drained, and nil otherwise. The refusal is final: the run does not
+// wait, because other hosts are expected to do the work.
 func (s *PauseRules) drainRefusal(r backends.Request, at Moment) error {
 	for outer := r.Enclosing; outer != nil; outer = outer.Next {
-		if outer.Holder == r.Holder { // the drain waits for that job, so it has to let it finish
+		if outer.Holder == r.Holder {
+			// Allow a nested run, because the drain is waiting for the enclosing job to finish.
 			return nil
 		}
 	}

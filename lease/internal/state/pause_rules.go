@@ -10,17 +10,19 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// PauseRules is the store's one document with the pauses of many keys and of hosts. Earlier releases never touch it.
+// PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host. Older versions never
+// modify it.
 type PauseRules struct {
 	Format  int       `json:"lockrun"`
 	Did     string    `json:"did"`
-	Changed time.Time `json:"changed"`         // rises with each change; a rule's At is the value that it has set
-	Rules   []Pause   `json:"rules,omitempty"` // one for each scope, the oldest first
-	Ended   []Pause   `json:"ended,omitempty"` // the last few, of keys
+	Changed time.Time `json:"changed"`         // increases with each change; a new rule's At is set to this value
+	Rules   []Pause   `json:"rules,omitempty"` // one per scope, oldest first
+	Ended   []Pause   `json:"ended,omitempty"` // recently ended pauses of keys
 
-	Undrained []endedDrain `json:"undrained,omitempty"` // the same of hosts, so that neither pushes the others out
+	Undrained []endedDrain `json:"undrained,omitempty"` // recently ended host drains, limited separately from Ended
 
-	// Token is at least the last token of each key that was removed. It is here since each run reads this document anyway.
+	// Token is an upper bound on the fencing tokens of all removed keys. It is stored here because every run already
+	// reads this document.
 	Token   int64 `json:"token,omitempty"`
 	unknown unknown
 }
@@ -36,7 +38,7 @@ var (
 	}
 )
 
-// DecodePauseRules reads the document. Without data there are no rules.
+// DecodePauseRules parses the pause rules document. Empty data means that there are no rules.
 func DecodePauseRules(data []byte) (PauseRules, error) {
 	if len(data) == 0 {
 		return PauseRules{Format: format}, nil
@@ -74,14 +76,14 @@ func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	return nil
 }
 
-// retire begins a change. It takes out the rule of this scope, and those that have run out.
+// retire advances s.Changed, and ends the rule with this scope and any expired rules.
 func (s *PauseRules) retire(scope backends.PauseScope, at Moment) {
 	s.Changed = schedule.Latest(at.Now, s.Changed.Add(time.Microsecond))
 	s.endDrains(scope, at)
 	s.Rules, s.Ended = endPauses(s.Rules, s.Ended, func(p Pause) bool { return p.Scope == scope }, at)
 }
 
-// InForce returns the rules that last.
+// InForce returns the active rules.
 func (s *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
 	for _, p := range s.Rules {
 		if p.lasts(at) {

@@ -7,21 +7,23 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Earlier releases obey only Document.Pause. So it has the pause that lasts longest, which may be a copy of the rules.
-// The key's other own pauses wait at the end of Document.Pauses, which those releases take for history. When one of them
-// pauses or resumes the key, it appends Document.Pause there, and so ends the waiting ones too.
+// Older versions honour only Document.Pause, so that field holds the pause that ends last, which may be a copy of the
+// store-wide rules. The key's other active pauses are stored at the end of Document.Pauses, which older versions treat
+// as history. When an older version pauses or resumes the key, it appends Document.Pause to that list, which also ends
+// those other pauses.
 //
-// Release 0.2.0 drops every field that could tell these apart, even at a heartbeat. But it keeps times exactly, and
-// writes them in whole microseconds. So the nanoseconds of Pause.At say which role a stored pause has, and repeat Bulk.
+// A new field cannot distinguish these roles, because version 0.2.0 drops unknown fields on every write. However, it
+// preserves existing timestamps exactly and creates only whole-microsecond ones. The nanosecond digits of Pause.At
+// therefore encode the role and a copy of the Bulk flag.
 type role int
 
 const (
-	plain   role = iota // the key's own
-	copied              // stands for the rules that were set up to its At
-	covered             // the key's own, while another lasts longer
+	plain   role = iota // a pause set on the key itself
+	copied              // a copy of the store-wide rules that were set up to Pause.At
+	covered             // an active pause of the key, hidden by one that ends later
 )
 
-// bulkBit is added to the role.
+// bulkBit encodes Pause.Bulk in the nanoseconds of Pause.At, alongside the role.
 const bulkBit = 4
 
 func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
@@ -40,7 +42,7 @@ func (p Pause) as(r role) Pause {
 
 func (d *Document) hasCopy() bool { return d.Pause != nil && d.Pause.role() == copied }
 
-// ownPauses returns the key's own pauses that nobody has ended, and the history.
+// ownPauses returns the key's own pauses that have not been ended, followed by its past pauses.
 func (d *Document) ownPauses() (own, ended []Pause) {
 	if d.Pause == nil {
 		return nil, d.Pauses
@@ -56,9 +58,11 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 	return own, d.Pauses[:end]
 }
 
-// storePauses is the reverse of ownPauses, and adds the copy. All of own must be in force.
+// storePauses writes own, ended and a copy of the store-wide rules to d.Pause and d.Pauses. It is the inverse of
+// ownPauses. Every pause in own must be active.
 func (d *Document) storePauses(own, ended []Pause, at Moment) {
-	if i := slices.IndexFunc(own, Pause.byName); i > 0 { // it wins a tie
+	// Move the pause that was set by name to the front, so that it wins if several end at the same time.
+	if i := slices.IndexFunc(own, Pause.byName); i > 0 {
 		own[0], own[i] = own[i], own[0]
 	}
 
@@ -66,7 +70,9 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		union.Bulk = !slices.ContainsFunc(own, Pause.byName) // or resume --all of 0.3.0 would end that too
+		// If the key is also paused by name, clear Bulk so that "resume --all" in version 0.3.0 does not end both
+		// pauses.
+		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
 
@@ -84,8 +90,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	}
 }
 
-// rulesInForce returns the rules that pause the key, the oldest first. The copy counts only if it is newer than the rules
-// that were read.
+// rulesInForce returns the store-wide rules that currently pause the key, oldest first. The key's own copy of the rules
+// is included only if it is newer than d.Rules.
 func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	for _, rule := range d.Rules.Rules {
 		lifted := func(p Pause) bool { return !p.At.Before(rule.At) && d.liftedCopy(p) }
@@ -100,20 +106,22 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether an ended pause is a copy that an earlier release has resumed. That frees the key on all
-// hosts. If it was replaced instead, the next pause began as it ended, and the rules still count.
+// liftedCopy reports whether the past pause p is a copy of the store-wide rules that an older version resumed, which
+// exempts the key from those rules on all hosts. If another pause began exactly when p ended, p was replaced rather
+// than resumed, and the rules still apply.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether rules that were read before the document are too old to decide by. Whoever changes
-// the rules then writes each key that they cover, so the document tells.
+// NeedsCurrentRules reports whether d.Rules, if read before the document, may be stale and must be read again. This is
+// detectable because every change to the rules is followed by a write to each affected key.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }
 
-// expirePauses drops the history from before a time. A lifted copy stays, or its rules would apply again.
+// expirePauses drops pauses that ended before the given time. A resumed copy of the store-wide rules is kept, because
+// those rules would otherwise apply to the key again.
 func (d *Document) expirePauses(before time.Time) {
 	_, ended := d.ownPauses()
 	kept := slices.DeleteFunc(slices.Clone(ended), func(p Pause) bool { return p.Until.Before(before) && !d.liftedCopy(p) })

@@ -13,25 +13,26 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Waiting runs are served in the order in which they came. Each has a place, which is a document named by a ticket, and
-// writes it again every few seconds to show that it lives. The key's document says whether there may be any, so that a
-// run without rivals reads nothing else.
+// Waiting runs are served in FIFO order. Each waiter has a queue entry, a document named after its ticket, which it
+// refreshes every few seconds to show that it is alive. The key's document indicates whether any entries may exist, so
+// an uncontended run does not have to list the queue.
 //
-// The queue only orders runs. The key's document alone keeps them apart, so an older release may pass the queue.
+// The queue only determines order. Mutual exclusion depends on the key's document alone, so it is safe for an older
+// version to bypass the queue.
 
-// QueueNote is what the key's document says about the queue. Waiters write it again if it gets lost.
+// QueueNote is the summary of the queue in the key's document. Waiters restore it if it is lost.
 type QueueNote struct {
-	Until    time.Time       `json:"until,omitzero"`     // no place lasts longer
+	Until    time.Time       `json:"until,omitzero"`     // all queue entries expire by this time
 	Served   string          `json:"served,omitempty"`   // the last ticket that got a lease
-	Replacer string          `json:"replacer,omitempty"` // the newest ticket of a run that replaces others
+	Replacer string          `json:"replacer,omitempty"` // the newest ticket of a run with --replace
 	First    waitingReplacer `json:"first,omitzero"`
 	unknown  unknown
 }
 
-// MayHaveQueue reports whether anybody may be waiting. If not, no place needs to be listed.
+// MayHaveQueue reports whether any run may be waiting. If not, the queue does not need to be listed.
 func (d *Document) MayHaveQueue(at Moment) bool { return at.Now.Before(d.Queue.Until) }
 
-// Place is a waiting run, as others see it.
+// QueueEntry is the stored description of a waiting run.
 type QueueEntry struct {
 	Holder  string    `json:"holder"`
 	Host    string    `json:"host"`
@@ -42,16 +43,17 @@ type QueueEntry struct {
 	Standby bool      `json:"standby,omitempty"`
 	Replace bool      `json:"replace,omitempty"`
 	Since   time.Time `json:"since"`
-	Until   time.Time `json:"until"` // then it counts as dead
+	Until   time.Time `json:"until"` // the waiter is considered dead after this time
 
 	Attempts    int  `json:"attempts,omitempty"`
-	SeveralKeys bool `json:"several,omitempty"` // another of its keys may keep the run from starting
+	SeveralKeys bool `json:"several,omitempty"` // the run also needs other keys, which may block it
 
-	Ticket string        `json:"-"` // the end of the name: a number that follows the clock, and the owner
-	Item   backends.Item `json:"-"` // as it was read or written
+	Ticket string        `json:"-"` // the document's base name: a timestamp and the owner ID
+	Item   backends.Item `json:"-"` // the document as last read or written
 }
 
-// Ticket names a place. Its number is the time at which the run has come, in Unix microseconds, or a little more.
+// Ticket returns the name of a queue entry, which determines its order. number is the run's arrival time in Unix
+// microseconds, or slightly later.
 func Ticket(number int64, owner string) string { return fmt.Sprintf("%016d-%s", number, owner) }
 
 func splitTicket(ticket string) (number int64, owner string) {
@@ -60,7 +62,7 @@ func splitTicket(ticket string) (number int64, owner string) {
 	return number, owner
 }
 
-// ParseQueueEntries leaves out those that are gone. One that cannot be read counts as dead.
+// ParseQueueEntries parses items, skipping deleted documents. An invalid entry is treated as expired.
 func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 	for _, it := range items {
 		if it.Version == "" {
@@ -68,7 +70,7 @@ func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 		}
 
 		p := QueueEntry{Ticket: path.Base(it.Name), Item: it}
-		if err := json.Unmarshal(it.Data, &p); err != nil { // older releases write only a time
+		if err := json.Unmarshal(it.Data, &p); err != nil { // older versions store only the expiry time
 			number, _ := splitTicket(p.Ticket)
 			p.Since = time.UnixMicro(number).UTC()
 			p.Until, _ = time.Parse(time.RFC3339Nano, string(it.Data))
@@ -78,19 +80,19 @@ func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 	return all
 }
 
-// Number returns that of the place's ticket.
+// Number returns the numeric part of the entry's ticket.
 func (p *QueueEntry) Number() int64 {
 	number, _ := splitTicket(p.Ticket)
 	return number
 }
 
-// HasSeveralKeys reports whether r is for one of several keys that a run takes together.
+// HasSeveralKeys reports whether r belongs to a run that acquires several keys together.
 func HasSeveralKeys(r backends.Request) bool { return r.With != "" || r.Job != "" }
 
-// Live reports whether the waiter has written its place recently enough.
+// Live reports whether the queue entry has not yet expired.
 func (p *QueueEntry) Live(now time.Time) bool { return now.Before(p.Until) }
 
-// Abandoned returns the names of the places whose runs have been silent for long.
+// Abandoned returns the names of the queue entries that expired at least a minute ago.
 func Abandoned(entries []QueueEntry, now time.Time) (names []string) {
 	for _, p := range entries {
 		if !p.Live(now.Add(-time.Minute)) {
@@ -100,35 +102,39 @@ func Abandoned(entries []QueueEntry, now time.Time) (names []string) {
 	return names
 }
 
-// Served reports whether a waiter has got its lease, and only has not removed its place yet.
+// Served reports whether waiter p has already been granted its lease, although its queue entry still exists.
 func (d *Document) Served(p *QueueEntry, at Moment) bool {
 	_, owner := splitTicket(p.Ticket)
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
 
-// ServedInTurn reports whether the waiter with this ticket has the whole key now, and has passed nobody to get it. Then
-// nobody before it is left in the queue.
+// ServedInTurn reports whether the waiter with this ticket now holds the key exclusively and did not bypass the queue.
+// If so, no earlier waiter remains.
 func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 	_, owner := splitTicket(ticket)
 	l := d.LeaseOf(owner, at)
 
 	hasWholeKey := l != nil && l.Limit == 1 && !l.Provisional && ticket == d.Queue.Served
-	return hasWholeKey && ticket > d.Queue.Replacer && !d.Paused(at) // a replacer passes others, and so may a nested run in a pause
+	// A run with --replace bypasses the queue, and so can a nested run while the key is paused.
+	return hasWholeKey && ticket > d.Queue.Replacer && !d.Paused(at)
 }
 
-// wants reports whether a waiter would take a slot that is free.
+// wants reports whether waiter p would acquire a slot if one were free.
 func (d *Document) wants(p *QueueEntry, at Moment) bool {
 	r := backends.Request{RunID: p.RunID, Rerun: p.Rerun, Standby: p.Standby, Attempts: p.Attempts}
 	return !d.Served(p, at) && !d.overtaken(p) && d.RunRefusal(r, at) == nil
 }
 
-// Obstacle is why the waiters ahead of a run leave no slot for it. The zero value means that they leave one.
+// Obstacle describes how earlier waiters block a run. The zero value means that they leave a slot available.
 type Obstacle struct {
-	*QueueEntry      // one of them
-	Sufficient  bool // they would leave none even if nobody held the key, so nothing changes before this one goes
+	*QueueEntry // one of the blocking waiters
+	// Sufficient is true if the waiters would block the run even if the key were free. The run then only needs to watch
+	// QueueEntry.
+	Sufficient bool
 }
 
-// ObstacleTo counts each waiter ahead of r as a holder. They come with the nearest first, and must have lived at asOf.
+// ObstacleTo determines whether a slot would remain for r if every waiter ahead of it acquired one. ahead is ordered
+// nearest first. Entries that had expired at asOf are ignored.
 func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.Time, at Moment) Obstacle {
 	if r.Replace || d.passesPause(r, at) {
 		return Obstacle{}
@@ -159,9 +165,11 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 	return Obstacle{}
 }
 
-// HeldError is the refusal of a run that has to let this waiter go first. Nobody can tell whether it is still alive, so a run
-// whose tick or id would be dropped asks again until it has started, or its place has run out. Any run asks again if the waiter
-// needs other keys too, because it moves on to their queues if it cannot have them.
+// HeldError returns the refusal for a request r that is queued behind waiter p.
+//
+// If r has a run id, the refusal is transient: p may be dead, so r retries until p starts or expires rather than leave
+// the work undone. It is also transient if p needs other keys, because p moves to their queues if it cannot acquire
+// them.
 func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
@@ -169,7 +177,8 @@ func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 	return cause.With(no, cause.Cause{Kind: cause.Waiter})
 }
 
-// RefusalInQueue is why r would get no lease now, apart from the waiters ahead. own is its place, or nil if it has none.
+// RefusalInQueue returns the reason why r cannot be granted now, ignoring earlier waiters, or nil. own is r's queue
+// entry, or nil if it has none.
 func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
@@ -190,14 +199,15 @@ func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment
 	return err
 }
 
-// NextTicket draws a ticket for an owner. newest is the highest one that was listed, or "". The ticket is higher than all
-// that can be seen, since a store's clock may have only whole seconds.
+// NextTicket returns a new ticket for owner. newest is the highest ticket listed in the queue, or "". The result
+// exceeds every known ticket, even if the store's clock has a resolution of one second.
 func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	number, _ := splitTicket(max(d.Queue.Served, d.Queue.Replacer, newest))
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether newcomers, or earlier replacers, could overlook the waiter in this place.
+// Unannounced reports whether d.Queue must be updated so that new runs, and earlier runs with --replace, notice waiter
+// p.
 func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)
@@ -206,7 +216,8 @@ func (d *Document) Unannounced(p *QueueEntry) bool {
 	return noteEndsEarly || (newest && !notedAsFirst)
 }
 
-// Announce notes a waiter. The note outlasts the place by margin, since each write costs the holder a round trip.
+// Announce records in d.Queue that p is waiting. The expiry is extended by margin to keep updates rare, because each
+// one costs the lease holder an extra round trip.
 func (d *Document) Announce(p *QueueEntry, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = schedule.Latest(d.Queue.Until, p.Until.Add(margin))

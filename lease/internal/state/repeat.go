@@ -8,16 +8,18 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// A lock alone keeps runs apart, but does not keep a job from running twice. If the job is short and one host's cron is late,
-// that host finds the key free. The key's last records show that, so a run can say it without a further request.
+// A lock prevents overlapping runs, but not duplicate ones: if a job is short and one host's cron is late, that host
+// finds the key free and runs the job again. The key's recent records reveal this, so a run can warn about it without
+// an extra request.
 
-// FirstRepeat returns the success of another host that a run which r starts now would repeat, or nil.
+// FirstRepeat returns another host's successful run that r would duplicate by starting now, or nil.
 //
-// It returns nil if r has an option that settles the matter. It does so too while the last records show a repeat already:
-// somebody has been told, and a job that runs each minute must not send a mail each time.
+// It returns nil if r has an option that prevents or permits duplicates. It also returns nil if the recent records
+// already contain a duplicate, so that a job that runs every minute does not send a warning each time.
 func (d *Document) FirstRepeat(r backends.Request, at Moment) *backends.Record {
 	plain := r.RunID == "" && r.Slots <= 1 && r.HoldAtLeast == 0 && !r.Rerun && r.Job == ""
-	succeededLately := d.Log.LastSuccess != nil && !d.Log.LastSuccess.EndedAt.Before(minuteOf(at.Now)) // this spares most runs the parsing
+	// This check lets most runs skip parsing the records.
+	succeededLately := d.Log.LastSuccess != nil && !d.Log.LastSuccess.EndedAt.Before(minuteOf(at.Now))
 	if !plain || !succeededLately {
 		return nil
 	}
@@ -32,7 +34,7 @@ func (d *Document) FirstRepeat(r backends.Request, at Moment) *backends.Record {
 	return repeatedBy(backends.Record{Holder: r.Holder, Host: r.Host, StartedAt: at.Now}, runs)
 }
 
-// repeatedBy returns the one of the earlier runs that another host has started in the same minute, with success, or nil.
+// repeatedBy returns a successful run in earlier that started on a different host in the same minute as run, or nil.
 func repeatedBy(run backends.Record, earlier []backends.Record) *backends.Record {
 	i := slices.IndexFunc(earlier, func(e backends.Record) bool {
 		otherHost := e.Holder != run.Holder || e.Host != run.Host

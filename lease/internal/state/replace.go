@@ -10,15 +10,16 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// A replacer asks holders to stop, and then runs. Replacers are ranked by their tickets, and the key's document has the
-// highest, also of one that did not have to wait. Whoever finds a higher one there gives up.
+// overtaken reports whether p is a replacer that has been superseded by a newer one, and must give up.
 //
-// A replacer goes before all other waiters, since it would stop them as soon as they had started. They watch the key or the
-// place ahead, not those behind. So the key's document also says that a replacer waits.
-
+// A replacer is a run with --replace, which stops the current holders and then runs. Replacers are ordered by ticket,
+// and the key's document stores the highest ticket, even if that replacer never had to wait.
+//
+// A replacer has priority over all other waiters, because it would stop them as soon as they started. Waiters do not
+// watch the entries behind them, so a waiting replacer is also recorded in the key's document.
 func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
-// replacerAhead is the refusal of a run that has to let a replacer go first, or nil.
+// replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil otherwise.
 func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
 	first := d.Queue.First
 	if r.Replace || !at.Now.Before(first.Until) || d.passesPause(r, at) {
@@ -28,8 +29,9 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
-// ReplacerTicket ranks a replacer by its start. One that has waited in another store may be older than those that are here.
-// One that has had its lease here, and gave it back because another store was down, keeps its rank.
+// ReplacerTicket returns the ticket for a run with --replace. The ticket is based on the run's start time, so time
+// spent waiting in another store counts. A run that released its lease here because another store was down keeps its
+// previous ticket.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -40,13 +42,14 @@ func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	return d.NextTicket(r.Owner, "", at)
 }
 
-// ServeReplacer notes that the replacer with this ticket has its lease.
+// ServeReplacer records that the --replace run with this ticket has been granted its lease.
 func (d *Document) ServeReplacer(ticket string) {
 	d.Queue.Replacer = max(d.Queue.Replacer, ticket)
 	d.Queue.First = waitingReplacer{}
 }
 
-// WithdrawReplacer lets the others go on if this replacer held them up, and reports whether it did.
+// WithdrawReplacer unblocks the other waiters when the --replace run with this ticket stops waiting. It reports whether
+// the document changed.
 func (d *Document) WithdrawReplacer(ticket string) bool {
 	if d.Queue.Replacer != ticket || d.Queue.First.Until.IsZero() {
 		return false
@@ -57,14 +60,14 @@ func (d *Document) WithdrawReplacer(ticket string) bool {
 	return true
 }
 
-// waitingReplacer is the newest replacer, while it waits.
+// waitingReplacer describes the newest run with --replace while that run is waiting.
 type waitingReplacer struct {
 	Holder string    `json:"holder"`
 	Since  time.Time `json:"since"`
-	Until  time.Time `json:"until"` // as in its place
+	Until  time.Time `json:"until"` // expiry time of the run's queue entry
 }
 
-// obedience ranks holders by how sure it is that they stop when asked.
+// stopSupport ranks holders by how likely they are to honour a stop request.
 type stopSupport int
 
 const (
@@ -73,10 +76,11 @@ const (
 	ignores
 )
 
-// stopSupportOf returns whether the holder of a slot stops when asked.
+// stopSupportOf returns whether the holder of l honours stop requests.
 //
-// A slot without terms leaves that open. Either its holder runs release 0.2.0, which ignores the request, or such a host has
-// written the document since and dropped the terms. If the last write was the holder's own, it is the first.
+// A slot without Terms is ambiguous. Either its holder runs version 0.2.0, which ignores stop requests, or another host
+// running 0.2.0 dropped the Terms when rewriting the document. If the holder made the last write, the holder must be
+// running 0.2.0.
 func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	switch {
 	case l.Stoppable:
@@ -87,13 +91,15 @@ func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	return ignores
 }
 
-// ToReplace returns the holders that have to go for r to run: the one with its run id, and the oldest that can be stopped.
+// ToReplace returns the holders that must stop before r can run: any holder with the same run id, and then as many
+// others as necessary, preferring the oldest that honour stop requests.
 func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	if d.pauseFor(r, at) != nil {
 		return nil
 	}
 
-	r.Caution = backends.Caution{} // it delays the run, but stopping a holder would not help with that
+	// Ignore the settling period after an outage, because stopping a holder would not shorten it.
+	r.Caution = backends.Caution{}
 
 	rest := *d
 	rest.Slots = slices.DeleteFunc(slices.Clone(d.Slots), func(l Slot) bool { return !l.Live(at) })
@@ -117,7 +123,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	return all
 }
 
-// unstoppable returns the refusal of a replacer by the holder that is least likely to stop for it, or nil if all will.
+// unstoppable returns a refusal if r must replace a holder that may ignore stop requests, and nil otherwise. The
+// refusal names the holder that is least likely to stop.
 func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldError {
 	holders := d.ToReplace(r, at)
 	if len(holders) == 0 {

@@ -8,18 +8,20 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Report is the end of a job. Its outcome counts whether or not the lease still lives: what the job has done, it has done.
+// Report describes the result of a job. The result is accepted even if the lease has expired, because the job's work
+// has already been done.
 type Report struct {
-	Lease Slot // as it was granted
+	Lease Slot // the lease as originally granted
 	End   backends.End
-	Ago   time.Duration    // since the job's end; 0 if the store hears of it at once
-	Known *backends.Record // what the store has under the lease's token, in the document or in a page; nil if nothing
+	Ago   time.Duration    // time since the job ended; 0 if it is reported immediately
+	Known *backends.Record // the existing record for the lease's token, possibly archived; nil if there is none
 }
 
-// Report records the end of a job, marks a success as done, and frees the slot. The document must have the mark of the run id.
+// Report records a job's result, marks the run id as done if the job succeeded, and frees the slot. Any archived state
+// of the run id must already have been restored into the document.
 //
-// The lease's slot may be in any state by now: alive, run out, taken by another run, or lost with the store's data. The caller
-// has made sure that no operator has broken it, and that the report is not a repetition.
+// The lease may be live, expired, taken over by another run, or lost by the store. The caller must have checked that no
+// operator unlocked the lease and that the result has not already been recorded.
 func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	l := &r.Lease
 	own := d.FindSlot(func(s *Slot) bool { return s.Token == l.Token })
@@ -31,7 +33,8 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	ended := schedule.Latest(l.At, at.Now.Add(-r.Ago))
-	if l.Job == "" { // a further key keeps no record of the job
+	// The run is recorded only under the job's own key, not under additional keys.
+	if l.Job == "" {
 		d.recordEnd(r, l.endRecord(d.Key, r.End, ended, outputName), live, d.Retention(k), at)
 	}
 
@@ -41,12 +44,13 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early)) // it was not renewed after the job's end
+		// This is the latest possible expiry, because renewals stopped when the job ended.
+		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}
 }
 
-// recordEnd adds the record of a report, and counts its outcome.
+// recordEnd adds rec to the log, and updates the attempt counters and the run id's state.
 func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backends.Keep, at Moment) {
 	l := &r.Lease
 	isLastAttempt := live || !d.RepeatedAfter(l)
@@ -60,14 +64,15 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 		d.Log.addLate(d.Log.completed(r.Known, rec), k, at)
 	}
 
-	// A store that has lost its data knows neither the token nor the attempt.
+	// Restore the token and the attempt count in case the store has lost data.
 	d.Token = max(d.Token, l.Token)
 	if forgotten := l.Attempt - d.Runs[l.RunID].Attempts; l.RunID != "" && forgotten > 0 {
 		d.countAttempts(l.RunID, forgotten, time.Time{}, at)
 	}
 
 	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
-	if isLastAttempt || rec.Outcome == backends.Succeeded { // the counts are those of a later attempt by now
+	// Once a later attempt has started, only a success may still change the counters.
+	if isLastAttempt || rec.Outcome == backends.Succeeded {
 		d.countOutcome(l, rec.Outcome, at)
 	}
 	if isLastAttempt {
@@ -75,13 +80,15 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	}
 }
 
-// CompleteUnlocked adds what a holder knows of its job to the record of its broken lease. The outcome stays.
+// CompleteUnlocked adds the job's details to the record of a lease that an operator unlocked. The recorded outcome does
+// not change.
 func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	rec := r.Lease.endRecord(d.Key, r.End, at.Now.Add(-r.Ago), outputName)
 	d.Log.add(d.Log.completed(r.Known, rec), d.Retention(k), at)
 }
 
-// completed returns a record together with what a page has under its token. One in the document is completed by add.
+// completed merges rec with known, the archived record for the same token. If that record is still in Recent, rec is
+// returned unchanged, because Log.add merges it.
 func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
 	if known != nil && g.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)
@@ -89,8 +96,9 @@ func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Re
 	return rec
 }
 
-// uncoverTicks corrects the ticks that came between a job's end and that of its lease. They were entered as skipped behind
-// the run. But the record now says that the job was over by then, so the history would have no word on them.
+// uncoverTicks reclassifies the ticks between the end of a job and the expiry of its lease. They were recorded as
+// skipped because the job appeared to be running. A late report has shown that it had already finished, so nothing in
+// the history would explain the skips.
 func (d *Document) uncoverTicks(after period, at Moment) {
 	c := d.Ledger.current()
 	if c == nil || !d.Ledger.readable() {
@@ -111,7 +119,7 @@ func (d *Document) uncoverTicks(after period, at Moment) {
 	}
 }
 
-// RepeatedAfter reports whether another attempt of a lease's run id has begun after it.
+// RepeatedAfter reports whether a later attempt of l.RunID has started.
 func (d *Document) RepeatedAfter(l *Slot) bool {
 	if l.RunID == "" {
 		return false
@@ -123,7 +131,7 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 	return d.Runs[l.RunID].Attempts > l.Attempt || laterLease != nil || laterRun != nil
 }
 
-// addLate is add for a run that may have ended before the last success.
+// addLate is like add, but keeps LastSuccess if that run ended after r.
 func (g *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
 	lastSuccess, line := g.LastSuccess, g.LastSuccessLine
 

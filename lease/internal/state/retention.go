@@ -10,10 +10,11 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key's document remembers how much its runs want to keep. So a host or a command without their settings deletes
-// nothing early.
+// A key's document stores the retention settings of its runs, so that a host or command without those settings does not
+// delete data early.
 
-// AdoptRetention applies the settings of a run, and returns the retention. A zero field was not set, and shortens nothing.
+// AdoptRetention stores a run's retention settings in the document, and returns the effective retention. A zero field
+// means "not set" and never shortens the retention.
 func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	usual := backends.DefaultKeep
 	k := backends.Keep{
@@ -28,8 +29,8 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	return k
 }
 
-// Retention returns the retention for anybody but a run that starts. Their own settings count, except that a key whose runs
-// ask for more than the default keeps that much.
+// Retention returns the effective retention for operations other than starting a run. The caller's settings, own,
+// apply, but cannot shorten a stored retention that exceeds the default.
 func (d *Document) Retention(own backends.Keep) backends.Keep {
 	usual := backends.DefaultKeep
 	return backends.Keep{
@@ -46,7 +47,7 @@ func retained[T int | time.Duration](own, stored, usual T) T {
 	return cmp.Or(unless(own, usual), stored, usual)
 }
 
-// unless returns 0 for the usual value.
+// unless returns v, or 0 if v equals usual.
 func unless[T int | time.Duration](v, usual T) T {
 	if v == usual {
 		return 0
@@ -54,7 +55,8 @@ func unless[T int | time.Duration](v, usual T) T {
 	return v
 }
 
-// Retains reports whether a mark is neither too old nor forgotten.
+// Retains reports whether runState is still valid: it has not expired, and the key has not been forgotten since it was
+// written.
 func (d *Document) Retains(runState RunState, k backends.Keep, at Moment) bool {
 	return !d.Forgot.covers(runState) && !runState.At.Before(at.Early.Add(-k.DoneAge))
 }
@@ -63,7 +65,7 @@ func (d *Document) expireRunStates(k backends.Keep, at Moment) {
 	maps.DeleteFunc(d.Runs, func(id string, runState RunState) bool { return !d.Retains(runState, k, at) && !d.running(id) })
 }
 
-// Expire removes what is past its retention from the document, and reports whether there was any.
+// Expire removes expired records, run states and pauses from the document, and reports whether it removed anything.
 func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	size := func() int { return len(d.Log.Recent) + len(d.Runs) + len(d.Pauses) }
 	before := size()
@@ -74,7 +76,7 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	return size() < before
 }
 
-// LastUse is when the key last had a run or a pause by name. Cleaning is no use, and neither is a pause of many keys.
+// LastUse returns when the key last had a run or was paused by name. Cleanup and bulk pauses do not count as use.
 func (d *Document) LastUse() time.Time {
 	times := d.uses()
 	if len(times) == 0 && d.Used.IsZero() {
@@ -83,7 +85,8 @@ func (d *Document) LastUse() time.Time {
 	return schedule.Latest(append(times, d.Used)...)
 }
 
-// noteLastUse precedes a write that is no use, since a key without any trace of one is judged by its last write.
+// noteLastUse saves the time of last use before a write that must not count as use. Otherwise LastUse would return the
+// time of that write for a key without runs or pauses.
 func (d *Document) noteLastUse() {
 	if len(d.uses()) == 0 {
 		d.Used = d.LastUse().UTC()

@@ -18,12 +18,12 @@ func (d *Document) FindSlot(f func(l *Slot) bool) *Slot {
 	return nil
 }
 
-// LeaseOf is the live lease of an owner.
+// LeaseOf returns the live lease of owner, or nil.
 func (d *Document) LeaseOf(owner string, at Moment) *Slot {
 	return d.FindSlot(func(l *Slot) bool { return l.Owner == owner && l.Live(at) })
 }
 
-// RunsJob reports whether a job may run under the lease with this token. None does under a provisional one.
+// RunsJob reports whether a job may be running under this token, meaning that its lease is live and not provisional.
 func (d *Document) RunsJob(token int64, at Moment) bool {
 	return d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) && !l.Provisional }) != nil
 }
@@ -32,16 +32,16 @@ func (d *Document) free(n int) {
 	d.Slots = slices.DeleteFunc(d.Slots, func(l Slot) bool { return l.N == n })
 }
 
-// Acquire takes a slot for r, or says why not. k has the settings that were given, see AdoptRetention.
+// Acquire grants a slot to r or returns a refusal. k holds the run's retention settings; see AdoptRetention.
 //
-// A request may come twice, if the answer to the first was lost. The owner is a random id of one run, so a live lease with
-// the same owner is that run's own. It is renewed and returned, with the same token and attempt. Once it has run out,
-// somebody else may have had the key, and the request is judged like any other.
+// Acquire is idempotent, because a request is retried if its response is lost. r.Owner is a random ID unique to the
+// run, so a live lease with that owner is renewed and returned with the same token and attempt number. If that lease
+// has expired, another run may have held the key in the meantime, so the request is treated as new.
 func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slot, error) {
-	if l := d.LeaseOf(r.Owner, at); l != nil && l.RunID != r.RunID { // the run has chosen another tick since
+	if l := d.LeaseOf(r.Owner, at); l != nil && l.RunID != r.RunID { // the run has switched to another tick since its last request
 		d.Abandon(r.Owner, at)
 	}
-	if l := d.LeaseOf(r.Owner, at); l != nil { // the answer to an earlier request was lost
+	if l := d.LeaseOf(r.Owner, at); l != nil { // the response to an earlier request was lost
 		l.begin(r, at)
 		return l, nil
 	}
@@ -60,7 +60,8 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	l.begin(r, at)
 
 	l.Takeover = d.evict(l.N, r, k, at)
-	for old := d.findUnused(r, at); old != nil; old = d.findUnused(r, at) { // so that the attempt gets its true number
+	// Evict leases that never started the job, so that they do not inflate the attempt number.
+	for old := d.findUnused(r, at); old != nil; old = d.findUnused(r, at) {
 		d.evict(old.N, r, k, at)
 	}
 	d.Log.recordDeaths(d.Key, d.Slots, k, at)
@@ -76,13 +77,14 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	return &d.Slots[i], nil
 }
 
-// NextToken returns a token above all earlier ones of the key.
+// NextToken returns a fencing token higher than all earlier tokens of the key.
 //
-// One more than the last would do, if the document were never lost. But a store may lose its last writes in a failover,
-// and a key may be forgotten. So the token is also at least the store's clock in microseconds. A key gets far less than a
-// million leases a second, which keeps the counter from running ahead of the clock.
+// Incrementing is not enough, because a store can lose recent writes in a failover and a key can be forgotten. The
+// token is therefore also at least the store's time in microseconds. A key is granted far less than a million times per
+// second, so tokens do not run ahead of the clock.
 //
-// The clock may be set back after a key was removed. So a key's first token is also above those of all removed keys.
+// Because the clock may be set back after a key is removed, a key's first token also exceeds the tokens of all removed
+// keys.
 func (d *Document) NextToken(wanted int64, at Moment) int64 {
 	if wanted <= 0 || wanted >= 1<<52 {
 		wanted = at.Now.UnixMicro()
@@ -92,7 +94,7 @@ func (d *Document) NextToken(wanted int64, at Moment) int64 {
 	return d.Token
 }
 
-// lowestFree is the lowest number of a slot that nobody has, from n on.
+// lowestFree returns the lowest unoccupied slot number that is at least n.
 func (d *Document) lowestFree(n int, at Moment) int {
 	for i := range d.Slots {
 		if d.Slots[i].N == n && d.Slots[i].occupied(at) {
@@ -102,7 +104,7 @@ func (d *Document) lowestFree(n int, at Moment) int {
 	return n
 }
 
-// evict clears a slot whose lease has ended, and reports whether that ended without a release. Then it records the crash.
+// evict clears slot n, whose lease has ended. If the lease was never released, evict records a crash and returns true.
 func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) (crashed bool) {
 	old := d.FindSlot(func(l *Slot) bool { return l.N == n })
 	if old == nil {
@@ -122,8 +124,8 @@ func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) 
 	return crashed
 }
 
-// refusal is why r would get no lease now, apart from the queue. A run that is done is told so even while the key is
-// held: it need not wait.
+// refusal returns the reason why r cannot be granted now, ignoring the queue, or nil. "Already done" takes precedence
+// over "held", so that the run does not wait needlessly.
 func (d *Document) refusal(r backends.Request, at Moment) error {
 	if err := d.Rules.drainRefusal(r, at); err != nil {
 		return err
@@ -132,7 +134,7 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 	paused := d.PauseRefusal(r, at)
 	err := d.RunRefusal(r, at)
 	if r.Replace && paused != nil && !IsFinal(err) {
-		return paused // stopping the holder would not help, so name the pause
+		return paused // report the pause, because stopping the holder would not help
 	}
 	if err != nil {
 		return err
@@ -151,7 +153,7 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 	return d.cautionRefusal(r, at)
 }
 
-// fullError names the slot that will be free first.
+// fullError returns the refusal for a key with no free slot. first is the slot that will become free soonest.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
 	no := cause.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
 
@@ -164,8 +166,8 @@ func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backen
 	return no
 }
 
-// occupancy returns how many slots are taken, how many may be, and the one that will be free first. The smallest limit
-// wins, so a holder that asked for one slot is alone.
+// occupancy returns the number of occupied slots, the concurrency limit, and the slot that will become free first. The
+// lowest limit of the request and all holders applies, so a holder with a limit of one has exclusive access.
 func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slot) {
 	limit = slots
 	for i := range d.Slots {
@@ -185,7 +187,7 @@ func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slo
 	return taken, limit, first
 }
 
-// Abandon undoes an acquire whose answer nobody got. Only the token stays used up.
+// Abandon undoes an acquisition whose response owner never received. The token is not reused.
 func (d *Document) Abandon(owner string, at Moment) {
 	for {
 		l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released })
@@ -198,8 +200,8 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
-// AbandonIfDone undoes an acquire whose answer r never got, if a late report has marked its run id as done since. It reports
-// whether it has. The job has not started, so it is not too late to keep it from running twice.
+// AbandonIfDone undoes an acquisition whose response was lost if an earlier attempt has since reported success for
+// r.RunID. The job has not started yet, so this prevents a duplicate run. It reports whether a lease was abandoned.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
 	if !isDone || d.LeaseOf(r.Owner, at) == nil {
@@ -210,7 +212,7 @@ func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	return true
 }
 
-// Attach finds a live lease that anybody with its token may renew and release.
+// Attach returns the live lease with this token, provided that other processes are allowed to renew and release it.
 func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
 	l := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) })
 	switch {
@@ -238,7 +240,8 @@ func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment
 	return nil
 }
 
-// Release ends the lease, counts the run, marks it done and records it. The record names the run's output by outputName.
+// Release ends a live lease and records the run's result; see Document.Report. outputName returns the name of the
+// document that holds the run's output.
 func (d *Document) Release(owner string, token int64, end backends.End, k backends.Keep, at Moment,
 	outputName func(backends.Record) string) error {
 	l := d.LeaseOf(owner, at)
@@ -250,7 +253,7 @@ func (d *Document) Release(owner string, token int64, end backends.End, k backen
 	return nil
 }
 
-// vacate frees the slot of a run that was recorded, unless a minimum hold keeps it.
+// vacate marks l as released and recorded, and frees the slot unless a minimum hold still applies.
 func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	l.Released, l.Recorded = true, true
 	if end.Outcome == backends.NotStarted || !at.Now.Before(l.Hold) {
@@ -258,13 +261,13 @@ func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	}
 }
 
-// maxBroken limits Document.Broken.
+// maxBroken is the maximum length of Document.Broken.
 const maxBroken = 16
 
-// Unlock ends the lease with this token, or all leases for token 0, whoever holds them.
+// Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// The holder learns of that from its record, and then does not count its job. The lease of a further key has no record, so
-// its token is noted instead.
+// The holder later finds the "unlocked" record, and its job's result is then not counted. A lease on an additional key
+// (--with) has no record, so its token is added to d.Broken instead.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token
@@ -290,10 +293,11 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 	return broken, nil
 }
 
-// ExpireLease ends the lease of an owner that is dead with all its work, and records the crash. It reports whether there was one.
+// ExpireLease ends the lease of an owner whose processes are all known to be dead, and records the crash. It reports
+// whether the owner had a live lease.
 //
-// The slot stays as one that ran out, which every release understands. So its minimum hold lasts, the next run knows that it
-// takes over, and a standby does not see a failure.
+// The slot is left as an expired lease, which all versions understand: the minimum hold still applies, the next run
+// sees a takeover, and standbys do not treat the crash as a job failure.
 func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 	l := d.LeaseOf(owner, at)
 	if l == nil {
@@ -302,25 +306,25 @@ func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 
 	if !l.Recorded {
 		rec := l.CrashRecord(d.Key, at)
-		rec.LastSeen = rec.EndedAt // the guard has just seen the job die
+		rec.LastSeen = rec.EndedAt // the guard process has just seen the job die
 		d.Log.add(rec, d.Retention(k), at)
 		l.Recorded = true
 	}
 
 	l.startLockDelay(0, at)
-	l.Expires = at.Early.Add(-time.Minute) // another host may read an earlier time from the same clock
+	l.Expires = at.Early.Add(-time.Minute) // backdated, because another host may get an earlier clock reading
 	d.Did = "ended by the guard of " + l.Holder
 	return true
 }
 
-// IsFinal reports whether err is a refusal that waiting does not change.
+// IsFinal reports whether err is a refusal that waiting cannot resolve.
 func IsFinal(err error) bool {
 	no, isHeld := errors.AsType[*backends.HeldError](err)
 	_, isDone := errors.AsType[*backends.DoneError](err)
 	return isDone || (isHeld && no.Final)
 }
 
-// AddRecord records a run that had no release. old is what a page has with the same token.
+// AddRecord records a run without releasing a lease. old is the archived record with the same token, or nil.
 func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
 	k = d.AdoptRetention(k, at)
 	d.Log.NoteUnmarked()

@@ -11,19 +11,20 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Mark is what is known about a run id: its attempts, and whether it is done.
+// RunState is the stored state of a run id: its attempt count, and whether it has succeeded. A non-zero Done is called
+// a done-mark.
 type RunState struct {
 	Rev      int64     `json:"rev"`
 	Attempts int       `json:"n"`
-	At       time.Time `json:"at"` // last change
+	At       time.Time `json:"at"` // time of the last change
 	Done     time.Time `json:"done,omitzero"`
 
-	Schedule string `json:"schedule,omitempty"` // of the success, or else of the last attempt
+	Schedule string `json:"schedule,omitempty"` // schedule of the successful attempt, or else of the last attempt
 	Zone     string `json:"zone,omitempty"`
-	Failed   int    `json:"failed,omitempty"` // the last attempt that no standby may repeat
+	Failed   int    `json:"failed,omitempty"` // number of the last attempt that failed and must not be retried by a standby
 
-	// Declared equals Done if an operator set the done-mark of a run id that had attempts. It is a time and not a flag,
-	// because an earlier release preserves it while it changes Done.
+	// Declared equals Done if an operator marked the run id as done after at least one attempt. It is a time rather
+	// than a flag, because older versions can change Done without clearing Declared.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -31,10 +32,10 @@ type RunState struct {
 
 func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
-// Started reports whether the run id is done, or has an attempt counted. Either may keep it from running again.
+// Started reports whether the run id is done or has at least one attempt. Either can prevent it from running again.
 func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
 
-// RunRefusal is why r would get no lease because of its run id, whatever slots are free.
+// RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free slots.
 func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	if r.RunID == "" {
 		return nil
@@ -50,14 +51,15 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
 		no.SameRun = true
 
-		// A replacer leaves its own run id alone in two cases. With a schedule, each host of a fleet would stop the tick and
-		// start it anew. With no attempt left, it would stop the run and then be refused itself.
+		// In two cases, --replace must not stop a holder with the same run id. For a scheduled job, every host would
+		// stop and restart the same tick. With no attempts left, the request would stop the holder and then be refused.
 		mustNotReplace := r.Schedule != "" || spent != nil
 		no.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
 		return no
 	}
 
-	if spent != nil { // a report may be about to say that the attempt has succeeded
+	// Prefer the temporary refusal, because the last attempt may still report a success.
+	if spent != nil {
 		return cmp.Or[error](d.unreportedRefusal(r, at), spent)
 	}
 	if r.Standby && !r.Rerun {
@@ -66,11 +68,13 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	return d.lockDelayRefusal(r.RunID, at)
 }
 
-// standbyRefusal refuses a run id whose last attempt must not be repeated. An older release says so only in its record.
+// standbyRefusal refuses a run id whose last attempt failed in a way that a standby must not retry. It also checks the
+// attempt's record, because older versions do not set RunState.Failed.
 func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts
-	if runState.Attempts == 0 || (d.running(id) && !markedFailed) { // this spares each renewal the parsing of the records
+	if runState.Attempts == 0 || (d.running(id) && !markedFailed) {
+		// Return early to avoid parsing the records on every renewal.
 		return nil
 	}
 
@@ -90,8 +94,8 @@ func (d *Document) standbyRefusal(id string) error {
 	return no
 }
 
-// newerTickRefusal refuses a request for the latest tick once a later one of its schedule has started. Otherwise a standby
-// could run an old tick after a new one, and overwrite its result.
+// newerTickRefusal refuses a request with LatestTick set if a later tick of the same schedule has started. Otherwise a
+// standby could run an old tick after a newer one and overwrite the newer result.
 func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	own, isTick := TickOf(r.RunID)
 	if !r.LatestTick || !isTick {
@@ -110,8 +114,10 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 			continue
 		}
 
-		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule) // 0.2.0 drops it
-		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))                                                            // with --run-id
+		// An empty schedule matches, because version 0.2.0 drops the field.
+		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule)
+		// With --run-id, a tick can be run before its scheduled time.
+		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
 		}
@@ -128,7 +134,8 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	return nil
 }
 
-// hasStarted reports whether a command with this run id may have started. A lease that is still provisional has started none.
+// hasStarted reports whether a command with this run id may have started. A provisional lease does not count, because
+// the command starts only after confirmation.
 func (d *Document) hasStarted(id string) bool {
 	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
@@ -137,20 +144,21 @@ func (d *Document) hasStarted(id string) bool {
 	return runState.Started()
 }
 
-// conclusive reports whether the job itself or an operator ended a run without success, and not trouble on its host.
+// conclusive reports whether the run was unsuccessful because of the job itself or an operator, rather than a problem
+// with its host.
 func conclusive(r backends.Record) bool {
 	shutDown := r.Outcome == backends.Failed && r.Signal != ""
 	return r.Outcome.Traits().Conclusive && !shutDown
 }
 
-// mayBeShutdown reports whether the job died of HUP, INT or TERM. Release 0.2.0 does not record whether its lockrun
-// got that signal.
+// mayBeShutdown reports whether the job died from SIGHUP, SIGINT or SIGTERM, which may indicate a host shutdown.
+// Version 0.2.0 does not record whether lockrun itself received the signal.
 func mayBeShutdown(r backends.Record) bool {
 	return r.Outcome == backends.Failed && r.ExitCode != nil && slices.Contains([]int{129, 130, 143}, *r.ExitCode)
 }
 
-// countAttempts adds n to the attempts of a run id, sets its done-mark, and returns the attempts. A done-mark that is there
-// stays, whatever becomes of a rerun or of a run that had lost its lease.
+// countAttempts adds n to the attempt count of a run id and returns the new count. A non-zero done marks the run id as
+// done. An existing Done time is never changed, even by a rerun or by a run that lost its lease.
 func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) int {
 	runState := d.Runs[id]
 	runState.Rev, runState.At = d.NextRev(at), at.Now
@@ -166,7 +174,7 @@ func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) in
 	return runState.Attempts
 }
 
-// SetRunState replaces the mark of a run id.
+// SetRunState replaces the state of a run id.
 func (d *Document) SetRunState(id string, runState RunState) {
 	if d.Runs == nil {
 		d.Runs = map[string]RunState{}
@@ -188,7 +196,7 @@ func (d *Document) noteFailure(r backends.Record) {
 	}
 }
 
-// LastZone is the zone of the previous run with the schedule of r.
+// LastZone returns the time zone of the previous run that had the same schedule as r, or "".
 func (d *Document) LastZone(r backends.Request) string {
 	if r.Schedule == "" {
 		return ""
@@ -211,7 +219,7 @@ func (d *Document) LastZone(r backends.Request) string {
 	return ""
 }
 
-// OtherSchedule reports whether the previous scheduled run had other times than r.
+// OtherSchedule reports whether the previous scheduled run used a different schedule from r.
 func (d *Document) OtherSchedule(r backends.Request) bool {
 	if r.Schedule == "" {
 		return false
@@ -221,12 +229,12 @@ func (d *Document) OtherSchedule(r backends.Request) bool {
 	return last != nil && last.Schedule != r.Schedule && !schedule.Same(last.Schedule, r.Schedule)
 }
 
-// running reports whether a slot still needs what is known about a run id.
+// running reports whether an unreleased lease, live or expired, has this run id.
 func (d *Document) running(id string) bool {
 	return d.FindSlot(func(l *Slot) bool { return l.RunID == id && !l.Released }) != nil
 }
 
-// Scheduled reports whether a schedule names this key's runs.
+// Scheduled reports whether any recent run of the key had a schedule.
 func (d *Document) Scheduled() bool {
 	for _, runState := range d.Runs {
 		if runState.Schedule != "" {
@@ -236,7 +244,7 @@ func (d *Document) Scheduled() bool {
 	return d.Log.Newest(func(r backends.Record) bool { return r.Schedule != "" }) != nil
 }
 
-// newestRunIDs returns the run ids, the one that changed last first.
+// newestRunIDs returns the run ids in d.Runs, most recently changed first.
 func (d *Document) newestRunIDs() []string {
 	return slices.SortedFunc(maps.Keys(d.Runs), func(a, b string) int {
 		return cmp.Or(cmp.Compare(d.Runs[b].Rev, d.Runs[a].Rev), cmp.Compare(b, a))
@@ -244,15 +252,18 @@ func (d *Document) newestRunIDs() []string {
 }
 
 const (
-	RecentRunStates = 8 // stay in the document
-	recentSchedules = 4 // and the last tick of so many schedules, since older releases do not read ranges
+	// RecentRunStates is the number of run ids that stay in the key's document when the rest are archived.
+	RecentRunStates = 8
+	// recentSchedules is the number of schedules whose latest tick is never archived, because older versions cannot
+	// read archived tick ranges.
+	recentSchedules = 4
 )
 
-// RunIDsToArchive returns the run ids that can be archived. Those that still run stay.
+// RunIDsToArchive returns the run ids whose state can be moved to the archive. Running ones are excluded.
 func (d *Document) RunIDsToArchive() []string {
 	ids := d.newestRunIDs()
 
-	lastTick := map[string]string{} // by schedule
+	lastTick := map[string]string{} // keyed by schedule
 	for _, id := range ids {
 		expr := d.Runs[id].Schedule
 		_, isTick := TickOf(id)
@@ -266,10 +277,10 @@ func (d *Document) RunIDsToArchive() []string {
 	})
 }
 
-// DropArchived removes the marks of ids, which were archived as old has them.
+// DropArchived removes the state of ids, which the caller has copied to the archive from the document old.
 //
-// Between that copy and this write, one of the run ids may have run again. Its mark here then says more than the archive,
-// perhaps that the run is done. Such a mark stays, and is archived by a later compaction.
+// A run id may have run again, and even succeeded, since the copy was made. State that differs from old is therefore
+// kept for a later compaction.
 func (d *Document) DropArchived(old *Document, ids []string) {
 	for _, id := range ids {
 		d.Archived = true
@@ -279,13 +290,15 @@ func (d *Document) DropArchived(old *Document, ids []string) {
 	}
 }
 
-// RestoreRunState takes an archived mark back into the document, unless that knows better. A done-mark beats any other.
+// RestoreRunState copies an archived state into the document, unless the document has a newer one. A state that is done
+// always takes precedence over one that is not.
 func (d *Document) RestoreRunState(id string, runState RunState) {
 	have, known := d.Runs[id]
 	better := runState.Rev > have.Rev
 	if runState.Done.IsZero() != have.Done.IsZero() {
 		better = have.Done.IsZero()
-	} else if runState.Done.IsZero() && max(runState.Attempts, have.Attempts) > maxAttemptsInRanges { // a range has the revision of its whole day
+	} else if runState.Done.IsZero() && max(runState.Attempts, have.Attempts) > maxAttemptsInRanges {
+		// Compare attempts instead of revisions, because archived ticks share one revision per day.
 		better = runState.Attempts > have.Attempts
 	}
 
@@ -294,13 +307,14 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 	}
 }
 
-// Schedules are those of a key's recent runs.
+// Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is how long after its tick a run may end and still be recognised without its schedule.
+// LatestEnd is the maximum time from a tick to the end of its run for which the tick can be inferred when no schedule
+// was stored.
 const LatestEnd = 25 * time.Hour
 
-// Schedules returns those that the document's marks and records name.
+// Schedules returns the schedules that occur in d.Runs and in the recent records.
 func (d *Document) Schedules() (all Schedules) {
 	type named struct{ expr, zone string }
 
@@ -324,14 +338,17 @@ func (d *Document) Schedules() (all Schedules) {
 	return all
 }
 
-// Foldable reports whether a mark may go into the ranges, where older releases do not look.
+// Foldable reports whether a run id's state may be archived in the compact tick ranges, which older versions do not
+// read.
 //
-// A mark without a schedule may have lost it to an older release, or be a run id that only looks like a tick. It counts
-// as a tick if one of the schedules has it, it ran at that time, and no run would be named after it any more.
+// If the state has no schedule, either an older version dropped the field or the run id merely looks like a tick. The
+// run id is then treated as a tick only if it matches a known schedule, ran within LatestEnd of that time, and is no
+// longer the current tick.
 func (all Schedules) Foldable(id string, runState RunState, at Moment) bool {
 	tick, isTick := TickOf(id)
 	tooManyAttempts := runState.Done.IsZero() && runState.Attempts > maxAttemptsInRanges
-	if !isTick || runState.unknown != "" || runState.isDeclared() || tooManyAttempts { // a range cannot store these
+	// The tick range encoding cannot represent these states.
+	if !isTick || runState.unknown != "" || runState.isDeclared() || tooManyAttempts {
 		return false
 	}
 	if runState.Schedule != "" {

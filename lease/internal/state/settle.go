@@ -10,19 +10,20 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle brings the key's ledger and final attempts up to date. It comes before each rule, while the document still shows the leases and pauses
-// since its last write, and again after it.
+// Settle updates d.Ledger and d.FinalAttempts. It must be called before each change to the document, while the leases
+// and pauses since the last write are still visible, and again afterwards.
 //
-// An earlier release writes without it. Its runs are then entered from their records, as far as the document has those.
+// Older versions do not update the ledger, so their runs are added from whichever records remain in the document.
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)
 
-	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) { // a new ledger needs the store's past pauses
+	// A ledger is created only for a scheduled key, and only if the store-wide pauses have been loaded.
+	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) {
 		d.Ledger = Ledger{}
 		return
 	}
 	if !d.Ledger.readable() {
-		return // a host that can read the ledger will go on
+		return // leave the update to a host that can parse the schedules
 	}
 
 	b := newBookkeeper(d, at)
@@ -47,25 +48,27 @@ func (d *Document) Settle(at Moment) {
 	b.trim(at.Early.Add(-max(k.Age, k.DoneAge)).Unix())
 }
 
-// namesSchedule reports whether a lease or a record has a schedule. It parses nothing, since most keys have none.
+// namesSchedule reports whether any lease or recent record has a schedule. It avoids parsing the records, because most
+// keys have no schedule.
 func (d *Document) namesSchedule() bool {
 	scheduled := func(line string) bool { return strings.Contains(line, `"schedule":"`) }
 	return d.Token > 0 && (slices.ContainsFunc(d.Log.Recent, scheduled) || d.FindSlot(func(l *Slot) bool { return l.Schedule != "" }) != nil)
 }
 
-// bookkeeper works on the ledger of a document at one moment.
+// bookkeeper updates a document's ledger as of a fixed time.
 type bookkeeper struct {
 	*Ledger
 	d      *Document
 	at     Moment
-	parsed []backends.Record // see records
+	parsed []backends.Record // cached result of the records method
 }
 
 func newBookkeeper(d *Document, at Moment) *bookkeeper {
 	return &bookkeeper{Ledger: &d.Ledger, d: d, at: at}
 }
 
-// records returns those in the document whose runs had a lease in this store, as they were written. Most renewals need none.
+// records returns the recent records of runs that held a lease in this store, in the order written. They are parsed
+// lazily, because most renewals do not need them.
 func (b *bookkeeper) records() []backends.Record {
 	if b.parsed != nil {
 		return b.parsed
@@ -79,7 +82,7 @@ func (b *bookkeeper) records() []backends.Record {
 	return b.parsed
 }
 
-// newRuns returns the runs that the ledger may not have seen, in the order of their starts.
+// newRuns returns the runs that the ledger may not have processed yet, in start order.
 func (b *bookkeeper) newRuns() []backends.Record {
 	runs := b.newRecords()
 	for i := range b.d.Slots {
@@ -92,8 +95,8 @@ func (b *bookkeeper) newRuns() []backends.Record {
 	return runs
 }
 
-// newRecords returns the records that the ledger has not seen. If some of them may have left the document already, nothing is
-// known about the ticks of that time, and they are passed over.
+// newRecords returns the records that the ledger has not processed. If some unprocessed records may already have been
+// archived, the ticks in that period cannot be classified and are ignored.
 func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
@@ -107,9 +110,11 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether the ledger has to look at a lease. A provisional lease without a schedule is no run by hand yet: while
-// another store is down, one run takes it again at every tick. So such a lease counts from its renewal, and again at each
-// later look, which changes nothing.
+// needsProcessing reports whether the ledger must process lease l.
+//
+// A lease without a schedule counts as a manual run only once it is confirmed, because a single run can acquire
+// provisional leases repeatedly while another store is down. After confirmation the lease is processed on every call,
+// which is idempotent.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -120,7 +125,7 @@ func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	return l.Token > b.Token
 }
 
-// follow learns from a run which schedule is in force.
+// follow updates the ledger's active schedule based on run r.
 func (b *bookkeeper) follow(r backends.Record) {
 	tick, isTick := TickOf(r.RunID)
 	c := b.current()
@@ -141,7 +146,8 @@ func (b *bookkeeper) follow(r backends.Record) {
 	}
 }
 
-// maxManualTicks is after how many ticks in a row a scheduled job may be run without its schedule. After more, it has none.
+// maxManualTicks is the number of consecutive ticks for which a job may run without its schedule before the schedule is
+// considered removed.
 const maxManualTicks = 3
 
 func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
@@ -155,13 +161,14 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	}
 }
 
-// change puts the schedule of a run in force, from its tick on, and returns its calendar or nil.
+// change activates r's schedule starting at tick, and returns its calendar, or nil if it was not activated.
 //
-// A backfill proves nothing about the time since its tick, when the job may have run in some other way. So it replaces
-// no schedule, and as a key's first run it counts from its start.
+// A backfill does not prove that the schedule has been in use since its tick. It therefore never replaces an active
+// schedule, and otherwise activates the schedule only from the run's start time.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
-	if cron == nil || !cron.Has(tick) { // an earlier release recorded no zone, and this host's may be the wrong one
+	if cron == nil || !cron.Has(tick) {
+		// Older versions did not record the time zone, and this host's zone may not match.
 		b.endCurrent(r.StartedAt)
 		return nil
 	}
@@ -178,15 +185,17 @@ func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	return b.begin(r.Schedule, cmp.Or(r.Zone, cron.Zone()), after)
 }
 
-// punctual reports whether a run has the tick of its start, and so is neither a backfill nor caught up.
+// punctual reports whether tick was the current tick when r started, meaning that r is neither a backfill nor a
+// catch-up run.
 func punctual(cron *schedule.Schedule, r backends.Record, tick time.Time) bool {
 	return cron.OnTime(tick, r.StartedAt, r.Waited)
 }
 
-// endCurrent takes the schedule that is in force out of it, at the time when the key began to run in another way.
+// endCurrent deactivates the active schedule at the given time, when the key started running with a different schedule
+// or none.
 //
-// Nobody knows when the crontab was changed, or whether it was: two jobs may share the key. So the gaps that reports have
-// shown until then stay. Only a tick that was still due is left out.
+// Ticks already reported as missed are kept, because lockrun cannot know when the crontab changed, or whether two jobs
+// simply share the key. Only a tick that was still within its grace period is dropped.
 func (b *bookkeeper) endCurrent(when time.Time) {
 	c := b.current()
 	if c == nil {
@@ -203,7 +212,8 @@ func (b *bookkeeper) endCurrent(when time.Time) {
 	c.Over, c.Until, c.ManualTicks = true, until, nil
 }
 
-// enterUntil enters the ticks that have come up to a time, each by the state that the key had at its moment.
+// enterUntil adds the ticks up to now to the ledger, classifying each by whether the key was paused, held or free at
+// the time.
 func (b *bookkeeper) enterUntil(now int64) {
 	c := b.current()
 	if c == nil || now <= c.Until {
@@ -228,7 +238,7 @@ func (b *bookkeeper) enterUntil(now int64) {
 	}
 }
 
-// enterRun enters what is known about the runs of one run id. over reports whether one has come to its own end.
+// enterRun updates the status of the tick that the run id names. over reports whether a run of that tick has completed.
 func (b *bookkeeper) enterRun(id string, started bool, over func() bool) {
 	t, isTick := TickOf(id)
 	if !isTick {

@@ -2,10 +2,11 @@ package state
 
 import "time"
 
-// A store cannot tell a dead host from a living one until the lease has run out. But a holder renews its lease after half of
-// its time at the latest. So one that has not is in trouble: it is dead, frozen, or cut off from the store.
+// A store cannot detect a dead host until its lease expires. However, a holder always renews within half of the TTL, so
+// a holder that has not done so is dead, frozen or disconnected from the store.
 
-// overdue reports whether the holder of a live lease has missed a heartbeat. A script that renews by itself has none.
+// overdue reports whether the holder of a live lease has missed a heartbeat. Leases that a script renews manually are
+// never overdue.
 func (l *Slot) overdue(at Moment) bool {
 	hasHeartbeat := !l.Provisional && (!l.Attachable || l.AutoRenewed)
 	transitTime := min(l.For/20, time.Second)
@@ -13,8 +14,8 @@ func (l *Slot) overdue(at Moment) bool {
 	return hasHeartbeat && l.Live(at) && at.Early.Sub(l.Renewed) > l.For/2+transitTime
 }
 
-// SilenceOf returns for how long the holder with this token has not been heard of, if it has missed a heartbeat. Otherwise it
-// returns 0.
+// SilenceOf returns the time since the lease with this token was last renewed if its holder has missed a heartbeat, and
+// 0 otherwise.
 func (d *Document) SilenceOf(token int64, at Moment) time.Duration {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.overdue(at) }); l != nil {
 		return at.Now.Sub(l.Renewed)

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// Slot is one lease.
+// Slot is the stored state of one lease. A key has one Slot per concurrent holder.
 type Slot struct {
 	N           int           `json:"slot"`
 	Owner       string        `json:"owner"`
@@ -25,39 +25,42 @@ type Slot struct {
 	At          time.Time     `json:"at"`
 	Renewed     time.Time     `json:"renewed"`
 	Expires     time.Time     `json:"expires"`
-	For         time.Duration `json:"for"`              // the ttl of the last renewal
-	Proof       string        `json:"proof,omitempty"`  // that the holder lives, see backends.Witness
+	For         time.Duration `json:"for"`              // the TTL requested by the last renewal
+	Proof       string        `json:"proof,omitempty"`  // lets the store check that the holder is alive; see backends.Witness
 	Hold        time.Time     `json:"hold,omitzero"`    // end of the minimum hold or the lock delay
-	Attachable  bool          `json:"loose,omitempty"`  // anybody with the token may renew and release it
-	AutoRenewed bool          `json:"minded,omitempty"` // a heartbeat relies on TTL, so no renewal may ask for less
+	Attachable  bool          `json:"loose,omitempty"`  // any process with the token may renew and release the lease
+	AutoRenewed bool          `json:"minded,omitempty"` // renewed by a heartbeat, so other renewals must not shorten TTL
 	Takeover    bool          `json:"takeover,omitempty"`
-	Released    bool          `json:"released,omitempty"` // only the minimum hold keeps the slot
+	Released    bool          `json:"released,omitempty"` // the lease was released, but the slot stays occupied until Hold
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
 
-	Provisional   bool `json:"provisional,omitempty"` // see backends.Request
-	CrashReported bool `json:"told,omitempty"`        // a later run has been told of its crash
+	Provisional   bool `json:"provisional,omitempty"` // not yet confirmed by a renewal; see backends.Request
+	CrashReported bool `json:"told,omitempty"`        // a later run has reported that this run crashed
 
 	Terms
 	unknown unknown
 }
 
-// Terms are what older releases drop from a slot. Its holder puts them back with each write.
+// Terms holds the slot fields that older versions drop when they rewrite the document. The holder restores them on each
+// write.
 type Terms struct {
-	// Limit is the holder's number of slots. 0 sets no limit: taking it for 1 would skip the runs of a fleet with several
-	// slots while some of its hosts are older.
+	// Limit is the maximum number of concurrent holders that this holder allows. 0 means no limit: treating a dropped
+	// value as 1 would wrongly skip runs while some hosts use an older version.
 	Limit     int    `json:"limit,omitempty"`
 	Zone      string `json:"zone,omitempty"`
 	Stoppable bool   `json:"stoppable,omitempty"`
 	About     string `json:"about,omitempty"`
 	TraceID   string `json:"trace_id,omitempty"`
 
-	MaxAttempts int `json:"max_attempts,omitempty"` // backends.Request.Attempts
+	MaxAttempts int `json:"max_attempts,omitempty"` // copied from backends.Request.Attempts
 
-	// LockDelay moves the slot's Hold. HoldAtLeast is only stored with it, so that a release can put the Hold back.
+	// LockDelay extends Slot.Hold. HoldAtLeast is stored only if LockDelay is set, so that releasing the lease can
+	// restore the original Hold.
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
 
-	// See backends.Request. The lease of a further key is Recorded from its start, so that no release writes a record of it.
+	// With and Job are copied from backends.Request. A lease on an additional key (Job is set) is created with Recorded
+	// set, so that no run record is ever written for it.
 	With string `json:"with,omitempty"`
 	Job  string `json:"job,omitempty"`
 }
@@ -71,7 +74,7 @@ func termsOf(r backends.Request) Terms {
 	return t
 }
 
-// begin starts the lease's time anew.
+// begin starts or restarts the lease's TTL with the settings of r.
 func (l *Slot) begin(r backends.Request, at Moment) {
 	l.TTL, l.For, l.Provisional = r.TTL, r.TTL, r.Provisional > 0
 	if l.Provisional {
@@ -83,16 +86,17 @@ func (l *Slot) begin(r backends.Request, at Moment) {
 	l.startLockDelay(0, at)
 }
 
-// Live reports whether the lease lasts. It ends by the clock, and before that if its holder is known to have died.
+// Live reports whether the lease is still valid: it has not been released or expired, and its holder is not known to be
+// dead.
 func (l *Slot) Live(at Moment) bool {
 	return !l.Released && at.Early.Before(l.Expires) && !l.Died(at)
 }
 
-// Died reports whether the holder is known to have ended, see backends.Witness.
+// Died reports whether the store knows that the holder has exited; see backends.Witness.
 func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
 
-// occupied reports whether the slot is taken, by a live lease or by the minimum hold after one. A lease that was never
-// confirmed has started no job, so it leaves no hold.
+// occupied reports whether the slot has a live lease or is within its minimum hold time. The hold does not apply to a
+// provisional lease, which never started a job.
 func (l *Slot) occupied(at Moment) bool {
 	onHold := !l.Provisional && at.Now.Before(l.Hold)
 	return l.Live(at) || onHold
@@ -106,7 +110,8 @@ func (l *Slot) until(at Moment) time.Time {
 	return l.Hold
 }
 
-// left is the time from now to until. For a lease it is never more than the holder asked for, even with an uncertain clock.
+// left returns the time remaining before until. If until is the lease's expiry, the result is capped at the requested
+// TTL, which clock uncertainty could otherwise exceed.
 func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(l.Expires) {
 		return min(until.Sub(at.Now), l.For)
@@ -114,7 +119,7 @@ func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	return until.Sub(at.Now)
 }
 
-// reason says why the slot is taken, unless that is simply a run of this key.
+// reason explains why the slot is occupied. It returns "" for an ordinary live lease of the key's own job.
 func (l *Slot) reason(at Moment) string {
 	var parts []string
 	if !l.Live(at) {
@@ -126,7 +131,7 @@ func (l *Slot) reason(at Moment) string {
 	return strings.Join(parts, ", ")
 }
 
-// cause is the counterpart of reason for code.
+// cause returns why the slot is occupied, in machine-readable form.
 func (l *Slot) cause(at Moment) cause.Cause {
 	c := cause.Cause{For: l.Job}
 	switch {
@@ -138,7 +143,7 @@ func (l *Slot) cause(at Moment) cause.Cause {
 	return c
 }
 
-// Grant is what the holder is told about its lease.
+// Grant returns the lease details that are passed to the holder.
 func (l *Slot) Grant() backends.Grant {
 	return backends.Grant{Token: l.Token, Slot: l.N, Attempt: l.Attempt, AcquiredAt: l.At, TTL: l.TTL, Drift: Drift(l.TTL), Takeover: l.Takeover}
 }
@@ -150,14 +155,15 @@ func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backen
 	return held
 }
 
-// Record returns the part of a run's record that is known from its start.
+// Record returns a run record with the fields that are known when the run starts.
 func (l Slot) Record(key string) backends.Record {
 	return backends.Record{Key: key, RunID: l.RunID, Schedule: l.Schedule, Attempt: l.Attempt, Holder: l.Holder, Host: l.Host, PID: l.PID,
 		Token: l.Token, Slot: &l.N, StartedAt: l.At, Waited: l.Waited, Zone: l.Zone, Owner: l.runOwner(),
 		About: l.About, TraceID: l.TraceID}
 }
 
-// endRecord returns the record of a run that has told its end. It names the run's output by outputName.
+// endRecord returns the record of a run that has reported its result. outputName returns the name of the document that
+// holds the run's output.
 func (l *Slot) endRecord(key string, end backends.End, ended time.Time, outputName func(backends.Record) string) backends.Record {
 	rec := l.Record(key)
 	rec.Outcome, rec.Reason, rec.ExitCode, rec.Signal = end.Outcome, end.Reason, end.ExitCode, end.Signal
@@ -169,10 +175,11 @@ func (l *Slot) endRecord(key string, end backends.End, ended time.Time, outputNa
 	return rec
 }
 
-// OldOwner begins the owner of a slot that stands for a lease of the first release.
+// OldOwner is the prefix of Slot.Owner for leases migrated from version 0.1.0.
 const OldOwner = "layout0-"
 
-// runOwner returns the owner if it names the same run in other stores, and otherwise "".
+// runOwner returns the owner ID that identifies the run across stores, or "" for a migrated lease, which has no such
+// ID.
 func (l Slot) runOwner() string {
 	if strings.HasPrefix(l.Owner, OldOwner) {
 		return ""
@@ -180,7 +187,8 @@ func (l Slot) runOwner() string {
 	return l.Owner
 }
 
-// CrashRecord is the record of a lease that ended without a release. If its holder died earlier, nobody knows when, so it is dated now.
+// CrashRecord returns the record of a lease that ended without being released. The exact time of the crash is unknown,
+// so EndedAt is the lease's expiry or the current time, whichever is earlier.
 func (l *Slot) CrashRecord(key string, at Moment) backends.Record {
 	rec := l.Record(key)
 	rec.Outcome, rec.EndedAt, rec.LastSeen = backends.Crashed, l.Expires, l.Renewed

@@ -1,6 +1,6 @@
 package state
 
-// StandingBy returns the names of those places whose runs are alive, and wait to take over this run id.
+// StandingBy returns the names of the live queue entries of standbys that are waiting to take over runID.
 func (d *Document) StandingBy(runID string, entries []QueueEntry, at Moment) (names []string) {
 	for i := range entries {
 		p := &entries[i]

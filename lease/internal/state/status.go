@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// States has one State for each taken slot, or one for a key that is free or paused.
+// States returns one State per occupied slot, or a single State if no slot is occupied.
 func (d *Document) States(at Moment) (all []backends.State) {
 	for i := range d.Slots {
 		if l := &d.Slots[i]; l.occupied(at) {
@@ -22,7 +22,7 @@ func (d *Document) States(at Moment) (all []backends.State) {
 	return []backends.State{d.idleState(at)}
 }
 
-// idleState is the state of the key apart from its slots: free or paused.
+// idleState returns the state of the key ignoring its leases: either free or paused.
 func (d *Document) idleState(at Moment) backends.State {
 	s := backends.State{Key: d.Key, State: backends.Free, Token: d.Token, Pauses: d.pastPauses(at), About: d.Log.about()}
 	if p := d.pause(at); p != nil {

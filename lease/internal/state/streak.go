@@ -11,32 +11,34 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// A key pauses itself once a number of its runs in a row have not succeeded. The pause is part of the write that records
-// the last of them, whichever rule does that, so no waiter gets the key in between. It is an ordinary pause by name, which
-// every release obeys and resumes.
+// With --pause-after, a key is paused automatically after a number of consecutive unsuccessful runs. The pause is set
+// in the same write that records the last failure, so no waiter can acquire the key in between. It is an ordinary pause
+// of the key, which all versions honour and can resume.
 
-// Streak counts a key's unsuccessful runs. An earlier release counts none, and may drop it. The key then pauses later.
+// Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop it, which only
+// delays the automatic pause.
 type Streak struct {
 	Count int   `json:"n,omitempty"`
 	Limit int   `json:"limit,omitempty"` // the latest run's backends.Request.PauseAfter
-	After int64 `json:"after,omitempty"` // the token of the success before them; it shows if an earlier release has had another
+	After int64 `json:"after,omitempty"` // token of the preceding success; used to detect a success recorded by an older version
 
 	unknown unknown
 }
 
 func (s *Streak) visit(tree object, f visitor) { f(reflect.TypeFor[Streak](), &s.unknown, tree) }
 
-// addedRecord is a record that the write under way adds to the log, or corrects there.
+// addedRecord is a record that the pending write adds to the log or corrects.
 type addedRecord struct {
 	backends.Record
 	corrects bool
 }
 
-// countsAsFailure leaves out a run that somebody stopped, and one whose command never started. A host that lacks the
-// program must not pause the job for the others.
+// countsAsFailure reports whether r counts towards --pause-after. Runs that were stopped or never started do not count,
+// so that a host on which the program is missing cannot pause the job for all hosts.
 func countsAsFailure(r backends.Record) bool { return r.Outcome.Bad() && r.Outcome.Started() }
 
-// limitOf is 0 in a fallback, which sees only some of a job's runs.
+// limitOf returns r's --pause-after limit. It returns 0 (no limit) in a fallback store, which sees only some of a job's
+// runs.
 func limitOf(r backends.Request) int {
 	if r.Main != "" {
 		return 0
@@ -44,25 +46,26 @@ func limitOf(r backends.Request) int {
 	return r.PauseAfter
 }
 
-// AdoptLimit notes after how many failures a run that was just granted wants the key paused. A run without a limit lifts
-// that of the runs before it, unless one of them still has a lease.
+// AdoptLimit stores the --pause-after limit of the newly granted request r. A request without a limit clears the stored
+// limit, unless another run still holds a lease.
 func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 	hasOtherHolders := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
-	onlyHolds := r.Job != "" // the run belongs to another key
+	onlyHolds := r.Job != "" // this is an additional key (--with) of another job
 	if limitOf(r) > 0 || (!hasOtherHolders && !onlyHolds) {
 		d.Streak.Limit = limitOf(r)
 	}
 
-	// The run may have replaced a lease of its own, of which it never heard. That has started no job.
+	// Do not count this run's own expired lease as a failure: the run never received that grant, so no job was started.
 	d.Log.added = slices.DeleteFunc(d.Log.added, func(a addedRecord) bool { return a.Owner == r.Owner })
 }
 
-// discount keeps the record of a lease that started no job out of the streak.
+// discount excludes the record with this token from the failure count. It is used for leases that never started a job.
 func (g *Log) discount(token int64) {
 	g.added = slices.DeleteFunc(g.added, func(a addedRecord) bool { return a.Token == token })
 }
 
-// countStreak counts the records that this write adds, and pauses the key if they reach the limit.
+// countStreak updates the count of consecutive failures from the newly added records, and pauses the key if the count
+// reaches the limit.
 func (d *Document) countStreak(at Moment) {
 	added := d.Log.added
 	d.Log.added = nil
@@ -97,7 +100,8 @@ func (d *Document) countStreak(at Moment) {
 	}
 }
 
-// failuresInARow is the count, unless a host of an earlier release has recorded a success since.
+// failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success without resetting the
+// count.
 func (d *Document) failuresInARow() int {
 	if d.Streak.After != d.Log.lastSuccessToken() {
 		return 0
@@ -112,8 +116,8 @@ func (g *Log) lastSuccessToken() int64 {
 	return g.LastSuccess.Token
 }
 
-// restartStreak follows a success. If that was reported late, the failures that have ended since then still count. And if
-// the key has paused itself only because it took that run for crashed, the pause ends.
+// restartStreak resets the failure count after a success. If the success was reported late, failures of later runs
+// still count. If the key was paused only because the successful run appeared to have crashed, the key is resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -137,7 +141,8 @@ func (d *Document) restartStreak(success addedRecord, at Moment) {
 	}
 }
 
-// pauseSelf pauses the key until it is resumed. The count starts anew, so it does not matter which release resumes it.
+// pauseSelf pauses the key indefinitely. It resets the failure count now, because an older version would not do so when
+// resuming the key.
 func (d *Document) pauseSelf(at Moment) {
 	why := fmt.Sprintf("%d runs in a row have not succeeded", d.Streak.Count)
 	if d.Streak.Count == 1 {
@@ -146,12 +151,13 @@ func (d *Document) pauseSelf(at Moment) {
 	d.Streak.Count = 0
 
 	own, _ := d.ownPauses()
-	if !slices.ContainsFunc(own, func(p Pause) bool { return p.byName() && p.Until.IsZero() }) { // else an operator knows
+	// Add the pause only if it does not overwrite an operator's indefinite pause.
+	if !slices.ContainsFunc(own, func(p Pause) bool { return p.byName() && p.Until.IsZero() }) {
 		d.addPause(Pause{By: reason.PauseAfter, Reason: why, At: at.Now}, at)
 	}
 }
 
-// selfPause returns the pause that the key has given itself, or nil.
+// selfPause returns the active pause set by --pause-after, or nil.
 func (d *Document) selfPause(at Moment) *Pause {
 	own, _ := d.ownPauses()
 	if i := slices.IndexFunc(own, func(p Pause) bool { return p.By == reason.PauseAfter && p.lasts(at) }); i >= 0 {
@@ -160,8 +166,9 @@ func (d *Document) selfPause(at Moment) *Pause {
 	return nil
 }
 
-// AutoPauseRecord returns the row for the history if the key has paused itself, or has just ended that pause. The row of one pause
-// always has the same Owner, so that it is added once.
+// AutoPauseRecord returns an audit log entry if the key is paused by --pause-after or has just been resumed
+// automatically. The entry's Owner is the same on every call for a given pause, so the audit log can discard
+// duplicates.
 func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	act := backends.Record{Key: d.Key, Holder: reason.PauseAfter}
 
@@ -174,17 +181,18 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 		return act, false
 	}
 
-	// A microsecond later, the row follows that of the run.
+	// Add a microsecond so that the entry sorts after the run that caused it.
 	act.Owner = fmt.Sprint(act.Outcome, "-", act.StartedAt.UnixMicro())
 	act.StartedAt = act.StartedAt.Add(time.Microsecond)
 	act.EndedAt = act.StartedAt
 	return act, true
 }
 
-// CountCrashes records the crashes that r finds, if they pause the key or the key has paused itself already. It reports
-// whether the document has to be written. r is refused afterwards.
+// CountCrashes records the crashes that r finds if they reach the --pause-after limit, or if that limit has already
+// paused the key. It reports whether the document must be written.
 //
-// Usually a crash is recorded by the write that takes its slot over. Here no such write must follow.
+// A crash is normally recorded by the write that takes over its slot, but here the pause refuses r, so there is no
+// takeover.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()
@@ -214,7 +222,7 @@ func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) 
 		if !l.Recorded {
 			d.Log.add(l.CrashRecord(d.Key, at), d.Retention(k), at)
 		}
-		l.Released, l.Recorded = true, true // so that no later run finds it again
+		l.Released, l.Recorded = true, true // prevents later runs from detecting the same crash
 	}
 
 	d.Streak.Limit = limit

@@ -11,14 +11,14 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// stretch is ticks in a row with the same entry. first and last are ticks, in Unix seconds.
+// stretch is a range of consecutive ticks with the same status. first and last are inclusive, in Unix seconds.
 type stretch struct {
 	entry       entry
 	first, last int64
 }
 
-// stretches are in order, and do not overlap. They are stored as one text, each as its entry, its first tick, and the
-// seconds to its last: "m1772409540+600 s1772410200+0".
+// stretches is a sorted list of non-overlapping tick ranges. Each range is encoded as its status letter, its first tick
+// and its length in seconds: "m1772409540+600 s1772410200+0".
 type stretches []stretch
 
 // MarshalText implements encoding.TextMarshaler.
@@ -29,7 +29,7 @@ func (all stretches) MarshalText() (text []byte, _ error) {
 	return bytes.TrimSpace(text), nil
 }
 
-// UnmarshalText leaves out what is damaged.
+// UnmarshalText implements encoding.TextUnmarshaler. It skips invalid ranges.
 func (all *stretches) UnmarshalText(text []byte) error {
 	const lastTime = 253402300799 // the end of the year 9999
 
@@ -48,7 +48,7 @@ func (all *stretches) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// at returns the entry of a tick.
+// at returns the status of tick, or absent if no range contains it.
 func (all stretches) at(tick int64) entry {
 	if i := slices.IndexFunc(all, func(s stretch) bool { return s.first <= tick && tick <= s.last }); i >= 0 {
 		return all[i].entry
@@ -56,7 +56,7 @@ func (all stretches) at(tick int64) entry {
 	return absent
 }
 
-// with gives an entry to all ticks from one time to another, both included.
+// with returns a copy in which every tick in the interval [from, to] has status e.
 func (all stretches) with(cron *schedule.Schedule, e entry, from, to int64) (result stretches) {
 	after := func(t int64) int64 { return cron.After(time.Unix(t, 0)).Unix() }
 	upTo := func(t int64) int64 { return cron.Before(time.Unix(t, 0)).Unix() }
@@ -97,7 +97,7 @@ func (all stretches) with(cron *schedule.Schedule, e entry, from, to int64) (res
 	return result
 }
 
-// upTo leaves out the ticks after a time.
+// upTo returns a copy without the ticks after t.
 func (all stretches) upTo(cron *schedule.Schedule, t int64) stretches {
 	return all.with(cron, absent, t+1, math.MaxInt64)
 }

@@ -10,36 +10,38 @@ import (
 	"time"
 )
 
-// Old ticks of a schedule are archived as ranges. A document covers 100 days, and has a line for each:
+// Old ticks of a schedule are archived as run-length encoded ranges. Each document covers 100 days, with one line per
+// day:
 //
 //	2026-03-01 1772409540000000 1772409540 60 600Bb2.837B
 //
-// After the date come the revision and the time of the line's newest mark, the seconds from one position to the next,
-// and the positions from midnight on. A capital letter is a tick that is done, a small one a tick that is not, and a dot
-// no tick. B or b stands for one attempt, C for two, and so on. A number repeats what follows it.
+// The fields are the date, the revision and time of the newest RunState, the step between positions in seconds, and the
+// positions starting at midnight. An upper-case letter is a tick that is done, a lower-case letter is a tick that is
+// not done, and a dot means no tick. B or b means one attempt, C or c two, and so on. A number is a repeat count for
+// the next character.
 //
-// A day on which a tick has failed for good has a second line, with failedSuffix after the date. Its letters stand for the
-// attempt that no standby may repeat. Older releases keep that line, and never look at it.
+// If a tick failed permanently, its day has a second line with failedSuffix after the date, whose letters encode
+// RunState.Failed. Older versions preserve that line but ignore it.
 
 const (
 	daySeconds = 24 * 60 * 60
 	TicksSpan  = 100 * daySeconds
-	TicksBytes = 200 << 10 // every store takes a document of this size
+	TicksBytes = 200 << 10 // every store accepts a document of this size
 	noTick     = '.'
 
 	failedSuffix = "-failed"
 )
 
-// TickOf returns the time that a run id names, if it is written like a tick.
+// TickOf parses a run id as a tick, which is an RFC 3339 time in UTC, and reports whether it is one.
 func TickOf(id string) (time.Time, bool) {
 	t, err := time.Parse(time.RFC3339, id)
 	return t, err == nil && t.Unix() >= 0 && t.UTC().Format(time.RFC3339) == id
 }
 
-// TickLines are the lines of such a document, by date and without it.
+// TickLines is a parsed document of archived ticks. It maps each date to the rest of its line.
 type TickLines map[string]string
 
-// ParseTicks reads a document of ranges. Without data it has no days.
+// ParseTicks parses a document of archived ticks. Empty data yields an empty map.
 func ParseTicks(data []byte) TickLines {
 	lines := TickLines{}
 	for l := range strings.Lines(string(data)) {
@@ -59,7 +61,7 @@ func (lines TickLines) Encode() []byte {
 	return text
 }
 
-// Mark returns what the ranges say about a tick.
+// RunState returns the archived state of tick.
 func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) {
 	date := tick.Format(time.DateOnly)
 	day := parseDay(lines[date])
@@ -73,8 +75,8 @@ func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) 
 	return runState, found
 }
 
-// Add merges the mark of a tick into its day. A day from before the key was forgotten begins anew, or the new revision
-// would bring its other ticks back.
+// Add merges the state of tick into the line for its day. A line written before the key was forgotten is discarded
+// first, because updating its revision would make its other ticks valid again.
 func (lines TickLines) Add(tick time.Time, runState RunState, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
@@ -96,7 +98,7 @@ func (lines TickLines) add(name string, tick time.Time, runState RunState) {
 	lines[name] = day.encode()
 }
 
-// Erase takes a tick out of its day.
+// Erase removes the archived state of tick.
 func (lines TickLines) Erase(tick time.Time) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
@@ -108,12 +110,12 @@ func (lines TickLines) Erase(tick time.Time) {
 	}
 }
 
-// Retain removes the days whose newest mark is not to be retained.
+// Retain keeps only the days for whose newest state retains returns true.
 func (lines TickLines) Retain(retains func(newest RunState) bool) {
 	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
 }
 
-// AnyStarted reports whether a tick is done, or has an attempt counted.
+// AnyStarted reports whether any tick is done or has at least one attempt.
 func (lines TickLines) AnyStarted() (found bool) {
 	lines.eachStarted(func(time.Time) { found = true })
 	return found
@@ -123,7 +125,7 @@ func (lines TickLines) AnyStarted() (found bool) {
 func (lines TickLines) eachStarted(f func(tick time.Time)) {
 	for date, text := range lines {
 		midnight, err := time.Parse(time.DateOnly, date)
-		if err != nil { // a line of failures
+		if err != nil { // skip lines whose date ends in failedSuffix
 			continue
 		}
 
@@ -136,11 +138,11 @@ func (lines TickLines) eachStarted(f func(tick time.Time)) {
 	}
 }
 
-// tickDay is one line. Its ticks expire together.
+// tickDay holds one day of archived ticks, all of which expire together.
 type tickDay struct {
-	newest RunState // only Rev and At
+	newest RunState // only Rev and At are set
 	step   int
-	states []byte // one for each step of the day
+	states []byte // one character per step, starting at midnight
 }
 
 // parseDay returns an empty day for a line that is missing or damaged.
@@ -189,7 +191,8 @@ func (day *tickDay) encode() string {
 	return string(text)
 }
 
-// position returns the position of a tick. It makes the steps finer if the tick lies between two.
+// position returns a pointer to the element of day.states for tick. It reduces day.step if the tick falls between two
+// elements.
 func (day *tickDay) position(tick time.Time) *byte {
 	second := int(tick.Unix() % daySeconds)
 
@@ -222,7 +225,7 @@ func (day *tickDay) runState(tick time.Time) (runState RunState, found bool) {
 	return runState, true
 }
 
-// add merges a mark into the day. Nothing is taken back, so it does not matter in which order hosts archive.
+// add merges runState into the day. Values only ever increase, so hosts can archive in any order.
 func (day *tickDay) add(tick time.Time, runState RunState) {
 	old, _ := day.runState(tick)
 	letter := byte('A')

@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// A later release may add fields to what is stored. They are carried along, so that hosts can be upgraded one by one.
+// Newer versions may add fields to stored documents. Unknown fields are preserved when a document is rewritten, which
+// allows rolling upgrades.
 
-// unknown is a JSON object with the members that a struct has no fields for, or "".
+// unknown is an encoded JSON object containing the members that match no struct field, or "" if there are none.
 type unknown string
 
 // object is parsed JSON.
@@ -17,7 +18,8 @@ type object = map[string]any
 
 // extensible is a stored struct that keeps unknown fields.
 type extensible interface {
-	// visit calls f for the struct and for each one in it, with the matching part of tree, or nil.
+	// visit calls f for this struct and each nested struct, passing the corresponding part of tree (nil if it is
+	// absent).
 	visit(tree object, f visitor)
 }
 
@@ -40,7 +42,8 @@ func element(tree object, name string, i int) object {
 	return part
 }
 
-// UnmarshalPreserving is json.Unmarshal. Only a text that has unknown fields is parsed more than once.
+// UnmarshalPreserving is like json.Unmarshal, but saves unknown fields in v. Input without unknown fields is parsed
+// only once.
 func UnmarshalPreserving(text string, v extensible) error {
 	strict := json.NewDecoder(strings.NewReader(text))
 	strict.DisallowUnknownFields()
@@ -66,7 +69,7 @@ func UnmarshalPreserving(text string, v extensible) error {
 	return nil
 }
 
-// MarshalPreserving is json.Marshal with the unknown fields put back.
+// MarshalPreserving is like json.Marshal, but includes the unknown fields saved by UnmarshalPreserving.
 func MarshalPreserving(v extensible) []byte {
 	text := Marshal(v)
 
@@ -81,7 +84,7 @@ func MarshalPreserving(v extensible) []byte {
 	return Marshal(tree)
 }
 
-// parseObject keeps numbers exact. It returns nil for a text that is no object.
+// parseObject parses a JSON object without losing numeric precision. It returns nil if text is not an object.
 func parseObject(text string) (tree object) {
 	in := json.NewDecoder(strings.NewReader(text))
 	in.UseNumber()
@@ -89,7 +92,7 @@ func parseObject(text string) (tree object) {
 	return tree
 }
 
-// Marshal is json.Marshal for a stored type, which cannot fail.
+// Marshal is like json.Marshal, but panics on error. Use it only for stored types, which can always be encoded.
 func Marshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -10,22 +10,24 @@ import (
 	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
-// The last attempt that --attempts permits is entered in Document.FinalAttempts by the write that grants or confirms its
-// lease, and removed by the write that reports a normal end. An entry without a live lease is therefore an interrupted
-// attempt, even if a host of an earlier release recorded the crash, and no write is added to a run.
+// The last attempt that --attempts permits is added to Document.FinalAttempts when its lease is granted or confirmed,
+// and removed when it reports a normal exit. This needs no extra writes. An entry without a live lease is therefore an
+// interrupted attempt, even if an older version recorded the crash.
 //
-// Earlier releases preserve the list but do not update it. They do update the run id's Mark, so the Mark decides whether an
-// entry is still unresolved. Release 0.2.0 drops the list, which hides the runs but permits no additional attempt.
+// Older versions preserve the list without updating it. They do update the RunState, so the RunState determines whether
+// an entry is still unresolved. Version 0.2.0 drops the list, which hides the runs but permits no additional attempt.
 
 const (
-	maxUnresolved    = 20 // run ids of a key
+	maxUnresolved    = 20 // run ids per key
 	maxUnresolvedAge = 30 * 24 * time.Hour
 
-	// A late report can show that the newest attempt of a run id ended normally, and the one before it then counts again.
+	// Two entries are kept because a late report can show that the newest attempt ended normally, which makes the
+	// previous attempt relevant again.
 	maxEntriesPerRunID = 2
 )
 
-// FinalAttempt is a last permitted attempt that is running or was interrupted.
+// FinalAttempt describes the last attempt that --attempts permits for a run id, while it is running or after it was
+// interrupted.
 type FinalAttempt struct {
 	RunID     string    `json:"run_id"`
 	Attempt   int       `json:"attempt"`
@@ -34,26 +36,28 @@ type FinalAttempt struct {
 	Holder    string    `json:"holder"`
 	Schedule  string    `json:"schedule,omitempty"`
 
-	// These are copied from the attempt's record, which later moves to a page.
+	// These fields are copied from the attempt's record, because the record is eventually archived.
 	Outcome backends.Outcome `json:"outcome,omitempty"`
 	Signal  string           `json:"signal,omitempty"`
 	EndedAt time.Time        `json:"ended,omitzero"`
 
-	// Done is set while the run id has a done-mark. The entry stays if there is room, because the mark can be undone.
+	// Done is true while the run id is marked as done. The entry is kept if there is room, because an operator can undo
+	// that.
 	Done bool `json:"done,omitempty"`
 
 	unknown unknown
 }
 
-// hasSlot does not compare tokens, because the first lease of a key can get a new token; see CreationTooSlow.
+// hasSlot reports whether l is the lease of this attempt. It does not compare tokens, because a key's first lease can
+// be given a new token; see CreationTooSlow.
 func (a *FinalAttempt) hasSlot(l *Slot) bool {
 	return l.RunID == a.RunID && l.Attempt == a.Attempt && l.At.Equal(a.StartedAt)
 }
 
 func (a *FinalAttempt) outcome() backends.Outcome { return cmp.Or(a.Outcome, backends.Crashed) }
 
-// voidedBy reports whether mark shows that the attempt no longer counts, or that it ended normally although no record of
-// that was seen.
+// voidedBy reports whether runState makes the entry obsolete: either the attempt is no longer counted, or an apparent
+// crash was actually an ordinary failure.
 func (a *FinalAttempt) voidedBy(runState RunState) bool {
 	failedUnseen := a.outcome() == backends.Crashed && runState.Failed == a.Attempt
 	return runState.Attempts < a.Attempt || failedUnseen
@@ -64,7 +68,7 @@ func (d *Document) isRunning(a *FinalAttempt, at Moment) bool {
 	return l != nil && l.Live(at)
 }
 
-// updateFinalAttempts brings FinalAttempts up to date with the slots, records and marks in the document.
+// updateFinalAttempts updates d.FinalAttempts from the document's slots, records and run states.
 func (d *Document) updateFinalAttempts(at Moment) {
 	for i := range d.Slots {
 		d.enterFinalAttempt(&d.Slots[i])
@@ -122,9 +126,10 @@ func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	return at.Now.Sub(cmp.Or(a.EndedAt, a.StartedAt)) <= maxUnresolvedAge
 }
 
-// trimFinalAttempts keeps the running attempts, and the newest of the others. Those with a done-mark are dropped first.
+// trimFinalAttempts enforces the size limits of d.FinalAttempts. It drops entries that are done first and then the
+// oldest, but never a running attempt.
 func (d *Document) trimFinalAttempts(at Moment) {
-	entries := map[string]int{} // by run id
+	entries := map[string]int{} // number of entries per run id
 
 	for _, done := range []bool{false, true} {
 		for i, a := range slices.Backward(d.FinalAttempts) {
@@ -157,8 +162,8 @@ func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	return nil
 }
 
-// Unresolved returns the key's unresolved runs, newest first. The caller must have restored the archived marks of all
-// FinalAttempts.
+// Unresolved returns the runs whose last permitted attempt was interrupted, newest first. The caller must have restored
+// the archived RunState of every entry in d.FinalAttempts.
 func (d *Document) Unresolved(at Moment) (runs []unresolved.Run) {
 	d.updateFinalAttempts(at)
 

@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// maxWarned limits the entries of Document.Warned about leases that no longer have a slot. A dropped warning may be repeated.
+// maxWarned limits how many warnings about ended leases Document.Warned retains. A warning may be repeated once its
+// entry is dropped.
 const maxWarned = 4
 
-// WarnerOf returns the owner of the run that has taken it on itself to warn of a subject, or "".
+// WarnerOf returns the owner ID of the run that is responsible for warning about subject, or "".
 func (d *Document) WarnerOf(subject string) string {
 	for _, entry := range d.Warned {
 		if owner, found := strings.CutPrefix(entry, subject+" by "); found {
@@ -19,7 +20,8 @@ func (d *Document) WarnerOf(subject string) string {
 	return ""
 }
 
-// NoteWarning notes which run warns of a subject. The subject ends with the token of the lease that it is about.
+// NoteWarning records that owner is responsible for warning about subject. subject must end with the token of the lease
+// concerned.
 func (d *Document) NoteWarning(subject, owner string) {
 	split := max(0, len(d.Warned)-maxWarned+1)
 	older := slices.DeleteFunc(slices.Clone(d.Warned[:split]), func(entry string) bool {

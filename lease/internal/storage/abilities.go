@@ -7,20 +7,20 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Abilities are the optional interfaces of a store. A field is nil if the store lacks one. What their methods report may
-// change with each answer of the server, so it is not kept here.
+// Abilities holds the optional interfaces of a store. A field is nil if the store does not implement it. Method results
+// are not cached, because they can change with each server response.
 type Abilities struct {
-	Watcher  backends.Watcher  // without it, waiting runs poll
-	Notifier backends.Notifier // without it, they read the document after each change
-	Pager    backends.Pager    // without it, folders are listed whole
-	Remover  backends.Remover  // without it, a forgotten key leaves a minimal document
-	Syncer   backends.Syncer   // without it, each write is taken to be durable
-	Witness  backends.Witness  // without it, nobody can tell that a holder has died
+	Watcher  backends.Watcher  // if nil, waiters poll
+	Notifier backends.Notifier // if nil, waiters read the document after each change
+	Pager    backends.Pager    // if nil, directories are listed in full
+	Remover  backends.Remover  // if nil, a forgotten key leaves a minimal document behind
+	Syncer   backends.Syncer   // if nil, every write is assumed to be durable
+	Witness  backends.Witness  // if nil, the store cannot detect that a holder has died
 	Doctor   backends.Doctor
 	Scoped   backends.Scoped
 	Initer   backends.Initer
 
-	IdleCloser interface{ CloseIdleConnections() } // for servers that allow few connections; it must not block
+	IdleCloser interface{ CloseIdleConnections() } // for servers with a low connection limit; must not block
 
 	creator   backends.Creator
 	metered   backends.Metered
@@ -30,24 +30,25 @@ type Abilities struct {
 	warner    warner
 }
 
-// expiring is implemented by stores whose server drops old documents by itself, like a topic of Kafka.
+// expiring is implemented by stores such as Kafka, whose server deletes old documents automatically.
 type expiring interface {
-	// Retention returns how long a document lasts after it was written: 0 if for ever, or if that is not known. bySize says
-	// that it may be dropped earlier to save space. It reports what the last answer showed, and does not use the network.
+	// Retention returns how long the server keeps a document after it is written, or 0 if that is unlimited or unknown.
+	// bySize is true if a size limit can delete documents sooner. The values come from the last response; no request is
+	// sent.
 	Retention() (age time.Duration, bySize bool)
 
-	// RetentionRemedy says how to make documents last for this long.
+	// RetentionRemedy returns instructions for raising the server's retention to age.
 	RetentionRemedy(age time.Duration) string
 }
 
-// versioner is implemented by stores that can tell whether documents have changed, without sending them.
+// versioner is implemented by stores that can return document versions without the contents.
 type versioner interface {
-	// Versions returns the versions that Load would return, and the store's clock. It returns errors.ErrUnsupported if this
-	// server or user cannot.
+	// Versions returns the current versions of the named documents, and the store's time. It returns
+	// errors.ErrUnsupported if the server or the user's permissions do not allow this.
 	Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error)
 }
 
-// warner is implemented by stores that may have something to say with each lease.
+// warner is implemented by stores that can attach a warning to each granted lease.
 type warner interface{ Warning() string }
 
 func abilitiesOf(s backends.Store) (can Abilities) {
@@ -74,7 +75,7 @@ func abilitiesOf(s backends.Store) (can Abilities) {
 // Billed reports whether the store's provider charges for each request.
 func (c *Client) Billed() bool { return c.Can.metered != nil && c.Can.metered.Billed() }
 
-// ClockUncertainty is how far the store's clock may be off, either way.
+// ClockUncertainty returns the maximum error of the store's clock readings, in either direction.
 func (c *Client) ClockUncertainty() time.Duration {
 	if c.Can.uncertain == nil {
 		return 0
@@ -82,7 +83,7 @@ func (c *Client) ClockUncertainty() time.Duration {
 	return c.Can.uncertain.Blur()
 }
 
-// Warning returns what the store has to say with a lease, or "".
+// Warning returns the store's warning to attach to a granted lease, or "".
 func (c *Client) Warning() string {
 	if c.Can.warner == nil {
 		return ""

@@ -9,16 +9,17 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// AuditLogName is the one document with what operators did, see state.Journal.
+// AuditLogName is the name of the document that records operator actions; see state.AuditLog.
 const AuditLogName = "p/acts"
 
-// AddAuditEntry adds an act to the journal. That belongs to many jobs, so the settings of one shorten nothing there.
+// AddAuditEntry appends act to the audit log. All jobs share the log, so one job's settings cannot reduce its retention
+// below the default.
 func (c *Client) AddAuditEntry(ctx context.Context, act backends.Record) error {
 	keep := backends.Keep{Age: max(c.Retention.Age, backends.DefaultKeep.Age)}
 	return c.ChangeAuditLog(ctx, func(acts state.AuditLog, at state.Moment) state.AuditLog { return acts.Add(act, keep, at) })
 }
 
-// ChangeAuditLog reads the journal, and writes what edit makes of it, until nobody else was faster.
+// ChangeAuditLog applies edit to the audit log and writes the result, retrying on conflict.
 func (c *Client) ChangeAuditLog(ctx context.Context, edit func(state.AuditLog, state.Moment) state.AuditLog) error {
 	v, err := c.Load(ctx, AuditLogName)
 	if err != nil {

@@ -12,19 +12,19 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// ErrUnchanged is returned by a decision that needs no write.
+// ErrUnchanged is returned by a Decision to indicate success without a write.
 var ErrUnchanged = errors.New("nothing to write")
 
-// errReadAgain means that a view is not good enough to decide by.
+// errReadAgain means that the data read so far may be stale, so the store must be read again.
 var errReadAgain = errors.New("the store has to be read again")
 
-// Decision changes a document, or says why not.
+// Decision modifies a key's document in memory, or returns an error to prevent the write.
 type Decision func(d *state.Document, at state.Moment) error
 
-// Change reads a key's document, lets decide change it, and writes it. If somebody else wrote it in the meantime, decide
-// gets the newer one. So decide may be called many times, and only its last call counts.
+// Change reads a key's document, applies decide, and writes the result with compare-and-swap. On a conflict it calls
+// decide again with the newer document, so only the last call takes effect.
 //
-// With a run id, the document that decide gets has the mark of that id, even if it was archived.
+// If runID is set, the document passed to decide includes that run id's state, even if it was archived.
 func (c *Client) Change(ctx context.Context, key, runID string, decide Decision) error {
 	v, err := c.Read(ctx, key, runID)
 	if err != nil {
@@ -33,8 +33,8 @@ func (c *Client) Change(ctx context.Context, key, runID string, decide Decision)
 	return c.ChangeFrom(ctx, key, runID, v, decide)
 }
 
-// ChangeCached is Change, but begins with the document as this process wrote it last. That makes a renewal one exchange.
-// It is for a lease that was granted already, so it does not read the pauses of many keys.
+// ChangeCached is like Change, but starts from the document that this process last wrote, so a renewal takes one round
+// trip. It is intended for leases that are already granted, and does not read the store-wide pause rules.
 func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) error {
 	v, ok := c.useCached(key)
 	err := c.usable(ctx)
@@ -47,7 +47,8 @@ func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) 
 	return c.ChangeFrom(ctx, key, "", v, decide)
 }
 
-// ChangeNew is Change for a decision that may first be shown an empty document, although the key has one.
+// ChangeNew is like Change, but skips the read if the key is predicted to be new. decide must tolerate first being
+// called with an empty document even though the key exists.
 func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decision) error {
 	v, likely := c.newKeys.predict(key)
 	if !likely || c.Can.creator == nil {
@@ -60,17 +61,17 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 	return c.ChangeFrom(ctx, key, runID, v, decide)
 }
 
-// ChangeFrom is Change for a caller that has a view already, which may be stale.
+// ChangeFrom is like Change, but starts from an existing view v, which may be stale.
 //
-// A stale view is good enough for a write: the store compares the version, and so proves that nothing has changed. But
-// nothing proves a refusal. The lease that is in the way may have been released since, or the holder's own may have been
-// renewed by a script that has its token. So the store is read again before a stale view leads to a refusal.
+// A stale view is safe for a write, because the store checks the version. A refusal has no such check: the blocking
+// lease may since have been released, or a script may have renewed the caller's own lease. The store is therefore read
+// again before a refusal based on a stale view is returned.
 //
-// A conflict brings the newer document with it, which saves a read. That is not enough with a run id: the winner may have
-// moved the mark out of the document, into an archive that this view saw before it was there.
+// A conflict returns the newer document, which normally saves a read. With a run id the read is still needed, because
+// the other writer may have archived the run id's state after v was read.
 //
-// Neither the version nor a conflict says anything about the pauses of many keys. But whoever changes those writes the
-// key's document afterwards, which then asks for them to be read again.
+// The version check does not cover the store-wide pause rules. However, every change to the rules is followed by a
+// write to the key's document, which NeedsCurrentRules detects.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
@@ -91,9 +92,10 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 	return err
 }
 
-// attempt decides once, and writes once. ErrConflict means that somebody else wrote the document, which is returned.
+// attempt calls decide once and tries to write the result. If another process wrote first, it returns ErrConflict and
+// the newer document.
 func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide Decision) (is View, err error) {
-	began := v.sent // the decision is dated by the store's clock as it was after that
+	began := v.sent // a local time no later than the store clock reading that decide uses
 	if v.Stale {
 		began = boottime.Now()
 	}
@@ -123,21 +125,23 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.writeKey(ctx, v, d, at)
 	c.updateCache(d, is, err == nil)
 
-	// Only taking and renewing may be repeated. Anything else would find its own work done, and say that there was none.
+	// The checks below can repeat a successful write, so apply them only to acquisitions and renewals, which are
+	// idempotent. A repeated release, for example, would report that the lease does not exist.
 	if err != nil || !c.hasLeaseIn(d) {
 		return is, err
 	}
 
 	if v.Items[0].Version == "" && state.CreationTooSlow(at.Now, is.Now) {
-		return is, backends.ErrConflict // the lease needs a newer token
+		return is, backends.ErrConflict // retry to give the lease a newer token
 	}
 	if c.Moment(is).Early.After(at.Late.Add(is.received - began + 100*time.Millisecond)) {
-		return is, backends.ErrConflict // somebody set the server's clock, and the lease ends too early by the new time
+		// The server's clock jumped forward, so the lease would expire too early. Retry with the new time.
+		return is, backends.ErrConflict
 	}
 	return is, nil
 }
 
-// writeKey replaces the document of a view with d.
+// writeKey writes d, provided that the key's document is unchanged since v.
 func (c *Client) writeKey(ctx context.Context, v View, d *state.Document, at state.Moment) (View, error) {
 	if v.assumedNew {
 		return c.newKeys.write(ctx, c.Can.creator, v, d, at)
@@ -153,7 +157,8 @@ func (c *Client) hasLeaseIn(d *state.Document) bool {
 	return c.Owns != nil && d.FindSlot(func(l *state.Slot) bool { return !l.Released && c.Owns(l.Owner) }) != nil
 }
 
-// updateCache keeps a document that was written for the next change, as long as this process has a lease in it.
+// updateCache caches a successfully written document for the next change if this process holds a lease in it. Otherwise
+// it evicts the key.
 func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,7 +170,7 @@ func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	}
 }
 
-// Cached returns the view with which ChangeCached would begin.
+// Cached returns the cached view of the key's document, if there is one.
 func (c *Client) Cached(key string) (v View, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,7 +179,7 @@ func (c *Client) Cached(key string) (v View, ok bool) {
 	return v, ok
 }
 
-// useCached is Cached for a change, which uses up the decoded document.
+// useCached is like Cached, but removes the decoded document from the cache, because the caller will modify it.
 func (c *Client) useCached(key string) (v View, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,30 +9,30 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Client is one process's access to one store. It is safe for concurrent use.
+// Client reads and writes the documents of one store. It is safe for concurrent use.
 type Client struct {
-	// Raw is the store itself, for the few requests that must not wait for Ready.
+	// Raw is the underlying store, for the few requests that must bypass the Ready check.
 	Raw backends.Store
 
 	Can       Abilities
 	Timeouts  Timeouts
-	Settings  backends.Keep // the retention as it was given: a zero field was not set
-	Retention backends.Keep // the same with the defaults
+	Settings  backends.Keep // the configured retention; a zero field means "not set"
+	Retention backends.Keep // Settings with the defaults applied
 
-	// BeforeRead is called by Ready, unless it is nil. It has to be set before the first request.
+	// BeforeRead is an optional hook called by Ready. It must be set before the first request.
 	BeforeRead func(context.Context) error
 
-	// Owns reports whether an owner is a run of this process, whose key is worth caching. nil caches nothing. It has to
-	// be set before the first request, and must not call the client.
+	// Owns reports whether owner is a run in this process. Only keys held by such runs are cached, and none if Owns is
+	// nil. It must be set before the first request, and must not call the Client.
 	Owns func(owner string) bool
 
 	closed atomic.Bool
-	skew   atomic.Int64 // how far the store's clock was ahead of the host's; only to estimate which archives to read
+	skew   atomic.Int64 // store time minus host time; only used to predict which archive documents to read
 
 	newKeys newKeyPredictor
 
 	mu    sync.Mutex
-	cache map[string]View // by key: its document as this process wrote it last
+	cache map[string]View // the document that this process last wrote for each key
 }
 
 // New returns a client. It does not use the network.
@@ -42,13 +42,15 @@ func New(s backends.Store, o backends.Options) *Client {
 		cache: map[string]View{}}
 }
 
-// Shut makes all further reads fail, and reports whether this call did so. It leaves the store open for last deletions.
+// Shut makes all further reads fail, and reports whether this was the first call. The store stays open so that final
+// deletions can complete.
 func (c *Client) Shut() bool { return !c.closed.Swap(true) }
 
 // Name is the name of the store, for messages.
 func (c *Client) Name() string { return c.Raw.Name() }
 
-// Explain adds what was tried, and on which store, to an error that means "not known". Refusals stay as they are.
+// Explain adds the operation and the store's name to err. nil and definite refusals (see backends.Positive) are
+// returned unchanged.
 func (c *Client) Explain(op string, err error) error {
 	if err == nil || backends.Positive(err) {
 		return err

@@ -11,17 +11,19 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// minCopies is how many documents of a request must have copies before it pays to ask for their versions first.
+// minCopies is the number of requested documents that must be cached before checking their versions is cheaper than
+// fetching them.
 const minCopies = 8
 
-// Copies are the documents that a reader has seen, for one that reads the same names again and again. A version never
-// comes back, so a copy with the store's version is as good as the document. The zero value is empty.
+// Copies is a document cache for readers that poll the same names. Versions are never reused, so a cached document is
+// current if its version matches the store's. The zero value is an empty cache.
 type Copies struct {
 	mu     sync.Mutex
 	byName map[string]backends.Item
 }
 
-// KeepOnly drops the copies of all documents that belong to none of these keys, which are sorted.
+// KeepOnly evicts cached documents that do not belong to one of keys, which must be sorted. The pause rules are always
+// kept.
 func (c *Copies) KeepOnly(keys []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,7 +34,7 @@ func (c *Copies) KeepOnly(keys []string) {
 	})
 }
 
-// get returns an item for each name, and how many are copies. The others have no name.
+// get returns one item per name, and the number of cache hits. A miss yields a zero Item.
 func (c *Copies) get(names []string) (items []backends.Item, found int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -59,7 +61,7 @@ func (c *Copies) put(items []backends.Item) {
 	}
 }
 
-// loadChanged is Load, but fetches only the documents that differ from their copies.
+// loadChanged is like Load, but fetches only the documents whose versions differ from the cached copies.
 func (c *Client) loadChanged(ctx context.Context, copies *Copies, names []string) (View, error) {
 	items, found := copies.get(names)
 	if found < minCopies {

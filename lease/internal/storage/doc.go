@@ -1,10 +1,9 @@
-// Package storage is how the packages of lease reach a store. It knows the names of all documents (names.go), the store's
-// optional abilities (abilities.go), and how long a request may take (timeouts.go).
+// Package storage provides store access for the lease packages. It defines the document names (names.go), the optional
+// store interfaces (abilities.go) and the request timeouts (timeouts.go).
 //
-// Client.Change is the one way to apply a rule to a key's document. Client.Read loads that document together with what
-// was archived about a run id. For other documents there are Load, List, Create, Replace, Edit, Remove and DeleteAll.
+// Use Client.Change to modify a key's document, and Client.Read to load it together with a run id's archived state. For
+// other documents, use Load, List, Create, Replace, Edit, Remove and DeleteAll.
 //
-// Whose deadline counts is the same throughout. Change, Read, Load, Write and List serve an operation on a lease, and use
-// the caller's. Create, Replace, Edit, Remove, DeleteAll, Batches and Scan serve work of any length, and give each request
-// a timeout. A Reader does the same for loading.
+// Change, Read, Load, Write and List are for lease operations, and use the caller's deadline. Create, Replace, Edit,
+// Remove, DeleteAll, Batches, Scan and Reader are for long-running work, and apply a timeout to each request.
 package storage

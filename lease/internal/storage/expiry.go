@@ -7,11 +7,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// minLifetime is the least that done-marks and endless pauses need. The store rewrites the documents that runs read, so a
-// week keeps those of a daily job for ever.
+// minLifetime is the minimum server-side retention required for completed run ids and indefinite pauses. Stores with
+// limited retention rewrite the documents that runs read, so a week preserves a daily job's data indefinitely.
 const minLifetime = 7 * 24 * time.Hour
 
-// CheckLeaseLasts refuses a lease that the store would forget. It warns if a done-mark may be forgotten before its time.
+// CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the
+// server may delete the record of a completed run id too early.
 func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error) {
 	store := c.Can.expiring
 	if store == nil {
@@ -40,7 +41,7 @@ func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error)
 	return fmt.Sprintf("%s %s %s", c.Name(), warning, store.RetentionRemedy(c.Retention.DoneAge)), nil
 }
 
-// CheckPauseLasts refuses a pause that the store would forget.
+// CheckPauseLasts returns an error if the server's retention is too short for the pause.
 func (c *Client) CheckPauseLasts(p backends.Pause) error {
 	if p.For == 0 {
 		return c.requireLifetime("a pause without --for", minLifetime)
@@ -65,7 +66,7 @@ func (c *Client) requireLifetime(what string, needed time.Duration) error {
 	return backends.Permanent(cause, store.RetentionRemedy(max(needed, c.Retention.DoneAge)))
 }
 
-// inDays writes whole days as the options do.
+// inDays formats d, using the form "7d" for a whole number of days.
 func inDays(d time.Duration) string {
 	const day = 24 * time.Hour
 	if d%day != 0 {

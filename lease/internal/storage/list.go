@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// List returns the names in a folder, in any order, within the caller's deadline. It is for folders that stay small.
+// List returns the names in a directory, in any order, using the caller's deadline. Use it only for small directories.
 func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	if err := c.Ready(ctx); err != nil {
 		return nil, err
@@ -17,22 +17,23 @@ func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	return c.Raw.List(ctx, directory)
 }
 
-// ListFrom returns the first names of a folder that follow after, in order, within the caller's deadline. It is for a
-// caller that has just read the key, and so does not ask Ready again.
+// ListFrom returns up to limit names in directory that sort after the given name, in order, using the caller's
+// deadline. It skips the Ready check, because callers have just read the key.
 func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
 	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
 }
 
-// ListSize is how many names are asked for at once.
+// ListSize is the number of names to request per batch when listing.
 const ListSize = 4096
 
-// Batches yields the names that begin with prefix, in order, up to size at a time. Each request has the usual timeout.
-// So has the whole listing of a store without pages, which is enough for the queues.
+// Batches yields the names under prefix in sorted batches of at most size. Each request is limited by Timeouts.Request.
+// On a store without pagination that limit covers the whole listing, which is sufficient for queues.
 func (c *Client) Batches(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	return backends.Batches(ctx, c.Raw, prefix, size, c.Timeouts.Request)
 }
 
-// Scan is Batches for folders of any size: a store without pages may go on listing as long as it answers.
+// Scan is like Batches, for directories of any size. On a store without pagination, the listing may continue for up to
+// Timeouts.Listing while the store stays responsive.
 func (c *Client) Scan(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	if c.Can.Pager != nil {
 		return c.Batches(ctx, prefix, size)
@@ -53,8 +54,8 @@ func (c *Client) Scan(ctx context.Context, prefix string, size int) iter.Seq2[[]
 	}
 }
 
-// listWhole returns the names that begin with prefix, in order, from a store that has no pages. That store may send many
-// requests for it, so the timeout bounds only how long it may be silent.
+// listWhole returns the sorted names under prefix from a store without pagination. Such a listing can take many
+// requests, so it gets a long timeout, and is cancelled early if the store stops responding.
 func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error) {
 	listing, cancel := context.WithTimeout(ctx, c.Timeouts.Listing)
 	silence := make(chan error, 1)
@@ -75,7 +76,7 @@ func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error)
 	return names, err
 }
 
-// awaitSilence returns the error of a store that has stopped answering, or nil when ctx ends.
+// awaitSilence probes the store periodically and returns the first error, or nil when ctx ends.
 func (c *Client) awaitSilence(ctx context.Context) error {
 	for backends.Sleep(ctx, c.Timeouts.Liveness) {
 		_, err := backends.Within(ctx, c.Timeouts.Request, c.Now)

@@ -11,27 +11,26 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// A program that locks each order finds nothing whenever it reads a key. So it assumes that the next key is new too, and
-// writes without reading.
+// A program that uses a new key for every lock, such as one per order, gains nothing from reading each key first. After
+// consecutive new keys, the client assumes that the next key is also new, and writes without reading.
 //
-// The decision then rests on three things. The store checks two of them with the write: that the key has no document, and
-// that the pauses of many keys, with their floor for tokens, are as they were last read. The third is the store's clock,
-// which is carried on from a recent answer, as for a renewal. If anything is different, or the decision is not a plain yes,
-// the store is read as usual.
+// The write is conditional on the key not existing, and on the pause rules (including the token floor) being unchanged.
+// The store's time is extrapolated from a recent response, as for a renewal. If a condition fails or the lease would
+// not be granted, the client falls back to a normal read.
 
-// clockFreshFor is how long the store's clock from one answer may be carried on.
+// clockFreshFor is how long the store's time may be extrapolated from one response.
 const clockFreshFor = time.Second
 
-// newKeyPredictor knows whether the last keys were new.
+// newKeyPredictor predicts whether the next key will be new, based on recent reads.
 type newKeyPredictor struct {
 	mu     sync.Mutex
-	key    string // the last one that was read, if it was new
-	streak bool   // another before it was new too
-	last   View   // the latest answer about a new key
-	unable bool   // the store cannot check the assumption with a write
+	key    string // the last key read, if it was new
+	streak bool   // true if at least two consecutive keys were new
+	last   View   // the latest response for a new key
+	unable bool   // true if the store does not support the conditional create
 }
 
-// note takes an answer that has the key's document and the pauses of many keys.
+// note updates the predictor after a read. v must contain the key's document and the pause rules.
 func (p *newKeyPredictor) note(key string, v View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +44,7 @@ func (p *newKeyPredictor) note(key string, v View) {
 	p.key, p.last = key, v
 }
 
-// predict returns the view of a new key, if that is likely.
+// predict returns a synthetic view in which key does not exist, and reports whether that prediction should be used.
 func (p *newKeyPredictor) predict(key string) (View, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +56,7 @@ func (p *newKeyPredictor) predict(key string) (View, bool) {
 	return v, p.streak && !p.unable && boottime.Now()-v.sent < clockFreshFor
 }
 
-// learn takes the answer to a write without a read.
+// learn updates the predictor with the result of a write that skipped the read.
 func (p *newKeyPredictor) learn(is View, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,8 +67,8 @@ func (p *newKeyPredictor) learn(is View, err error) {
 	}
 }
 
-// write creates the document of a view that predict returned. A new key has nothing to clean up, so nobody uses d after its
-// grant, and the release need not decode it.
+// write creates the key's document, given a view from predict. The returned view keeps d, so that releasing the lease
+// need not decode it again. This is safe because a new key needs no cleanup, so nothing else uses d after the grant.
 func (p *newKeyPredictor) write(ctx context.Context, store backends.Creator, v View, d *state.Document, at state.Moment) (View, error) {
 	data := d.Encode(at)
 
@@ -82,7 +81,7 @@ func (p *newKeyPredictor) write(ctx context.Context, store backends.Creator, v V
 		err = backends.ErrConflict
 	}
 
-	is.Rules, d.Rules = backends.Item{}, state.PauseRules{} // a lease that was granted does not depend on them
+	is.Rules, d.Rules = backends.Item{}, state.PauseRules{} // the pause rules do not affect a granted lease
 	is.decoded = d
 
 	return is, err

@@ -8,13 +8,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// What a run printed has a document of its own, since each renewal writes the key's. The record in the log has only its name.
+// A run's output is stored in a separate document, because every renewal rewrites the key's document. The run's record
+// contains only the output document's name.
 
-// MaxOutputs is how many of them a key has. They are by far the largest documents.
+// MaxOutputs is the number of saved outputs kept per key. Outputs are by far the largest documents.
 const MaxOutputs = 20
 
-// SaveOutput writes what a run printed, after its lease was released: the next run need not wait for that. Failing to do so
-// changes nothing. Quoted, it is text on every store, whatever bytes it has.
+// SaveOutput stores a run's output, ignoring errors. It is called after the lease is released, so that it does not
+// delay the next run. The output is quoted so that arbitrary bytes are valid text in every store.
 func (c *Client) SaveOutput(ctx context.Context, r backends.Record, output string) {
 	if output == "" {
 		return

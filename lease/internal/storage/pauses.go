@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// ChangePauseRules is Change for the store's pauses of many keys.
+// ChangePauseRules applies decide to the store-wide pause rules and writes the result, retrying on conflict.
 func (c *Client) ChangePauseRules(ctx context.Context, decide func(*state.PauseRules, state.Moment) error) error {
 	v, err := c.Load(ctx, PauseRulesName)
 	if err != nil {
@@ -35,7 +35,7 @@ func (c *Client) ChangePauseRules(ctx context.Context, decide func(*state.PauseR
 	}
 }
 
-// LoadKeys is Load for the documents of keys. It reads the pauses of many keys with the last of them.
+// LoadKeys loads the named key documents, and the store-wide pause rules in the last batch.
 func (r Reader) LoadKeys(ctx context.Context, names ...string) (View, state.PauseRules, error) {
 	r.batch = min(r.batch+1, MaxLoad)
 

@@ -10,21 +10,21 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// View is what the store said, and when.
+// View is a response from the store, together with its timing.
 type View struct {
-	Items          []backends.Item // the key's document first, and then what was archived about the run id asked for
-	Extra          []backends.Item // what else Read was asked for
-	Rules          backends.Item   // the pauses of many keys; without a name if they were not asked for
-	carried        bool            // Rules are from an earlier answer than the key's document
-	assumedNew     bool            // the key was not read, see ChangeNew
-	decoded        *state.Document // the key's document, for one use; usually nil
-	Now            time.Time       // the store's clock at some time between
-	sent, received time.Duration   // these, by the host's clock that goes on while it is suspended
-	Stale          bool            // it was said in answer to an earlier question, so others may have changed the document since
+	Items          []backends.Item // the key's document, followed by the archive documents for the requested run id
+	Extra          []backends.Item // the extra documents requested from Read
+	Rules          backends.Item   // the store-wide pause rules; Name is empty if they were not requested
+	carried        bool            // true if Rules comes from an earlier response than the key's document
+	assumedNew     bool            // true if the key was assumed to be new instead of read; see ChangeNew
+	decoded        *state.Document // the already decoded document, valid for one use; usually nil
+	Now            time.Time       // the store's time at some point between sent and received
+	sent, received time.Duration   // request and response times on the host's boot clock, which includes suspend
+	Stale          bool            // true if the view is reused from an earlier operation and may be out of date
 }
 
-// Moment is the store's clock as it was with an answer. For a stale view it is the clock as it must be by now: at least
-// the time since the answer came has passed, and at most the time since the request was sent.
+// Moment returns the store's time for v. For a stale view it extrapolates to the present: the elapsed time is at least
+// the time since the response arrived, and at most the time since the request was sent.
 func (c *Client) Moment(v View) state.Moment {
 	early, late := v.Now, v.Now
 	if v.Stale {
@@ -49,10 +49,10 @@ func (c *Client) Now(ctx context.Context) (time.Time, error) {
 	return c.Moment(v).Now, nil
 }
 
-// MaxLoad is how many documents are asked for at once.
+// MaxLoad is the maximum number of documents loaded in one request.
 const MaxLoad = 256
 
-// Load reads documents, within the caller's deadline. The view has the store's clock as it was with the first one.
+// Load reads the named documents, using the caller's deadline. The view's time comes from the first response.
 func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) {
 	if err := c.Ready(ctx); err != nil {
 		return v, err
@@ -71,22 +71,24 @@ func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) 
 	return v, nil
 }
 
-// Timed returns a reader with the usual timeout.
+// Timed returns a Reader that applies Timeouts.Request to each request.
 func (c *Client) Timed() Reader { return c.Reader(MaxLoad, c.Timeouts.Request) }
 
-// Reader returns a reader that asks for batch documents at once. With timeout 0, only the caller's deadline counts.
+// Reader returns a Reader that loads up to batch documents per request. If timeout is 0, only the caller's deadline
+// applies.
 func (c *Client) Reader(batch int, timeout time.Duration) Reader {
 	return Reader{c: c, batch: batch, timeout: timeout}
 }
 
-// Read loads a key's document, with a run id what may have been archived about it, any extra documents, and the pauses
-// of many keys.
+// Read loads a key's document, the archive documents for runID if it is set, any extra documents, and the store-wide
+// pause rules.
 //
-// The order matters. A mark is archived before it leaves the key's document, and a store reads the first name first. So if
-// the document lacks the mark, the archive that is read after it has the mark. The other way round, both could lack it.
+// The order matters. A run id's state is archived before it is removed from the key's document, and stores read the
+// first name first. State that is missing from the key's document is therefore found in the archive. In the opposite
+// order, both reads could miss it.
 //
-// Which archives can have the mark depends on the store's clock and the key's retention, and both come with the answer.
-// Read estimates them by the host's clock, which saves an exchange. If that missed a name, it loads everything again.
+// The archive names depend on the store's time and the key's retention, which are known only from the response. Read
+// predicts the names from the host's clock to save a round trip, and loads everything again if it missed one.
 func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (View, error) {
 	v, err := c.read(ctx, key, runID, append(slices.Clip(extra), PauseRulesName)...)
 	if err == nil {
@@ -96,7 +98,7 @@ func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (
 	return v, err
 }
 
-// reread asks again for what a view has.
+// reread reads the key again, including the pause rules only if v included them.
 func (c *Client) reread(ctx context.Context, key, runID string, v View) (View, error) {
 	if v.Rules.Name == "" {
 		return c.read(ctx, key, runID)
@@ -104,10 +106,10 @@ func (c *Client) reread(ctx context.Context, key, runID string, v View) (View, e
 	return c.Read(ctx, key, runID)
 }
 
-// read is Read without the pauses of many keys.
+// read is like Read, but does not load the store-wide pause rules.
 func (c *Client) read(ctx context.Context, key, runID string, extra ...string) (View, error) {
 	var archives []string
-	if runID != "" { // an estimate, checked below
+	if runID != "" { // predict the archive names; the loop below verifies them
 		now := time.Now().Add(time.Duration(c.skew.Load()))
 		archives = ArchiveNames(key, runID, c.Retention.DoneAge, state.Moment{Early: now, Late: now})
 	}
@@ -133,7 +135,8 @@ func (c *Client) read(ctx context.Context, key, runID string, extra ...string) (
 	}
 }
 
-// doneAgeOf returns the DoneAge of a document. One that cannot be read is reported by Decode.
+// doneAgeOf returns the DoneAge field of an encoded document. It returns 0 for an invalid document, which Decode
+// reports later.
 func doneAgeOf(data []byte) time.Duration {
 	d, err := state.Decode("", data)
 	if err != nil {
@@ -142,7 +145,7 @@ func doneAgeOf(data []byte) time.Duration {
 	return d.DoneAge
 }
 
-// Decode reads a key's document, and adds the pauses of many keys and what was archived about the run id.
+// Decode parses the key's document in v, and adds the store-wide pause rules and any archived state of runID.
 func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Document, error) {
 	if v.decoded != nil {
 		return v.decoded, nil
@@ -172,7 +175,7 @@ func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Docu
 	return d, nil
 }
 
-// ArchivedRunState returns what one of the documents of ArchiveNames says about the run id.
+// ArchivedRunState extracts the state of a run id from an archive document; see ArchiveNames.
 func ArchivedRunState(it backends.Item, id string) (runState state.RunState, found bool) {
 	if it.Version == "" {
 		return runState, false

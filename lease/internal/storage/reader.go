@@ -8,17 +8,17 @@ import (
 	"github.com/lockrun/lockrun/internal/dial"
 )
 
-// Reader loads and lists for work that has no deadline as a whole, like a report or a prune. It gives each request a
-// timeout of its own.
+// Reader loads and lists documents with a timeout per request. It is for work that has no overall deadline, such as
+// reports and pruning.
 type Reader struct {
 	c       *Client
-	batch   int           // documents in one request
-	timeout time.Duration // 0: only the caller's deadline
-	copies  *Copies       // nil: it fetches each document
+	batch   int           // maximum number of documents per request
+	timeout time.Duration // if 0, only the caller's deadline applies
+	copies  *Copies       // document cache; nil disables caching
 }
 
-// WithCopies returns a reader that fetches only what differs from the copies, if the store can tell. It keeps a copy of all
-// that it reads. copies may be nil.
+// WithCopies returns a Reader that caches documents in copies and fetches only those that have changed, if the store
+// supports version checks. copies may be nil.
 func (r Reader) WithCopies(copies *Copies) Reader {
 	if r.c.Can.versioner != nil {
 		r.copies = copies
@@ -34,7 +34,7 @@ func (r Reader) Bound(ctx context.Context) (context.Context, context.CancelFunc)
 	return dial.WithTimeout(ctx, r.timeout)
 }
 
-// Load is Client.Load, one batch after the other.
+// Load is like Client.Load, but applies the timeout to each batch separately.
 func (r Reader) Load(ctx context.Context, names ...string) (all View, err error) {
 	for some := range slices.Chunk(names, r.batch) {
 		bounded, cancel := r.Bound(ctx)
@@ -60,8 +60,8 @@ func (r Reader) loadBatch(ctx context.Context, names []string) (View, error) {
 	return r.c.loadChanged(ctx, r.copies, names)
 }
 
-// Page returns the first names that begin with prefix and follow after, in order, and whether there may be more.
-// A store that has no pages returns all of them.
+// Page returns up to limit names under prefix that sort after the given name, in order, and reports whether more may
+// follow. A store without pagination returns all such names.
 func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (names []string, more bool, err error) {
 	if err := r.c.Ready(ctx); err != nil {
 		return nil, false, err
@@ -79,7 +79,7 @@ func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (name
 	return names, len(names) == limit, err
 }
 
-// AllPages returns all names that begin with prefix and follow after, in order.
+// AllPages returns all names under prefix that sort after the given name, in order.
 func (r Reader) AllPages(ctx context.Context, prefix, after string) (all []string, err error) {
 	const pageSize = 1000
 

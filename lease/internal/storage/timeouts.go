@@ -5,24 +5,24 @@ import (
 	"time"
 )
 
-// Timeouts are all limits on how long a store may take.
+// Timeouts holds the time limits for store requests.
 //
-// Taking, renewing and releasing a lease have none here: the holder knows how long its lease lasts, and sets the deadline.
-// Waiting, reporting, cleaning and migrating may go on for hours, so each of their requests gets Request. The short limits
-// are for what a run does on its way out, and can do without.
+// Acquiring, renewing and releasing are not covered, because the holder derives those deadlines from the lease.
+// Waiting, reporting, cleanup and migration can take hours, so Request applies to each of their requests. The short
+// limits are for optional work, mostly done while a run is exiting.
 type Timeouts struct {
-	Request   time.Duration // one exchange, or one change of a document; this is --backend-timeout
-	Listing   time.Duration // a whole folder of a store without pages; it ends the wait for an answer that got lost
-	Liveness  time.Duration // between two checks that the store still answers during such a listing
-	ForgetRun time.Duration // erasing a done-mark from the key's document and its archives
-	StopWatch time.Duration // one watch for a request to stop, whose connection may have died in silence
+	Request   time.Duration // one request or document update; set by --backend-timeout
+	Listing   time.Duration // a full listing on a store without pagination, in case a response is lost
+	Liveness  time.Duration // the interval between health probes during a full listing
+	ForgetRun time.Duration // erasing a run id's state from the key's document and the archive
+	StopWatch time.Duration // one watch for a stop request, in case the connection has silently died
 
 	Refusal   time.Duration // recording a refusal
-	Roster    time.Duration // summing up the records of a key
-	Output    time.Duration // saving what a run printed
-	Leave     time.Duration // removing a place from the queue, which would end by itself
+	Roster    time.Duration // updating a key's host roster
+	Output    time.Duration // saving a run's output
+	Leave     time.Duration // deleting a queue entry, which would otherwise expire
 	Takeover  time.Duration // cleaning up after a crash, before the job starts
-	OldLayout time.Duration // a first look for old data; a locked file should not cost Request twice
+	OldLayout time.Duration // the initial check for 0.1.0 data; short, to avoid waiting twice for a locked file
 }
 
 func timeoutsFor(request time.Duration) Timeouts {
@@ -42,11 +42,11 @@ func timeoutsFor(request time.Duration) Timeouts {
 	}
 }
 
-// lingerTime is one slow round trip.
+// lingerTime is how long a request may continue after cancellation: about one slow round trip.
 const lingerTime = 300 * time.Millisecond
 
-// Lingering returns a context with the deadline of ctx that outlasts its cancellation by one slow round trip. Cutting off a
-// write breaks the connection, and after TERM there is no time to log in again and undo the write.
+// Lingering returns a context with the same deadline as ctx, but whose cancellation is delayed by lingerTime.
+// Interrupting a write breaks the connection, and after SIGTERM there is no time to reconnect and undo the write.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		return ctx, func() {}

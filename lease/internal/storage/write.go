@@ -17,7 +17,8 @@ var errNoWrites = &backends.Error{
 	Remedy: "check that no policy, lock or quota of the store forbids it",
 }
 
-// Write swaps a document. A conflict that leaves the version as it was is no lost race, if it happens again and again.
+// Write performs a compare-and-swap. If the store repeatedly reports a conflict although the version is unchanged, it
+// is rejecting writes, and Write returns errNoWrites.
 func (c *Client) Write(ctx context.Context, name, version string, data []byte) (View, error) {
 	back := backends.Backoff{First: 20 * time.Millisecond, Most: time.Second}
 
@@ -35,7 +36,7 @@ func (c *Client) Write(ctx context.Context, name, version string, data []byte) (
 	}
 }
 
-// Create writes a document unless it exists, and returns what is there now.
+// Create writes a document unless it already exists, and returns the stored contents in either case.
 func (c *Client) Create(ctx context.Context, name string, data []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -47,7 +48,7 @@ func (c *Client) Create(ctx context.Context, name string, data []byte) ([]byte, 
 	return data, err
 }
 
-// Replace writes a document that is still as it was read, or returns ErrConflict.
+// Replace overwrites a document, or returns ErrConflict if the document has changed since it was read.
 func (c *Client) Replace(ctx context.Context, it backends.Item, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -56,7 +57,7 @@ func (c *Client) Replace(ctx context.Context, it backends.Item, data []byte) err
 	return err
 }
 
-// Edit reads a document, and writes what f makes of it, until nobody else was faster. For a key's document, use Change.
+// Edit applies f to the named document and writes the result, retrying on conflict. For a key's document, use Change.
 func (c *Client) Edit(ctx context.Context, name string, f func(backends.Item) ([]byte, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -95,8 +96,8 @@ func (c *Client) DeleteAll(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// Remove deletes a document that is still as it was read, or returns ErrConflict. It returns errors.ErrUnsupported if the
-// store cannot check that.
+// Remove deletes a document, or returns ErrConflict if the document has changed since it was read. It returns
+// errors.ErrUnsupported if the store has no conditional delete.
 func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 	if c.Can.Remover == nil {
 		return errors.ErrUnsupported
@@ -107,19 +108,21 @@ func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 	return c.Can.Remover.Remove(ctx, it.Name, it.Version)
 }
 
-// DeleteSome limits how much cleaning a single run does. It picks at random, because other runs may be cleaning too.
+// DeleteSome deletes at most MaxDelete of the named documents, to limit the work done by one run. It chooses them at
+// random, because other runs may be cleaning concurrently.
 func (c *Client) DeleteSome(ctx context.Context, names []string) {
 	jitter.Shuffle(names)
 	if names = names[:min(len(names), MaxDelete)]; len(names) > 0 {
-		_ = c.Raw.Delete(ctx, names...) // the next one tries again
+		_ = c.Raw.Delete(ctx, names...) // on failure, a later run retries
 	}
 }
 
-// IsTombstone reports whether a document was emptied in order to be deleted. Whatever is written into it now may be lost:
-// on a store without conditional deletes, the deletion may be on its way already.
+// IsTombstone reports whether a document was emptied in preparation for deletion. A tombstone must not be overwritten,
+// because an unconditional delete may already be in flight.
 func IsTombstone(it backends.Item) bool { return it.Version != "" && len(it.Data) == 0 }
 
-// IgnoreConflict is for a write that is no longer needed if somebody else was faster.
+// IgnoreConflict returns nil if err is ErrConflict, and err otherwise. Use it for writes that a concurrent change makes
+// unnecessary.
 func IgnoreConflict(err error) error {
 	if errors.Is(err, backends.ErrConflict) {
 		return nil

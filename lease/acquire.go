@@ -38,8 +38,8 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	if r.TTL < 5*time.Second && b.store.ClockUncertainty() >= time.Second {
 		return nil, &backends.UsageError{
 			What:   "a TTL of " + r.TTL.String(),
-			Why:    "the clock of " + b.Name() + " has only whole seconds",
-			Remedy: "give a TTL of at least 5s",
+			Why:    "the clock of " + b.Name() + " has a resolution of one second",
+			Remedy: "use a TTL of at least 5s",
 		}
 	}
 
@@ -268,7 +268,7 @@ func (b *backend) Probe(ctx context.Context, request full.Request) error {
 		return err
 	}
 
-	return b.store.Explain("look at the lease", b.store.Change(ctx, r.Key, r.RunID, func(d *state.Document, at state.Moment) error {
+	return b.store.Explain("check the lease", b.store.Change(ctx, r.Key, r.RunID, func(d *state.Document, at state.Moment) error {
 		if d.LeaseOf(r.Owner, at) != nil {
 			return storage.ErrUnchanged
 		}

@@ -22,8 +22,8 @@ import (
 const hedgeDelay = time.Second
 
 var (
-	errSuperseded   = backends.Permanent("the release has ended already", "")
-	errUnknownLease = backends.Permanent("the new connection leads to a store that has not granted this lease", "")
+	errSuperseded   = backends.Permanent("the request to release the lease has already finished", "")
+	errUnknownLease = backends.Permanent("the new connection reached a different store from the one that granted the lease", "")
 )
 
 // route is the connection that one attempt to release a lease uses.

@@ -78,7 +78,7 @@ func Drift(d time.Duration) time.Duration { return state.Drift(d) }
 type initer struct{ *backend }
 
 func (b *initer) Init(ctx context.Context) error {
-	return b.store.Explain("create what is missing", b.store.Can.Initer.Init(ctx))
+	return b.store.Explain("initialise the store", b.store.Can.Initer.Init(ctx))
 }
 
 func (b *initer) InitPlan() string { return b.store.Can.Initer.InitPlan() }
@@ -101,7 +101,7 @@ func (b *backend) Scope(ctx context.Context) (string, error) {
 	}
 
 	scope, err := s.Scope(ctx)
-	return scope, b.store.Explain("find out who shares the locks", err)
+	return scope, b.store.Explain("determine the lock namespace", err)
 }
 
 func (b *backend) Now(ctx context.Context) (time.Time, error) { return b.store.Now(ctx) }

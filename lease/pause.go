@@ -33,10 +33,10 @@ func (b *backend) ResumeBulk(ctx context.Context, key string) error {
 // SetPauseRule implements backends.RulePauser.
 func (b *backend) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {
 	if err := b.legacy.RequireMigratedOrUsed(ctx); err != nil {
-		return b.store.Explain("pause many keys", err)
+		return b.store.Explain("set the pause rule", err)
 	}
 
-	return b.store.Explain("pause many keys", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
+	return b.store.Explain("set the pause rule", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
 		rules.Set(scope, p, at)
 		return b.store.CheckPauseLasts(p)
 	}))
@@ -44,7 +44,7 @@ func (b *backend) SetPauseRule(ctx context.Context, scope backends.PauseScope, p
 
 // EndPauseRule implements backends.RulePauser.
 func (b *backend) EndPauseRule(ctx context.Context, scope backends.PauseScope) error {
-	return b.store.Explain("resume many keys", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
+	return b.store.Explain("remove the pause rule", b.store.ChangePauseRules(ctx, func(rules *state.PauseRules, at state.Moment) error {
 		return rules.End(scope, at)
 	}))
 }
@@ -55,7 +55,7 @@ func (b *backend) PauseRules(ctx context.Context) (all []backends.PauseRule, _ e
 		all = rules.InForce(at)
 		return storage.ErrUnchanged
 	})
-	return all, b.store.Explain("read the pauses", err)
+	return all, b.store.Explain("read the pause rules", err)
 }
 
 // CopyPauseRules implements backends.RulePauser.

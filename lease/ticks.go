@@ -28,7 +28,7 @@ func (b *backend) EndedTicks(ctx context.Context, key string, within []backends.
 
 // CloseTicks implements full.TickKeeper.
 func (b *backend) CloseTicks(ctx context.Context, key string, ticks []time.Time) error {
-	return b.store.Explain("note ticks that have run", b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {
+	return b.store.Explain("record completed ticks", b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.CloseTicks(ticks) {
 			return storage.ErrUnchanged
 		}

@@ -35,7 +35,7 @@ const stall = time.Second
 // errStalled reports an outage that was too short to cause a timeout. It is returned when a waiter is about to rerun a
 // job whose lease expired during the outage, because that job's host has not had time to report its result. See
 // backends.Caution.
-var errStalled = errors.New("the store has not answered for a moment")
+var errStalled = errors.New("the store was briefly unavailable")
 
 // Wait blocks until r may be able to acquire the lease, can never acquire it, or has moved from the standby reserve
 // into the queue. It returns nil in all three cases.

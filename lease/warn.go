@@ -20,5 +20,5 @@ func (b *backend) FirstToWarn(ctx context.Context, key, subject, owner string) (
 		d.NoteWarning(subject, owner)
 		return nil
 	})
-	return first, b.store.Explain("note a warning", err)
+	return first, b.store.Explain("record a warning", err)
 }

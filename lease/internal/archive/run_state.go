@@ -55,7 +55,7 @@ func RunStates(ctx context.Context, store *storage.Client, d *state.Document, id
 
 // errTombstone means that a run id cannot be archived yet, because its archive document is being deleted; see
 // storage.IsTombstone.
-var errTombstone = errors.New("its name is about to be deleted")
+var errTombstone = errors.New("the archive document is being deleted")
 
 // writeRunState writes r to the named archive document, unless that already has the same or a newer revision.
 func writeRunState(ctx context.Context, store *storage.Client, name string, r state.RunState) error {
@@ -80,7 +80,7 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 
 // ErrTicksFull means that the ticks do not fit in the range document and must be archived individually. This can happen
 // if a job runs every few seconds and often fails.
-var ErrTicksFull = errors.New("the ranges of ticks do not fit into their document")
+var ErrTicksFull = errors.New("the archived ticks exceed the document size limit")
 
 // Ticks adds runStates, whose keys must be ticks, to the archived tick ranges.
 //

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-var errLimit = errors.New("the limit is reached")
+var errLimit = errors.New("record limit reached")
 
 // historyWithAuditLog emits the run records and audit log entries that match q, merged by time. If q selects only
 // operator actions, no keys are read.

@@ -73,7 +73,7 @@ func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Sele
 // sequence converts produce into an iterator that yields each emitted value, followed by any error.
 func sequence[T any](produce func(emit func(T) error) error) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
-		enough := errors.New("the reader has enough")
+		enough := errors.New("iteration stopped by the caller")
 		err := produce(func(v T) error {
 			if yield(v, nil) {
 				return nil

@@ -160,7 +160,7 @@ func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	case held != nil && !m.embedded():
 		return nil
 	case k.Unfenced:
-		return &backends.Error{Err: fmt.Errorf("lockrun %s has just used %q", layout0.Release, k.Name), Remedy: "try again"}
+		return &backends.Error{Err: fmt.Errorf("lockrun %s used key %q during the migration", layout0.Release, k.Name), Remedy: "try again"}
 	}
 
 	merge := m.merger(k)

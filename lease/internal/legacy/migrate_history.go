@@ -123,7 +123,7 @@ func (m *merger) refusals(ctx context.Context, all []entry) error {
 	return nil
 }
 
-var errLogMoved = errors.New("somebody else has written a page")
+var errLogMoved = errors.New("another process wrote a history page during the migration")
 
 // runs merges the old run records into the key's history. Pages must be in time order, so all pages are rewritten under
 // unused numbers, and one write to the key's document then switches to them.

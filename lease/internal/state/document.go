@@ -61,7 +61,7 @@ type Document struct {
 	resumedSelf bool // true if restartStreak has just ended an automatic pause
 }
 
-var errForeign = &backends.Error{Err: errors.New("what is stored under this key was not written by this version of lockrun"),
+var errForeign = &backends.Error{Err: errors.New("the data stored under this key was not written by this version of lockrun"),
 	Remedy: "use another key, table or prefix", Permanent: true}
 
 var errNewer = &backends.Error{

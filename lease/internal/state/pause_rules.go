@@ -28,11 +28,11 @@ type PauseRules struct {
 }
 
 var (
-	errForeignRules = &backends.Error{Err: errors.New("its list of pauses was not written by lockrun"),
-		Remedy: "delete the document p/all in the store, and pause again what has to stay paused", Permanent: true}
+	errForeignRules = &backends.Error{Err: errors.New("the pause rules document was not written by lockrun"),
+		Remedy: "delete the document p/all in the store, then recreate any pauses that are still needed", Permanent: true}
 
 	errNewerRules = &backends.Error{
-		Err:       backends.InWords("its list of pauses was written by a newer version of lockrun", backends.ErrVersion),
+		Err:       backends.InWords("the pause rules document was written by a newer version of lockrun", backends.ErrVersion),
 		Remedy:    "upgrade lockrun on this host",
 		Permanent: true,
 	}

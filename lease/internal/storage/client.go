@@ -74,7 +74,7 @@ func (c *Client) Ready(ctx context.Context) error {
 
 func (c *Client) usable(ctx context.Context) error {
 	if c.closed.Load() {
-		return errors.New("it is closed")
+		return errors.New("the store is closed")
 	}
 	return ctx.Err()
 }

@@ -24,16 +24,16 @@ func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error)
 	}
 
 	if r.RunID != "" {
-		if err := c.requireLifetime("a done-mark", min(c.Retention.DoneAge, minLifetime)); err != nil {
+		if err := c.requireLifetime("the record of a completed run", min(c.Retention.DoneAge, minLifetime)); err != nil {
 			return "", err
 		}
 	}
 
 	switch age, bySize := store.Retention(); {
 	case bySize:
-		warning = "drops records to save space, so it may forget leases, pauses and done runs;"
+		warning = "drops records to save space, so it may lose leases, pauses and records of completed runs;"
 	case r.RunID != "" && age > 0 && age < c.Retention.DoneAge:
-		warning = "keeps records for only " + inDays(age) + ", so a done run may then run again; lower done_days, or"
+		warning = "keeps records for only " + inDays(age) + ", after which a completed run may be repeated; lower done_days, or"
 	default:
 		return "", nil
 	}
@@ -61,7 +61,7 @@ func (c *Client) requireLifetime(what string, needed time.Duration) error {
 		return nil
 	}
 
-	cause := fmt.Sprintf("it keeps records for only %s, and %s needs %s", inDays(age), what, inDays(needed))
+	cause := fmt.Sprintf("the store keeps records for only %s, but %s needs %s", inDays(age), what, inDays(needed))
 
 	return backends.Permanent(cause, store.RetentionRemedy(max(needed, c.Retention.DoneAge)))
 }

@@ -13,8 +13,8 @@ import (
 )
 
 var errNoWrites = &backends.Error{
-	Err:    errors.New("it refuses to write a document that nobody else has changed"),
-	Remedy: "check that no policy, lock or quota of the store forbids it",
+	Err:    errors.New("the store rejects writes as conflicts although the document has not changed"),
+	Remedy: "check whether a policy, lock or quota on the store blocks writes",
 }
 
 // Write performs a compare-and-swap. If the store repeatedly reports a conflict although the version is unchanged, it

@@ -108,6 +108,9 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	start, end := f.start, offset
 	switch {
 	case size < f.size || size < end: // the file was truncated, by logrotate or by a redirection such as >/dev/stderr
+		if f.reopened {
+			return nil // a rotated log may contain only other programs' lines
+		}
 		start, end = 0, size
 	case size > f.size && !f.appends: // writes through a reopened /dev/stderr do not move the shared offset
 		end = size

@@ -41,9 +41,10 @@ func TestCaptureOfALog(t *testing.T) {
 			if c.reopened {
 				tail.Log = path
 			}
-			if _, stderr := tail.Capture(12, out, errs, ui.New(nil, ui.Options{})); stderr != errs {
+			if _, stderr := tail.Capture(12, out, errs, ui.New(nil, ui.Options{})); c.follow && stderr != errs {
 				t.Fatal("the job does not get the file itself")
 			}
+			tail.Started()
 
 			for step := range strings.FieldsSeq(c.steps) {
 				switch text := step[1:]; step[0] {

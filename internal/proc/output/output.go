@@ -34,8 +34,8 @@ type Tail struct {
 	Follow bool
 
 	// Log is the path of a log file that the command opens itself, or "". If lockrun's own stdout
-	// or stderr is the same file, that stream is captured only when Follow is true, because the
-	// user did not direct the command's output through lockrun.
+	// or stderr is the same file, lockrun captures only the output written through that stream,
+	// unless Follow is true.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -108,8 +108,20 @@ func (t *Tail) isLog(f *os.File) bool {
 		return false
 	}
 
-	named, err := os.Stat(t.Log)
-	return err == nil && os.SameFile(opened, named)
+	// Limit the wait for a hung file server, because lockrun already holds the lease and cannot
+	// enforce --timeout until the command has started.
+	same := make(chan bool, 1)
+	go func(path string) {
+		named, err := os.Stat(path)
+		same <- err == nil && os.SameFile(opened, named)
+	}(t.Log)
+
+	select {
+	case result := <-same:
+		return result
+	case <-time.After(stallTime):
+		return false
+	}
 }
 
 // capture starts capturing stream s, and returns the file that the command should write to. All
@@ -120,20 +132,27 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 		return nil, nil
 	}
 
+	// If the command redirects its own stderr to the log, only the shell writes to this stream.
+	// A pipe captures the shell's errors without reading the rest of the log.
 	reopened := t.isLog(to[0])
-	if reopened && !t.Follow {
-		return to[0], nil
+	if reopened && !t.Follow && s == stderrStream {
+		return t.captureThroughPipe(place, s, u)
 	}
 
 	if f := openForReadBack(place, s, to); f != nil {
+		f.reopened = reopened
+
 		// If the command's log is known, what is appended to any other file comes from other programs.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
-			f.follower, f.reopened = newFollower(f.reader, f.size), reopened
+			f.follower = newFollower(f.reader, f.size)
 		}
 		t.files = append(t.files, f)
 		return to[0], nil
 	}
+	return t.captureThroughPipe(place, s, u)
+}
 
+func (t *Tail) captureThroughPipe(place outlet, s stream, u *ui.Printer) (*os.File, error) {
 	p, err := startPipe(place, s, t.kept, u.Warn)
 	if err != nil {
 		return nil, err

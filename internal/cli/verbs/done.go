@@ -71,7 +71,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 	if len(unused) > 0 {
 		c.UI.Alarm("no job has run with the key %q on %s; the run is marked as done only for exactly this key, run id and store", key, set.Name())
 	} else if marked.NeverStarted {
-		c.UI.Alarm("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
+		c.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
 			show.Then("; if the run id is mistyped, undo the mark", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	}
 	warnOfOddTick(c, marked)
@@ -94,7 +94,7 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
 		c.UI.Alarm("the store has no schedule for %q, so the run id is used literally; if you meant a scheduled tick, mark %s too", key, asTick)
 	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
-		c.UI.Alarm("the run id %q looks like a time but is not a tick, so marking it as done does not prevent a scheduled run; to mark a tick, "+
+		c.UI.Warn("the run id %q looks like a time but is not a tick, so marking it as done does not prevent a scheduled run; to mark a tick, "+
 			"write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
 	}
 }

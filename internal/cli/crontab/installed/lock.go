@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,24 +17,27 @@ const lockTimeout = time.Minute
 // Lock serializes this user's changes to crontabs. Hold it from Read until Replace has returned, or Replace could mistake a
 // concurrent installation for damage and undo it.
 //
-// It locks the private state directory, because any user could hold a lock on /etc/cron.d. If that directory is unavailable or
+// It locks a file in the private state directory, because any user could hold a lock on /etc/cron.d. If that directory is unavailable or
 // does not support flock(2), the caller proceeds without a lock, since the host must still get its crontab.
 func Lock(env []string) (unlock func(), _ error) {
 	path, err := stateFolder(env)
 	if err != nil {
 		return func() {}, nil
 	}
-	dir, err := os.Open(path)
+
+	// Do not lock the directory itself, because the SQLite store locks it while creating the default database.
+	path = filepath.Join(path, "apply.lock")
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
 	if err != nil {
 		return func() {}, nil
 	}
 
 	for deadline := time.Now().Add(lockTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
-			return func() { dir.Close() }, nil
+		if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
+			return func() { file.Close() }, nil
 		}
 	}
 
-	dir.Close()
+	file.Close()
 	return nil, fmt.Errorf("another lockrun crontab --apply has locked %s for %s; try again when it has finished", path, ui.Duration(lockTimeout))
 }

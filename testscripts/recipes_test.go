@@ -209,10 +209,14 @@ func TestExamplesReportInterruptedPayment(t *testing.T) {
 	payment.awaitJob()
 	check(t, syscall.Kill(int(h.status("pay")["pid"].(float64)), syscall.SIGKILL))
 	h.lockrun(0, "--key", "pay", "--run-id", "tuesday", "--attempts", "1", "--wait", "50s",
+		"--hook", "recovered="+repo+"/examples/hooks/mail.sh ops@example.com",
 		"--hook", "problem="+repo+"/examples/hooks/mail.sh ops@example.com", "--", "true")
 
 	if mail := h.read(h.file("log")); !regexp.MustCompile(`pay crashed on web-1, run monday.*may be incomplete`).MatchString(mail) {
 		t.Errorf("the mail is:\n%s", mail)
+	}
+	if mail := h.read(h.file("log")); !regexp.MustCompile(`pay recovered on web-1, run tuesday.*does not resolve`).MatchString(mail) {
+		t.Errorf("the recovery mail does not mention earlier runs:\n%s", mail)
 	}
 	nagios := repo + "/examples/nagios.sh"
 	if out := h.bash(nagios).wants(1).stdout(); !strings.HasPrefix(out, "WARNING: pay ") {

@@ -25,7 +25,8 @@ sentence() {
 	[ -z "$reason" ] || printf ' (%s)' "$reason"
 	# The next tick's success fires "recovered" even if no host has completed the interrupted run.
 	case ${run_id:+$event} in
-	crashed | lost) printf '; its work may be incomplete even if a later run recovers, so see lockrun check or the web page' ;;
+	crashed | lost | timeout | stopped) printf '; its work may be incomplete even if a later run recovers, so see lockrun check or the web page' ;;
+	recovered) printf '; this success does not resolve other runs that may have been interrupted, so see lockrun check or the web page' ;;
 	esac
 	printf '\n'
 }

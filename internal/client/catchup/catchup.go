@@ -38,9 +38,9 @@ type End struct {
 	Halt    bool  // a signal or a stop request was received
 }
 
-// Run calls run for each owed tick within window, and then for the current tick. It returns the first failure, or the
-// last result if no run failed. A success is not overwritten by a later run that is refused because its tick needs no
-// work from this host.
+// Run invokes the callback for each missed or interrupted tick (scheduled time) within window, and then for the current
+// tick. It returns the first failure, or the last result if no run failed. After a success, it ignores the results of ticks
+// that needed no work from this host.
 func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	s := &Series{window: window}
 
@@ -80,7 +80,8 @@ func (s *Series) StopRequested(lease *holder.Lease) bool {
 	return s.Behind() && lease != nil && lease.StopRequested(context.Background())
 }
 
-// over reports whether a refusal says that the tick is done, has failed, or has no attempt left.
+// over reports whether the store refused a run because its tick (scheduled time) has already succeeded, has failed, or has
+// no attempts left.
 func over(refusal error) bool {
 	held, isHeld := errors.AsType[*backends.HeldError](refusal)
 	return (isHeld && held.Final && held.SameRun) || errors.As(refusal, new(*backends.DoneError))

@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// These errors explain why an invocation between two ticks runs nothing, even though its tick has not succeeded.
+// These errors explain why --catch-up, when started between two scheduled times (ticks), does not run the most recent tick
+// even though that tick has not succeeded.
 var (
 	ErrNotOwed = errors.New("the tick came during a pause, or before its schedule")
 	ErrTooOld  = errors.New("the tick is too old")
@@ -27,8 +28,8 @@ const holdSlack = 10 * time.Second
 
 // Take acquires the lease for the next run of the series by calling c.Take.
 //
-// An older tick can become owed during the wait, for example if the job that holds the key crashes. Take then releases the
-// unused lease and requests the older tick instead.
+// While Take waits, an older tick (scheduled time) may turn out to need running, for example because the job that holds the
+// key crashes. Take then releases the unused lease and requests the older tick instead.
 func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	request, options, began := c.Request, c.Options, c.Options.Now()-c.Delay
 
@@ -104,8 +105,8 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	return nil
 }
 
-// oldestOwed returns the oldest tick that the series still has to catch up, or the zero time. It considers only ticks earlier
-// than the parameter before.
+// oldestOwed returns the oldest missed or interrupted tick (scheduled time) that still has to run and is earlier than
+// `before`. It returns the zero time if there is none.
 func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledger, before time.Time) time.Time {
 	if s.tooOld() {
 		return time.Time{}
@@ -128,7 +129,7 @@ func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledg
 // probe returns the refusal that a catch-up run of tick would receive, or nil.
 func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.Time) error {
 	r := s.requestFor(tick, c.Request)
-	r.Owner = "" // the store would not refuse an owner that has a lease
+	r.Owner = "" // probe anonymously, because the store never refuses the owner of the current lease
 
 	return c.Probe(ctx, r)
 }
@@ -176,7 +177,7 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b led
 	case b.excused(s.current.At, s.current.Started):
 		return decline(ctx, c, ErrNotOwed, fmt.Sprintf("tick %s came during a pause, so it is not owed", c.Request.RunID))
 	case s.open && c.Request.Attempts == 0:
-		c.Request.Standby = true // hosts that catch up together do not repeat each other's failure
+		c.Request.Standby = true // do not rerun the tick if it fails on another host that is also catching up
 	}
 	return nil
 }
@@ -190,9 +191,9 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 	switch {
 	case errors.As(answer, new(*backends.DoneError)):
 		return nil
-	case isHeld && held.Paused && held.Final: // a drained host leaves no record
+	case isHeld && held.Paused && held.Final: // this host is drained, and such refusals are not recorded
 		return answer
-	case answer != nil && !isHeld && !c.Options.Continues: // with Continues, returning a store failure would start the job
+	case answer != nil && !isHeld && !c.Options.Continues: // not with --on-unavailable run or fallback, where a store error would start the job
 		return answer
 	}
 
@@ -204,9 +205,9 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
 }
 
-// read loads the key's ledger from the main store, which is the only store that knows the owed ticks. The first
-// call also takes the store's time from the response, so an invocation with nothing to catch up needs no more
-// requests than any scheduled run.
+// read loads the state of the job's ticks (scheduled times) from the main store, which is the only store that tracks all
+// missed ticks. The first call also takes the store's time from the response, so --catch-up costs no extra request if
+// nothing was missed.
 func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()

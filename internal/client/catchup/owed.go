@@ -69,7 +69,8 @@ func (b ledger) fateOf(tick time.Time) backends.Fate {
 	return ""
 }
 
-// mayHaveFailed reports whether tick may have ended without success. A result of false saves the caller a store request.
+// mayHaveFailed reports whether the run scheduled at tick may have ended without success. If it returns false, the caller
+// need not query the store to find out.
 func (b ledger) mayHaveFailed(tick time.Time) bool {
 	open := b.fateOf(tick) != "" || tick.After(b.key.At) || b.neverRan()
 
@@ -85,7 +86,7 @@ func (b ledger) neverRan() bool {
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
 }
 
-// predates reports whether a tick is known to have come before the store first saw its schedule.
+// predates reports whether tick is known to be older than the store's first record of the job's current schedule.
 func (b ledger) predates(tick time.Time) bool {
 	if b.key == nil {
 		return false
@@ -102,8 +103,8 @@ func (b ledger) predates(tick time.Time) bool {
 	return !slices.ContainsFunc(b.key.Schedules, seen) && !slices.ContainsFunc(b.key.Recent, ranBefore)
 }
 
-// excused reports whether tick need not run because it fell within a pause that had ended by start. If the pause was still in
-// effect at start, the run may wait for it to end, like any other run.
+// excused reports whether tick need not run, because it fell within a pause that ended before this invocation started (at
+// `start`). If the pause was still in effect then, the run may wait for the pause to end, like any other run.
 func (b ledger) excused(tick, start time.Time) bool {
 	if b.fateOf(tick) != backends.TickPaused || health.PauseOf(b.key) != nil {
 		return false

@@ -79,7 +79,7 @@ func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
 // a lease that was granted to an earlier try whose response was lost.
 func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Last, a.req.Waited = step.Last, max(a.req.Waited, step.Waited)
-	a.req.Caution = a.caution() // try also sets this field, but is not reached if another store vetoes the request
+	a.req.Caution = a.caution() // a.try sets this too, but is not called if another store blocks the run
 
 	if vetoed, refusal := a.consult(ctx); refusal != nil {
 		neverLifts := errors.As(refusal, new(*backends.DoneError)) || backends.IsDrained(refusal)
@@ -103,8 +103,8 @@ func (a *acquirer) try(ctx context.Context) error {
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
 
-	// The lease counts from sentAt, so a slow DNS lookup could leave too little of a short TTL to start the job. Repeating the
-	// request on the open connection restarts the TTL.
+	// The lease's TTL is measured from sentAt, so after a slow DNS lookup there may be too little time left to start the
+	// job. Repeat the request, now that the connection is open, to restart the TTL.
 	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
 		sentAt = a.Now()
 		lease, err = a.store.Acquire(ctx, a.request(a.req))

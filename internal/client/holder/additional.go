@@ -95,8 +95,8 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 	return r
 }
 
-// refusalFor marks a refusal as transient if the blocker is a waiter and the run has a tick or run id. The waiter may be dead,
-// so the run retries instead of skipping, as it would for its own key.
+// refusalFor marks a refusal as temporary if the key is only reserved for a queued run, and r has a run id. The queued run
+// may be dead, so this run must retry instead of skipping the job. The same rule applies to the run's main key.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
 		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
@@ -157,8 +157,9 @@ func nameLoss(key string, err error) error {
 	return err
 }
 
-// Release ignores ErrLost. An additional key has no records, so a lost lease looks the same as one that an earlier try has
-// released. leases.Release detects a loss by renewing the lease first.
+// Release releases the lease on an additional key, and ignores ErrLost. Such a key has no history, so a lost lease is
+// indistinguishable from one that an earlier try has released. The caller, leases.Release, detects a loss by renewing the
+// lease first.
 func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	end.Output, end.At = "", nil
 

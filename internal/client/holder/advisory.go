@@ -64,7 +64,8 @@ func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context
 	return extended, func() { stop(); cancel() }
 }
 
-// try gives request half of the remaining time, and leaves the other half for the required stores.
+// try sends a request to the optional (advisory) store. The request gets half of the time remaining in ctx, which leaves the
+// other half for the required stores.
 func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
 	half, cancel := share(ctx, 2)
 	defer cancel()
@@ -78,7 +79,7 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	var granted backends.Lease
 	var refusal error
 
-	r.Caution = backends.Caution{} // the settling period applies only to the required stores
+	r.Caution = backends.Caution{} // only the required stores may delay a run after an outage
 
 	a.try(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the leases already granted are not being renewed yet

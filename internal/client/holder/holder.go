@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Forever is a wait without a limit.
+// Forever is the duration that means "wait indefinitely".
 const Forever = waiting.Forever
 
 // Options configure how a lease is acquired and renewed. The zero value does not wait, and derives Heartbeat and
@@ -34,7 +34,8 @@ type Options struct {
 	Heartbeat time.Duration
 	Grace     time.Duration // how long the job has to stop before it is killed
 
-	// CatchUp is the window in which a later invocation would catch up this run's tick. See [Lease.Release].
+	// CatchUp is the --catch-up window, within which a later invocation would repeat this run if its result were missing.
+	// [Lease.Release] uses it to decide how long to retry.
 	CatchUp time.Duration
 
 	// Timeout limits one request, including its retries. An explicit Timeout also limits the total time for retrying a

@@ -82,9 +82,10 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst probes all keys, and sends a real request only for the key that appears to be blocked. Unlike a probe, that
-// request keeps the run's queue entry alive and records a final refusal. probeFirst returns that key's index and the results
-// for all keys. The result at the index is nil if no key appears to be blocked.
+// probeFirst checks all keys with read-only probes. If a key appears to be blocked, probeFirst sends a real lease request
+// for that key alone, because only a real request refreshes the run's queue entry and records a final refusal. It returns
+// the index of that key (or of a failed probe) and the results for all keys. If the result at that index is nil, the caller
+// may acquire all keys.
 func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 

@@ -97,7 +97,7 @@ func (l *Lease) lastSent() time.Duration {
 	return l.sentAt
 }
 
-// State returns the state. An expiry counts as a loss, even if no renewal has noticed yet.
+// State returns the lease's current state. An expired lease is reported as Lost, even if no renewal has failed yet.
 func (l *Lease) State() State {
 	if l.options.Now() >= l.Deadlines().Expiry {
 		l.enter(Lost, errExpired)
@@ -109,7 +109,7 @@ func (l *Lease) State() State {
 	return l.state
 }
 
-// Overdue reports whether the work must stop, or must not begin.
+// Overdue reports whether the lease has ended or is about to expire, in which case the job must stop or must not start.
 func (l *Lease) Overdue() bool {
 	return l.options.Now() >= l.Deadlines().Stop || l.State() >= Lost
 }
@@ -136,7 +136,8 @@ func (l *Lease) Cause() error {
 	return l.cause
 }
 
-// Panicked reports whether a renewal hit a bug. Do not use the store after that: the panic may have left a mutex locked.
+// Panicked reports whether the store client panicked while maintaining the lease. If so, do not use the store again, because
+// the panic may have left a mutex locked.
 func (l *Lease) Panicked() bool { return panics.Is(l.Cause()) }
 
 // enter changes the state and its cause, unless the state is final.

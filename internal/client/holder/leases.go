@@ -22,8 +22,8 @@ type leases struct {
 	concurrent bool  // the parts may be contacted concurrently, in any order
 	gone       error // set if a part of a script's lease was already lost when Attach looked for it
 
-	// checked is set once the release has checked for lost parts by renewing them. A retry must not repeat the check, because
-	// it would mistake the parts already released for lost ones.
+	// checked is set after the first try to release the lease has tested each part with a renewal. Retries must skip that
+	// test, because a part that is already released would appear to be lost.
 	checked   atomic.Bool
 	goneParts atomic.Pointer[[]int] // the indexes of the lost parts, cached by findGone
 }
@@ -146,9 +146,9 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 
 // Report records the job's result in all parts of the lease, and releases them.
 //
-// Recording a success cannot be undone. If an operator has broken one part, Report must therefore find out first, so that the
-// other parts record a loss instead. The first part is released last, both for that reason and so that its next holder finds
-// the other parts free.
+// A recorded success cannot be undone. Report therefore first checks whether an operator has forcibly unlocked any part, in
+// which case the other parts record the run as lost. The first part is normally released last, which also ensures that its
+// next holder finds the other parts free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
 	began := boottime.Now()
 	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
@@ -211,8 +211,8 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify returns the parts that must be renewed before the release, because releasing them would reveal a lost lease
-// too late or not at all.
+// partsToVerify returns the indexes of the leases in l.all that must be tested with a renewal before they are released. For
+// these leases, the release itself would detect a loss too late or not at all.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
@@ -226,8 +226,9 @@ func (l *leases) partsToVerify(end backends.End) []int {
 	return nil
 }
 
-// reportSteps returns the order in which to release the parts. The parts within one step are released concurrently. With
-// multiple stores, the parts listed in gone come first, because only those can have been broken by an operator.
+// reportSteps groups the indexes of l.all into batches, in the order of release. The leases in one batch are released
+// concurrently. With multiple stores, the lost leases (listed in `gone`) come first, because only those can have been
+// forcibly unlocked by an operator.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
 	if l.concurrent {

@@ -24,8 +24,8 @@ func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error
 	return o
 }
 
-// nextTick returns the time of the tick that follows the run's own tick, on the same clock as now. ago is the time
-// since the run started.
+// nextTick returns the next scheduled time after the one that this run belongs to. The result uses the same clock as `now`.
+// `ago` is the time since the run started.
 func nextTick(expr string, ago, now time.Duration) time.Duration {
 	if expr == "" {
 		return Forever
@@ -57,8 +57,8 @@ func (o Options) policy() waiting.Policy {
 	return waiting.GivesUp
 }
 
-// Reach retries ask until the store responds or the wait time is over. ask must not acquire a lease. waited is 0 unless the
-// store was unavailable.
+// Reach retries the callback until the store responds or the wait time is over. The callback must not acquire a lease. The
+// returned duration is the time spent waiting, which is 0 unless the store was unavailable.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
 	w := newWaiter(backends.Request{}, o)
 	w.seen = waiting.ResolvingTick()

@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Keep renews the lease in the background. Call it once, before the lease is shared, and call cancel after the release.
+// Keep renews the lease in the background. Call it once, before other goroutines use l, and call the returned function after
+// releasing the lease.
 func (l *Lease) Keep(listener Listener) (cancel func()) {
 	l.listener = listener
 	l.publishDeadlines()

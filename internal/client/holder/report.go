@@ -23,8 +23,9 @@ const (
 	shortestReport = 2 * time.Minute
 	longestReport  = 24 * time.Hour
 
-	// quickTry is the timeout of the short retries that run concurrently with the normal retries of a report. Without them,
-	// one hanging request could outlast the few seconds that a standby waits after an outage.
+	// quickTry is the request timeout of a second, faster retry loop for recording a job's result. After an outage, a
+	// standby host waits only a few seconds before it repeats the job, and one hanging request with the normal timeout could
+	// use up that time.
 	quickTry = 1500 * time.Millisecond
 )
 
@@ -46,7 +47,7 @@ type delivery struct {
 
 func newReport(l *Lease, end backends.End) *report {
 	r := &report{Lease: l, end: end, endedAt: l.options.Now()}
-	if end.Outcome == backends.Lost { // the guard has killed the job in time, even if this process was frozen
+	if end.Outcome == backends.Lost { // the guard process killed the job before the lease expired, even if lockrun was frozen
 		r.endedAt = min(r.endedAt, l.Deadlines().Expiry)
 	}
 	return r
@@ -188,7 +189,8 @@ func (r *report) timeLeft() time.Duration {
 	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
-// Repeated reports whether another attempt of the run id had begun when a late report reached the store.
+// Repeated reports whether the job's result reached the store so late that another attempt with the same run id had already
+// started.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
 
 // Vanished reports whether the release found the lease missing from the store even though it had not expired.

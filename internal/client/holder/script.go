@@ -13,8 +13,9 @@ import (
 
 // This file renews and releases detached leases, which another process has acquired on behalf of a script.
 
-// longestAttach is how long the release of a successful script waits for an unavailable store. The limit is fixed, because the
-// lease's run id and TTL are unknown until the store responds. It is long enough for a server restart or a leader election.
+// longestAttach is how long to wait for an unavailable store when releasing the lease of a script that succeeded. The limit
+// is fixed, because the lease's run id and TTL are unknown until the store responds. It is long enough for a server restart
+// or a leader election.
 const longestAttach = 20 * time.Second
 
 // RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps the current TTL.
@@ -30,7 +31,7 @@ func RenewDetached(ctx context.Context, store full.Backend, key string, token in
 	})
 }
 
-// ReleaseDetached releases a detached lease. It returns how long the lease was held.
+// ReleaseDetached releases a lease that another process acquired, and returns how long the lease was held.
 func ReleaseDetached(ctx context.Context, store full.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
 	limit := o.timeout()
 	if end.Outcome == backends.Succeeded {

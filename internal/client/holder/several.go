@@ -18,9 +18,9 @@ import (
 // several acquires a composite lease, which has one part per store (stores.go) or per key (keys.go). It acquires
 // either all parts or none.
 //
-// Until every part is granted, the job may still not run, so the parts are provisional: other runs retry instead of skipping,
-// and the parts expire quickly if this host dies. A renewal then confirms them. If one part is refused, the others are
-// released, so a run never holds one part while waiting for another.
+// Each part is provisional until all parts are granted, because the job might not start. A provisional lease expires quickly
+// if this host dies, and makes competing runs retry instead of skipping the job. Once all parts are granted, a renewal
+// confirms them. If one part is refused, the others are released, so a run never holds one part while waiting for another.
 //
 // The token, status and history come from the first part. Only one run may use a value of this type at a time.
 type several struct {
@@ -39,7 +39,8 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return dial.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// provisionalTTL returns how long a provisional lease must last so that the requests for the remaining parts can complete.
+// provisionalTTL returns the initial TTL of a lease that is one of several that the run needs. The TTL is just long enough
+// to acquire the remaining leases.
 func provisionalTTL(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -77,8 +78,9 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 	return errs
 }
 
-// confirm combines the granted parts into one lease, and renews granted[:provisional] to their full TTL. If one of those parts
-// has already expired, confirm returns an error, and the caller must retry the request.
+// confirm combines the leases granted for each store or key into one lease. The leases in granted[:provisional] were
+// acquired with a short TTL, so confirm renews them to the full TTL. If one has already expired, confirm returns an error,
+// and the caller must retry the acquisition.
 func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
@@ -93,7 +95,7 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 		return held, nil
 	}
 
-	if hasAdvisoryPart(held) { // acquiring the advisory store's lease may have used up the time in ctx
+	if hasAdvisoryPart(held) { // acquiring the fallback store's lease may have used up the time in ctx
 		var cancel context.CancelFunc
 		ctx, cancel = withAtLeast(ctx, advisoryTime/2)
 		defer cancel()
@@ -113,8 +115,8 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 	return held, nil
 }
 
-// refused handles a refusal of part i by abandoning all other parts. The run may then wait in the queue of part i. If the
-// refusal ends the run, it is recorded in the first part's history.
+// refused releases the run's other leases after the store or key at index i has refused the run. The run may then wait in
+// the queue of that store or key. If the refusal ends the run, it is recorded in the history of s.parts[0].
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 

@@ -129,7 +129,7 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 	return s.attachEach(ctx, states[i])
 }
 
-// attachEach finds a run's remaining leases in all stores. The parameter like identifies the run.
+// attachEach searches all stores for the remaining leases of the run that `like` describes.
 func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {
@@ -145,7 +145,7 @@ func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Leas
 	return held, nil
 }
 
-// attachLike finds the lease in store that has the same key, owner and process as like.
+// attachLike finds the lease in store whose key, owner and process match the given state.
 func attachLike(ctx context.Context, store full.Backend, like backends.State) (full.Lease, error) {
 	if combined, ok := store.(*stores); ok {
 		return combined.attachEach(ctx, like)
@@ -182,7 +182,8 @@ func (s *stores) Break(ctx context.Context, key string, token int64, by string) 
 	return broken, failure
 }
 
-// tokenIn returns the token of the lease in store that has the same key, owner and process as like, or ErrLost.
+// tokenIn returns the fencing token of the lease in store whose key, owner and process match the given state. It returns
+// ErrLost if there is no such lease.
 func tokenIn(ctx context.Context, store full.Backend, like backends.State) (int64, error) {
 	states, err := store.Status(ctx, like.Key)
 	if err != nil {

@@ -62,8 +62,9 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 	return refusal
 }
 
-// consult checks whether the job's other stores veto the run. If the run's own store also refuses, consult returns that
-// refusal instead, because that store has the queue and may know that the run id is done.
+// consult checks whether the job's additional stores block the run, for example with a pause. If the main store also refuses
+// the run, its refusal is returned instead, because that store has the queue and may show that the run id has already
+// succeeded. onlyOthers is true if only an additional store has paused the key.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil

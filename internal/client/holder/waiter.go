@@ -120,7 +120,8 @@ func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
 	return step
 }
 
-// caution returns the restrictions of the settling period that apply to a request sent now.
+// caution returns the restrictions to attach to the next lease request, in case the store has only just recovered from an
+// outage. See [waiting.Caution].
 func (w *waiter) caution() backends.Caution {
 	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
 	return waiting.Caution(w.run, w.seen, w.Now())

@@ -50,7 +50,7 @@ func (r *Run) Ask(job Preparer) error {
 	}
 
 	if r.Lease != nil {
-		job.Prepare() // Prepare may not have been called yet if the last store was an unavailable fallback
+		job.Prepare() // the acquisition may have skipped this callback if the fallback store was unavailable
 	}
 	r.Listener.Granted()
 	r.emitOutage()

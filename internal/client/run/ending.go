@@ -27,8 +27,8 @@ type Ending struct {
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun ends messages about a run id that has already succeeded. It is deliberately not phrased as advice, because --rerun
-// would do the work twice.
+// OnlyRerun is the suffix of messages about a run id that has already succeeded. It is deliberately not phrased as advice,
+// because --rerun would do the work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
 // CutShort reports whether a signal, a stop, the timeout or a lost lease has made the job fail.

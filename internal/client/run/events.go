@@ -62,8 +62,8 @@ func (r *Run) emitCrash(crash backends.Record) {
 	}
 }
 
-// conclude reports the ending to the listener, the record store and the observer. It runs last, so that it can neither change
-// the outcome nor delay killing the job.
+// conclude reports the run's result to the listener, the record store and the observer. It is called only after the outcome
+// is final, so that it can neither change the outcome nor delay killing the job.
 func (r *Run) conclude(e Ending) Ending {
 	r.Listener.Ended(e)
 	if e.needsRecord {

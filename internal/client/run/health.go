@@ -15,9 +15,11 @@ import (
 
 // This file detects changes in a job's health that a run has caused: a recovery, or an automatic pause by --pause-after.
 
-// startHealthCheck reads in the background whether the job was failing before this run, if the observer subscribes to
-// EventRecovered. Call r.wasFailed before releasing the lease of a successful run, because the release may delete the
-// record of the failure.
+// startHealthCheck starts a background query of whether the job was failing before this run. It does nothing unless the
+// observer subscribes to EventRecovered.
+//
+// r.wasFailed waits for the result. Call it before releasing the lease of a successful run, because the release may delete
+// the record of the earlier failure.
 func (r *Run) startHealthCheck() {
 	if r.Lease == nil || !r.Observer.Hears(EventRecovered) {
 		return

@@ -36,7 +36,8 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle cancels a delayed start of the renewals, or waits for it if the timer has already fired. Call it before the release.
+// settle stops the timer that would start the lease renewals. If the timer has already fired, settle waits until the
+// renewals have started. Call it before releasing the lease.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun

@@ -50,8 +50,9 @@ type Result struct {
 	Panicked bool
 	Cause    Cause
 
-	// Signal names the shutdown request that this process received while the job ran, such as "TERM". It alone marks the job
-	// as interrupted. The failure of an interrupted job is attributed to the host, so a standby takes over.
+	// Signal names the shutdown request that this process received while the job ran, such as "TERM". Only this field, not
+	// Signalled, marks the job as interrupted. If an interrupted job fails, the failure is attributed to this host, so a
+	// standby on another host takes over.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal

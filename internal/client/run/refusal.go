@@ -44,8 +44,8 @@ func (r *Run) refused(err error) Ending {
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
 	case spent:
-		// Always advise checking the job's work. Even an ordinary failure can leave it half done, and the store may no longer
-		// know how the attempt ended.
+		// Always advise the user to check what the job has done. Even an ordinary failure can leave work half finished, and
+		// the store may no longer have a record of how the attempt ended.
 		return fmt.Sprintf("look at what it has done, before you allow one more with --attempts %d (--rerun would also repeat a success)",
 			refusal.Attempts+1)
 	case r.Series != nil:
@@ -54,7 +54,7 @@ func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	return "to run it again, use --standby 0"
 }
 
-// unavailable completes the ending of a run whose store was unavailable.
+// unavailable sets the outcome and exit status of a run that could not acquire its lease because a store was unavailable.
 func (r *Run) unavailable(e Ending) Ending {
 	e.Outcome = backends.Unavailable
 	if storeset.IsOutage(e.Refusal) && r.Spec.OnUnavailable == Skip {

@@ -41,7 +41,7 @@ type Run struct {
 	Tick    holder.Tick   // zero without a schedule
 	Store   full.Backend  // the stores in use, combined into one backend; nil if none could be opened
 	Lease   *holder.Lease // nil if there is none
-	Outage  error         // why the job runs without the lease of a backend
+	Outage  error         // the store failure that made the job run without one of its backends
 	Asked   time.Duration // how long the stores took to grant or refuse, waiting included
 
 	clock    Clock
@@ -76,8 +76,8 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// Check the deadline before starting the renewals. If the lease was granted too late, hold tells the job to stop, and the
-	// job must then not start even if a quick renewal extends the deadline.
+	// Check the deadline before r.hold starts renewing the lease. If the lease was granted too late, r.hold causes the job
+	// to be cancelled, so the job must not start even if a quick renewal then extends the deadline.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)
@@ -105,7 +105,8 @@ func (r *Run) Do(job Job) (e Ending) {
 	return e
 }
 
-// Overdue reports whether a job would have to be stopped as soon as it starts: the lease is lost, or this process was frozen.
+// Overdue reports whether it is too late to start the job, because the lease is lost or about to expire. That can happen if
+// the store responded slowly or this process was frozen.
 func (r *Run) Overdue() bool { return r.Lease != nil && r.Lease.Overdue() }
 
 // Close closes the stores without releasing any lease. It does nothing after a store client has panicked, because the panic

@@ -11,8 +11,8 @@ const ShutdownGrace = time.Second
 // Shutdown notifies a run of requests to terminate the process, before and after the job. While the job is running, the Job
 // handles such requests itself.
 type Shutdown interface {
-	// Interrupt calls ask, and cancels its context if a shutdown is requested. request describes the shutdown request, or is
-	// nil if there was none. err is the result of ask.
+	// Interrupt calls the given function, and cancels the function's context if a shutdown is requested. The first result
+	// describes the shutdown request, or is nil if there was none. The second result is the function's error.
 	Interrupt(ask func(context.Context) error) (request, err error)
 
 	// Hurry runs a cleanup step after the job has ended. A shutdown request that arrives after the job's end cancels the
@@ -30,8 +30,8 @@ type ContextShutdown struct {
 	jobKnew bool
 }
 
-// TellJob reports whether a shutdown was requested while the job ran, in which case Hurry ignores that request. Call it
-// when the job has ended.
+// TellJob reports whether a shutdown was requested while the job ran. Call it when the job has ended. Such a request counts
+// as handled by the job, so it does not cancel the cleanup steps that s.Hurry runs later.
 func (s *ContextShutdown) TellJob() bool {
 	s.jobKnew = s.Requested()
 	return s.jobKnew

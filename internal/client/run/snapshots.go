@@ -47,8 +47,8 @@ func (r *Run) stopSnapshots() {
 	}
 }
 
-// finishSnapshots runs last, so that it delays neither the next holder nor the hooks. It does not contact a store that has
-// just failed to confirm the release.
+// finishSnapshots saves or cleans up the snapshots of the job's output. It is the last step of a run, so that it delays
+// neither the next lease holder nor the hooks. It does nothing if the store failed to confirm the release of the lease.
 func (r *Run) finishSnapshots(e Ending) {
 	if r.snapshots == nil || e.ReleasedAt.IsZero() {
 		return

@@ -44,7 +44,7 @@ type Spec struct {
 	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
 	OnTerminal bool
 
-	// Noun is what messages call the job, like "the command".
+	// Noun is the phrase that refers to the job in messages, such as "the command".
 	Noun string
 
 	// KeepAfter delays the start of the goroutines that renew the lease, so that a shorter job avoids their cost.

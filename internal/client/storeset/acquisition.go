@@ -22,11 +22,11 @@ type Acquisition struct {
 	Request backends.Request // Take fills in the run id and the time waited
 	Options holder.Options
 	Anyway  bool          // set by --on-unavailable run; not needed if Set has a fallback
-	Delay   time.Duration // how long before Take the run was started
+	Delay   time.Duration // the time between the start of the run and the call to Take
 
-	// Name, if not nil, chooses the tick of a scheduled run. ago is the time since the run started. Name must set Tick
-	// and the run id or return a refusal, and may change Request and Options. It is called once Store is open, and
-	// again after an outage.
+	// Name is an optional callback that chooses the tick (scheduled time) of a run. It must either set c.Tick and the run
+	// id, or return a refusal. It may also change c.Request and c.Options. It is called when c.Store is open, and again
+	// after an outage. `ago` is the time since the run started.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
 	// Prepare, if not nil, is called once Store is open and the tick is resolved. It may query the store, and change
@@ -45,7 +45,7 @@ type Acquisition struct {
 	Tick   holder.Tick   // zero without a schedule
 	Store  full.Backend  // the stores used for the last request, combined; nil if none could be opened
 	Lease  *holder.Lease // nil if there is none
-	Outage error         // why the run lacks the lease of a backend
+	Outage error         // the store failure that made the run continue without one of its backends
 
 	began          time.Duration
 	outageReported bool      // OnStoreDown was called
@@ -153,7 +153,8 @@ func (c *Acquisition) prepare(ctx context.Context) {
 	c.Options.Spent += c.timeoutClock(ctx) - began
 }
 
-// timeoutClock returns the time that counts against the backend timeout, which excludes the DNS allowance.
+// timeoutClock reads the clock against which the backend timeout is measured. This clock excludes the extra time allowed for
+// DNS lookups.
 func (c *Acquisition) timeoutClock(ctx context.Context) time.Duration {
 	return c.Options.Now() - dial.AllowanceUsed(ctx)
 }
@@ -166,8 +167,8 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// Prepare does not wait for an unavailable store, so check here that the store responds, unless resolving the
-	// tick has just done so.
+	// The c.Prepare callback does not wait for an unavailable store, so first check that the store responds. The check is
+	// unnecessary if nameRun has just read the store's clock.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
@@ -230,7 +231,8 @@ func (c *Acquisition) fallbackDown(err error) {
 	}
 }
 
-// others returns the stores that can veto the run: the record store, and every store in c.asked except the first.
+// others returns the additional stores to check for a pause or an earlier success: the record store, and every store in
+// c.asked except the first.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)

@@ -92,8 +92,8 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	return nil
 }
 
-// markEverywhere writes mark to each store in which the run id is not done yet. If the run id was done in every store, the
-// result already describes the earlier success.
+// markEverywhere writes the success record `mark` to each store in which the run id has not succeeded yet. If every store
+// had a success already, the returned DoneError describes that earlier success.
 func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (already *backends.DoneError, _ error) {
 	changed := false
 

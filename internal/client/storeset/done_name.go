@@ -67,8 +67,8 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory searches the history for an id that is not a tick of the current schedule. If no run has that id,
-// it returns refusal.
+// nameInHistory searches the key's history for a run id that does not match the job's current schedule. If no run has that
+// id, it returns the error passed as `refusal`.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 

@@ -73,7 +73,8 @@ func refusedAs(key string, err error) error {
 	return err
 }
 
-// with calls do with the name under which key is stored in the fallback. It does not claim that name for the main store.
+// with looks up the name under which key is stored in the fallback, and passes that name to the callback. It does not
+// reserve the name for the main store.
 func (f *fallback) with(ctx context.Context, key string, do func(name string) error) error {
 	name, err := f.keys.name(ctx, key)
 	if err != nil {

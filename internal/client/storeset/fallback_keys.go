@@ -29,7 +29,7 @@ func newKeyMap(store full.Backend, place string) keyMap {
 
 func digest(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
 
-// stem truncates a key or prefix to leave room for the suffix of an alias.
+// stem truncates a key or prefix, so that it still fits in 255 bytes after keyMap.alias appends "~" and a hash.
 func stem(key string) string {
 	const room = 255 - len("~") - 16
 	return strings.ToValidUTF8(key[:min(len(key), room)], "")
@@ -37,7 +37,8 @@ func stem(key string) string {
 
 func (k keyMap) alias(key string) string { return stem(key) + "~" + digest(k.main+key) }
 
-// find returns the name of each key in the fallback, and whether it is claimed already. It does not write.
+// find returns the name under which each key is stored in the fallback, and whether this main store has already reserved
+// that name. It does not modify the store.
 func (k keyMap) find(ctx context.Context, keys ...string) (names []string, claimed []bool, err error) {
 	var both []string
 	for _, key := range keys {
@@ -136,8 +137,8 @@ const (
 	FellBackNote = "under the lease of the fallback " // followed by the name of the fallback
 )
 
-// belongsTo reports whether the entry e from this store belongs to a job that uses s. Only a fallback can
-// contain unrelated keys.
+// belongsTo reports whether the entry e, read from the store m, belongs to a job that uses the store set s. Only a fallback
+// store can contain the keys of unrelated jobs.
 func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
 	return m.Roles != Fallback || usesFallback(e, s.Name())
 }

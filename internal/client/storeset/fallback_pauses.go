@@ -24,8 +24,8 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob protects an unrelated job that has the same key and uses the fallback as its only store. It claims an alias
-// for the key, so that a bulk pause does not pause that job.
+// spareLocalJob prevents a bulk pause from affecting an unrelated job that has the same key and uses the fallback as its
+// only store. If such a job exists, the main store's key is given a different name (an alias) in the fallback.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
 		if err != nil {
@@ -40,8 +40,9 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	return nil
 }
 
-// heldInMainToo reports whether a run that holds e in the fallback also holds the key in the main store. This identifies a
-// job's first run under an earlier release, which has neither claimed the key nor written a record yet.
+// heldInMainToo reports whether the same run holds the key e.Key in both the fallback and the main store. During a job's
+// first run under an older lockrun version, this is the only evidence that the key belongs to the main store: those versions
+// do not mark their keys, and no run record exists yet.
 func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
 	main, err := f.main.Open()
 	if err != nil || len(e.Running()) == 0 {
@@ -70,14 +71,15 @@ func (f *fallback) CopyPauseRules(ctx context.Context, key string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CopyPauseRules(ctx, name) })
 }
 
-// PauseRules returns the fallback's pause rules, without the host drains of other main stores.
+// PauseRules returns the fallback store's pause rules. It omits rules that drain (pause) a host on behalf of a different
+// main store.
 func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error) {
 	rules, err := f.store.PauseRules(ctx)
 	return f.ownRules(rules), err
 }
 
-// ownRules removes the host drains that do not apply to this main store, and strips the main store's identifier from the
-// scopes of the remaining drains.
+// ownRules filters the pause rules of a fallback store that several main stores may share. Rules for key prefixes are always
+// kept. A rule that drains a host is kept only if it is tagged with this main store, and is returned without the tag.
 func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRule) {
 	ours := string(backends.HostScope("").Under(f.keys.main))
 

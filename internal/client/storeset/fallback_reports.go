@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// A fallback's reports include keys that no main store has claimed, because a run would claim them with their existing data.
+// Several main stores can share a fallback store, where each reserves (claims) the keys that it uses. The methods in this
+// file also report unclaimed keys, because the next run would claim such a key and inherit its data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
 	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}) {

@@ -12,7 +12,7 @@ import (
 // ForgetRequest specifies what [Set.Forget] removes.
 type ForgetRequest struct {
 	Key      string
-	RunID    string                                  // remove only this run id's done-mark; if empty, remove the whole key
+	RunID    string                                  // if set, forget only that this run id succeeded; otherwise remove the whole key
 	Progress func(store string, sum backends.Pruned) // may be nil
 }
 
@@ -27,10 +27,11 @@ func (e *InUse) Error() string {
 	return fmt.Sprintf("cannot remove data from %s while the key is in use: %v", e.Store, e.By)
 }
 
-// Forget removes a key, or the done-mark of one run id, from all stores. It returns *InUse if a run is using it, and
-// ErrNotHeld if no store has it.
+// Forget removes a key from all stores. If r.RunID is set, it removes only the marker that this run id has succeeded. It
+// returns *InUse if a run is using the key or run id, and ErrNotHeld if there is nothing to remove.
 //
-// If any store is unavailable, Forget removes nothing, because a done-mark left in one store would still prevent the run.
+// If any store is unavailable, Forget removes nothing, because a success marker left in one store would still prevent the
+// run.
 func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 	if len(s.Members) > 1 { // a single store needs no separate check, because it checks and removes atomically
 		if err := s.checkUnused(ctx, r); err != nil {

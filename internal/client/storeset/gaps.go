@@ -15,7 +15,8 @@ import (
 // host's runs. However, a tick that ran during an outage of the main store does not count as missed if another store
 // recorded its start.
 
-// fillGaps removes from the missed ticks of e those whose start is recorded in the additional store m.
+// fillGaps corrects the missed ticks (scheduled times) in e, by removing every tick for which the additional store m has
+// recorded a start.
 func fillGaps(ctx context.Context, e *backends.Entry, m *Member) error {
 	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
 	if len(gaps) == 0 {
@@ -31,7 +32,8 @@ func fillGaps(ctx context.Context, e *backends.Entry, m *Member) error {
 	return err
 }
 
-// without removes ticks from the stretches of missed ticks in all, splitting stretches as needed. ticks must be sorted.
+// without removes the given ticks (scheduled times) from the ranges of missed ticks in `all`, splitting a range where
+// necessary. The ticks must be sorted.
 func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch) {
 	for _, s := range all {
 		cron := schedule.Recorded(s.Schedule, s.Zone)

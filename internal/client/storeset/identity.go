@@ -53,7 +53,8 @@ func SameRun(a, b backends.State) bool {
 	return held && (certain || sameSlot) && leaseIdentity(&a).same(leaseIdentity(&b))
 }
 
-// unite merges the records in more into first, combining those of the same run, and sorts the result newest first.
+// unite merges two lists of records and sorts the result from newest to oldest. Records that describe the same run are
+// combined into one.
 func unite(first, more []backends.Record) []backends.Record {
 	if len(more) == 0 {
 		return first
@@ -83,7 +84,7 @@ func unite(first, more []backends.Record) []backends.Record {
 	return first
 }
 
-// complete fills in details that own lacks from other, which is another store's record of the same run.
+// complete fills in missing details of the record `own`, using another store's record of the same run.
 func complete(own *backends.Record, other backends.Record) {
 	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
 		// The run did not crash, but could not report its result to the first store.

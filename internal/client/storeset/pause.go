@@ -39,7 +39,8 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 		return Paused{Keys: keys.Names, Known: len(known) > 0}, v.Err()
 	}
 
-	// Write the rule before listing the keys, so that a key created after the listing sees the rule on its first run.
+	// Write the pause rule for the prefix before listing the keys, so that a key created after the listing is paused from
+	// its first run.
 	p.Bulk, p.Scope = true, keys.scope()
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error { return rules.SetPauseRule(ctx, p.Scope, p) })
 
@@ -133,7 +134,7 @@ func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, en
 	return resumed, len(resumed) > 0
 }
 
-// scopesOver returns the scopes of the rules that cover some of the keys, in order.
+// scopesOver returns the sorted scopes (key prefixes) of the pause rules that apply to at least one of the selected keys.
 func (v *Visit) scopesOver(ctx context.Context, keys Keys) (scopes []backends.PauseScope) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		all, err := rules.PauseRules(ctx)
@@ -238,8 +239,8 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// change calls do for each key in each store, and returns the changed keys, sorted. do returns ErrNotHeld if there
-// was nothing to change.
+// change applies the callback to each key in each store, and returns the changed keys, sorted. The callback must return
+// ErrNotHeld if there was nothing to change.
 func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, full.Backend, string) error) []string {
 	const concurrency = 8
 

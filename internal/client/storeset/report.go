@@ -74,9 +74,11 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 	}
 }
 
-// surveyWithoutMain handles an unavailable main store. With StandIn, it yields the keys that are held in the fallback. If no
-// key is held there, or a key requested by name is not, it yields the error down instead, because only the main store can show
-// that a key is free.
+// surveyWithoutMain produces the result of Survey when the main store has failed with the error `down`. If r.StandIn is set,
+// it yields the keys that are held in the fallback store.
+//
+// Only the main store can show that a key is free. The error is therefore yielded instead if the fallback has no held keys,
+// or if any key requested by name is not held there.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
 	if r.StandIn {
@@ -153,7 +155,8 @@ func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.S
 	return all, nil
 }
 
-// read opens m and returns the sequence that from produces for it. If m cannot be opened, the sequence yields only that error.
+// read opens the store m, passes it to the callback, and returns the callback's sequence. If m cannot be opened, the
+// returned sequence yields only that error.
 func read[T any](m *Member, from func(backends.Surveyor) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	b, err := m.Open()
 	if err == nil {

@@ -7,7 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
-// Output snapshots are stored only in the main store, because they are named by its tokens.
+// Snapshots of a running job's output are saved only in the main store, because each snapshot is identified by a fencing
+// token from that store.
 
 // Snapshot implements snapshot.Reader.
 func (r Report) Snapshot(ctx context.Context, key string, token int64) (*snapshot.Snapshot, error) {

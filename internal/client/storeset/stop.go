@@ -78,9 +78,8 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	return all, v.Err()
 }
 
-// askToStop writes the stop request to the first available store, which is enough because the holder watches all of its
-// stores. It returns false if no store responds or the job is not running, which means that it has just ended or is still
-// acquiring its leases.
+// askToStop writes the stop request to the first available store, which is enough because the lease holder watches all of
+// its stores. It returns false if no store responds, if the job has just ended, or if the run is still acquiring its leases.
 func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
 	for _, l := range h {
 		tries := 0
@@ -154,7 +153,8 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	// An additional key has no records, so look for the run under the job's own key, l.Job.
+	// If l.Job is set, l is the lease on one of a run's additional keys. Such keys have no history, so search the history of
+	// the run's main key, l.Job.
 	isRun := func(r backends.Record) bool {
 		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
 	}

@@ -40,7 +40,7 @@ type Member struct {
 	Place    string // the store's identity, independent of how its URL is written; defaults to its name
 	Embedded bool   // this is the default store for this host and user
 
-	KeepsOldVersions bool // an overwritten document still takes up space on its server
+	KeepsOldVersions bool // the store retains old versions, so overwriting a document does not free its space
 
 	open    func() (full.Backend, error)
 	mu      sync.Mutex
@@ -93,7 +93,8 @@ func (m *Member) closeForNow() {
 	}
 }
 
-// standInFor restricts the fallback store m to the keys that belong to main.
+// standInFor wraps the fallback store m so that it exposes only the keys of the given main store. Several main stores can
+// share one fallback.
 func (m *Member) standInFor(main *Member) {
 	if m.backend != nil {
 		m.backend = fallbackOf(main, m.backend)
@@ -137,7 +138,7 @@ type Set struct {
 	Skipped func(key string, why error)
 }
 
-// New returns the set of these members, with the default timeout. The first one must be a backend.
+// New returns a Set of the given stores, with the default timeout. The first store must have the Backend role.
 func New(members ...*Member) *Set {
 	s := &Set{Timeout: backends.DefaultTimeout}
 	for _, m := range members {
@@ -155,7 +156,7 @@ func (s *Set) Add(m *Member) {
 	}
 }
 
-// Main returns the first backend, which gives a run its token.
+// Main returns the main store, which is the first backend and issues the run's fencing token.
 func (s *Set) Main() *Member { return s.Members[0] }
 
 // With returns the members that have one of these roles, in order.

@@ -40,8 +40,8 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
-// endedElsewhere returns the ticks that are incomplete in e but have ended in another store. own is the
-// store that e came from.
+// endedElsewhere returns the ticks (scheduled times) that are incomplete in e, but have ended according to another store.
+// `own` is the store from which e was read.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
 	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
 		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning

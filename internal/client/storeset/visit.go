@@ -38,18 +38,20 @@ func (d Down) Error() string {
 // Unwrap returns the errors.
 func (d Down) Unwrap() []error { return d }
 
-// Visit begins an operation that needs the stores with these roles.
+// Visit starts tracking store failures for one operation. The operation fails only if an unavailable store has one of the
+// roles in `needs`.
 func (s *Set) Visit(needs Role) *Visit { return &Visit{set: s, needs: needs} }
 
-// Each calls do for each store that has one of the roles and has not failed yet. If do returns an error, the store is
-// marked as unavailable.
+// Each calls the callback for each store that has one of the roles and has not failed yet. If the callback returns an error,
+// the store is marked as unavailable.
 func (v *Visit) Each(roles Role, do func(*Member, full.Backend) error) {
 	for _, m := range v.set.With(roles) {
 		v.Ask(m, func(b full.Backend) error { return do(m, b) })
 	}
 }
 
-// Ask is like Each, but for the single store m. It reports whether do was called and succeeded.
+// Ask opens the store m and passes it to the callback, unless m has already failed during this operation. It reports whether
+// the callback ran and succeeded. Any error marks m as unavailable.
 func (v *Visit) Ask(m *Member, do func(full.Backend) error) bool {
 	if slices.Contains(v.down, m) {
 		return false
@@ -77,7 +79,7 @@ func (v *Visit) fail(m *Member, err error) {
 	}
 }
 
-// Err returns Down if a store that the operation needs is down, and otherwise nil.
+// Err returns an error of type [Down] if any required store was unavailable, and nil otherwise.
 func (v *Visit) Err() error {
 	if len(v.errs) == 0 {
 		return nil
@@ -93,7 +95,7 @@ func (s *Set) request(ctx context.Context, do func(context.Context) error) error
 	return do(ctx)
 }
 
-// retry calls do until the store responds or the timeout expires. do must be idempotent.
+// retry repeats the callback until the store responds or s.Timeout expires. The callback must be idempotent.
 func (s *Set) retry(ctx context.Context, do func(context.Context) error) error {
 	return s.request(ctx, func(ctx context.Context) error {
 		return backends.UntilAnswered(ctx, func() error { return do(ctx) })

@@ -38,7 +38,8 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only recent records, so that the next poll does not mistake them for new ones.
+// Lately is a value for Feed.First that reads only recent records. Later polls reread that period, and would otherwise
+// report its existing records as new.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -253,7 +254,7 @@ const fewestRecent = 5
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }
-	older := func(r backends.Record) bool { return r.EndedAt.Before(e.Began) } // such a record survives in an additional store
+	older := func(r backends.Record) bool { return r.EndedAt.Before(e.Began) } // an additional store can still have records from before e.Began
 
 	switch {
 	case !known:

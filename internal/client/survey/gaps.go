@@ -13,7 +13,8 @@ type Gaps struct {
 	told map[string]time.Time // the last missed tick that was reported, by key
 }
 
-// News returns the gaps of e that need to be reported, oldest first.
+// News returns the key's gaps (ranges of missed scheduled runs) that need to be reported, oldest first, and marks them as
+// reported.
 func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
 	for _, gap := range slices.Backward(e.Missed()) {
 		told := g.told[e.Key]
@@ -37,7 +38,8 @@ func (g *Gaps) Told(r backends.Record) {
 	}
 }
 
-// isOver reports whether a gap can no longer grow: the key has run or been paused since, and no tick is currently due.
+// isOver reports whether gap, a range of missed scheduled runs, can no longer grow. That is the case if the job has run or
+// been paused after the gap, and no scheduled run is currently due.
 func isOver(e *backends.Entry, gap backends.Record) bool {
 	if slices.ContainsFunc(e.Ticks, func(s backends.Stretch) bool { return s.Fate == backends.TickDue }) {
 		return false

@@ -25,13 +25,16 @@ const (
 	requeueTime = lateReleaseTime + time.Second
 )
 
-// Caution returns the restrictions of the settling period that apply to a request sent at now.
+// Caution returns the restrictions to attach to a lease request that is sent at the given time. They allow a store that may
+// just have recovered from an outage to refuse a free key, so that other runs can first report their results and rejoin the
+// queue.
 func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	caution, _ := (&moment{Run: run, Seen: seen, now: now}).caution()
 	return caution
 }
 
-// caution returns the restrictions of the settling period that currently apply, and the time at which the first one expires.
+// caution returns the restrictions that apply to a lease request because the store may just have recovered from an outage.
+// settledAt is the time at which the first restriction expires.
 func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
@@ -70,9 +73,9 @@ func (m *moment) waitDeadline() time.Duration {
 	return max(m.keyDeadline(), m.storeDeadline())
 }
 
-// cautionForQueue returns the restrictions of the settling period that apply while the run is queued, and the time at which
-// the run must request the lease again without them. It returns none unless they currently block the run, because the wait in
-// the queue may last much longer than the settling period.
+// cautionForQueue returns the post-outage restrictions (see [Caution]) to use while waiting in the queue, and the time at
+// which to request the lease again. Restrictions are returned only if they currently block the run, because they soon
+// expire, whereas the wait may last much longer.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 
@@ -85,7 +88,8 @@ func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	return c, settledAt
 }
 
-// afterSettlingRefusal returns the next step after the store has refused a free key because of the settling period.
+// afterSettlingRefusal returns the next step when the key is free, but the store refused the lease to give other runs time
+// to reconnect after a possible outage.
 func (m *moment) afterSettlingRefusal() Step {
 	failedMeanwhile := m.latest == Settling && m.Store.failures > m.failuresAtSettling
 	m.failuresAtSettling = m.Store.failures

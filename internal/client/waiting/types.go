@@ -48,7 +48,7 @@ const (
 // Seen is the state that a run carries from one step to the next. [ResolvingTick] and [Acquiring] return the initial state.
 type Seen struct {
 	Store   Contact
-	Refusal *backends.HeldError // the latest refusal not caused by the settling period, or nil
+	Refusal *backends.HeldError // the latest refusal, ignoring those of kind Settling; may be nil
 
 	phase    phase
 	step     Step          // the step in progress
@@ -58,18 +58,18 @@ type Seen struct {
 	replacer replacer
 
 	waits              bool // the run has begun to wait for the key or the store
-	hasQueued          bool // the run has joined the queue normally, without Caution.Unordered
+	hasQueued          bool // the run has a queue position that does not need restoring after an outage
 	failedSince        bool // the store has failed since Refusal
-	failuresAtSettling int  // Store.failures at the latest refusal caused by the settling period
+	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }
 
 // Answer is the result of executing a Step.
 type Answer struct {
 	Err error // the error of the request or wait; nil if a wait reached its deadline
 
-	Caution backends.Caution // the Caution that was sent with the request
+	Caution backends.Caution // the post-outage restrictions that were sent with the request
 	Vetoed  bool             // only an additional store refused the request
-	Reserve bool             // the run waited as a reserve standby, which does not watch the store
+	Reserve bool             // the run polled the key occasionally instead of watching it from the queue
 
 	// LastSeen is the lease or pause that the store reported most recently. It is needed only with the Continues policy.
 	LastSeen *backends.HeldError
@@ -80,9 +80,9 @@ type Kind int
 
 const (
 	Granted    Kind = iota
-	Final           // waiting cannot help: already done, out of attempts, overtaken, drained, or an invalid request
+	Final           // waiting cannot help: the run is done, out of attempts, superseded or invalid, or its host is drained
 	Taken           // the key is held by another run, or paused
-	Transient       // blocked briefly by a dead waiter or a provisional lease, which may never run the job
+	Transient       // the key is briefly reserved by a run that may never start, such as a dead waiter
 	Settling        // the key is free, but the store may only just have recovered from an outage
 	Unanswered      // the request failed, and may or may not have taken effect
 )
@@ -114,7 +114,7 @@ type Step struct {
 
 	Waited     time.Duration    // for Ask and Queue: the time since Run.KeyWaitStart, or 0 if the run has not waited
 	Last       bool             // for Ask: this is the final request, so the store records a refusal
-	Caution    backends.Caution // for Queue: the restrictions of the settling period
+	Caution    backends.Caution // for Queue: restrictions that apply shortly after a possible store outage
 	MayReserve bool             // for Queue: the run may poll occasionally instead of watching the key
 	Leave      bool             // for Sleep: first remove the queue entry and release any provisional lease
 	Err        error            // for GiveUp and End: the result; for Sleep: the failure to report

@@ -28,12 +28,13 @@
 //	with either option               the longer of the two, but only until the next tick, so that runs do not pile up
 //	once the run is queued           at least as long as it would wait for the key, even past the next tick
 //
-// For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the next tick if that comes first.
-// The next tick stops limiting --wait once the run is queued, and --standby once the run has seen another host run its tick.
+// For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the next tick if that comes
+// first. There are two exceptions. With --wait, a run that is already queued may wait past the next tick. With --standby, so
+// may a run that has seen another host running its tick.
 //
-// With --on-unavailable, only a queued run waits for the store, and no longer than it would wait for the key. With the values
-// run and fallback, the wait ends when the last lease or pause seen has expired, unless the run is a standby whose tick is
-// running on another host.
+// With --on-unavailable, only a queued run waits for the store, and no longer than it would wait for the key. If the option
+// is set to "run" or "fallback", the wait ends when the lease or pause that blocked the run expires. That limit does not
+// apply to a standby whose tick is running on another host.
 //
 // # Waiting after other store errors
 //
@@ -79,8 +80,8 @@ const (
 	// errorTime is the longest time for which a run retries a store error other than an outage, such as a rejected password.
 	errorTime = 2 * time.Minute
 
-	// longestTransient limits the extendedWait phase. It is long enough for a dead waiter's queue entry to
-	// expire on any store.
+	// longestTransient is how long a run may wait past its deadline for a temporary blocker, such as the queue entry of a
+	// dead process. It is long enough for such an entry to expire on any store.
 	longestTransient = time.Minute
 
 	// lateReleaseTime is how long a recovered store may still show the lease of a job that finished during the outage. The
@@ -150,9 +151,9 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// Restart Wait after an outage. A standby waits up to Standby for the store, so the outage may have used up the shorter
-	// Wait, which applies when another tick's job holds the key. That job may already have finished, and its host needs time
-	// to release the lease.
+	// Restart the --wait period after a store outage. A run may wait for the store for the whole --standby period, so the
+	// outage may have used up the shorter --wait, which applies when a different run holds the key. That run may have
+	// finished during the outage, and its host needs time to release the lease.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
 		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
@@ -197,8 +198,8 @@ func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 
 // requestDeadline returns the deadline of the next request.
 func (m *moment) requestDeadline() time.Duration {
-	// Resolving the tick has no overall deadline, because --catch-up may sleep until the tick is due. The requests in that
-	// phase set their own timeouts.
+	// Set no overall deadline while the run determines its tick (scheduled time), because --catch-up may sleep until the
+	// tick is due. The requests in that phase set their own timeouts.
 	deadline := Forever
 	if m.phase != resolvingTick {
 		deadline = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
@@ -219,7 +220,8 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// With --standby or --replace, the time limit depends on the blocker, which may have changed during the wait.
+	// With --standby or --replace, the time limit depends on who holds the key. The holder may have changed during the wait,
+	// so reaching the current limit does not make this the last request.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -258,8 +260,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// While standby time remains, never mark a request as final. The store would record a skip even if the blocker had changed
-	// to one that the standby should wait for.
+	// Do not send a final request until the --standby period is over. If a final request is refused, the store records the
+	// run as skipped, even if the key now has a holder that --standby should wait for.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -277,8 +279,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// A transient refusal does not advance the run to the queued phase. With multiple stores, the blocker may merely be
-	// another run that is waiting for an unavailable store.
+	// A temporary refusal does not move the run to the queued phase, because no job may be running. With multiple stores,
+	// the key may merely be reserved by another run that is waiting for an unavailable store.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -309,8 +311,8 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// A run that may start its job during an outage relies on the last state of the key that it saw, so it must
-	// keep watching the key.
+	// With --on-unavailable run or fallback, the key's last observed state decides whether the job may start during an
+	// outage. Such a run must therefore watch the key continuously instead of polling it occasionally.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -319,9 +321,10 @@ func (m *moment) queue(until time.Duration) Step {
 
 func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
-	m.hasQueued = m.hasQueued || m.answer.Reserve // a reserve standby has no queue entry, and so no position to restore
+	m.hasQueued = m.hasQueued || m.answer.Reserve // a standby that only polls has no queue position to restore after an outage
 
-	// Treat a failure to create the queue entry as an outage, so that the settling period restores the order of the waiters.
+	// Treat a failure to join the queue as a store outage. After an outage, waiting runs give each other time to rejoin the
+	// queue, which restores their original order.
 	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -358,7 +361,8 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// Do not reset the request timeout if the store is flapping, or it could extend the settling period indefinitely.
+	// After an outage, the run waits until the store has responded for a few seconds without failing. Do not reset the
+	// request timeout during that wait, or a flapping store could prolong the wait indefinitely.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {

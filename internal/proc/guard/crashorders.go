@@ -24,7 +24,8 @@ type CrashOrders struct {
 // size, so that sending never blocks.
 const maxCrashOrders = 128 << 10
 
-// Fits reports whether the orders are small enough to be sent.
+// Fits reports whether the encoding of o is small enough to be sent to the guard process without
+// blocking.
 func (o CrashOrders) Fits() bool { return len(o.encode()) <= maxCrashOrders }
 
 // SetCrashOrders sends o to the guard, replacing any earlier CrashOrders. Call it before Assign.

@@ -101,7 +101,8 @@ func (c Command) prepare() error {
 	SetBlocked(c.Blocked)
 	SetTimerSlack(c.Slack)
 
-	// lockrun may have been frozen since it checked the deadline.
+	// Check the deadline again, because lockrun may have been frozen between its own check and
+	// sending the command.
 	if boottime.Now() >= c.Deadline {
 		return syscall.ETIMEDOUT
 	}

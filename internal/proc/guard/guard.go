@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
-// Never is the deadline of a job that has none.
+// Never is the deadline value that means "no deadline".
 const Never = time.Duration(math.MaxInt64)
 
 // The interval between the guard's scans for job processes starts at firstScan and doubles up to
@@ -29,7 +29,7 @@ const (
 // confirm that the job is dead and does not know when the lease expires.
 const defaultHoldTime = time.Minute
 
-// Assignment tells the guard what to watch.
+// Assignment describes the job that the guard (watchdog) process must supervise.
 type Assignment struct {
 	Lockrun, LockrunGroup int
 
@@ -77,7 +77,8 @@ func decodeAssignment(d decoder, files []int) Assignment {
 	return a
 }
 
-// watcher is the state of the guard.
+// watcher holds the state of the guard, the watchdog process that kills the job if lockrun dies or
+// freezes.
 type watcher struct {
 	lockrun     Socket
 	crashOrders *CrashOrders // nil if there are none

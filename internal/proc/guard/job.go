@@ -92,7 +92,7 @@ func (j *job) isRoot(p proctable.Process) bool {
 	return (inGroup || adopted) && !j.spares(p)
 }
 
-// spares reports whether a process is init, lockrun or the guard itself.
+// spares reports whether p must never be killed, because it is init, lockrun or this guard process.
 func (j *job) spares(p proctable.Process) bool {
 	return p.PID == 1 || p.PID == j.Lockrun || p.PID == syscall.Getpid()
 }

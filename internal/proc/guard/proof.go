@@ -96,7 +96,7 @@ func (p *proof) allHarmless(children []int) bool {
 			dead = append(dead, child)
 		}
 
-		if !found || !p.harmless(child) { // a process that has disappeared may have forked first
+		if !found || !p.harmless(child) { // a child that has disappeared is suspect too, because it may have forked before exiting
 			all = false
 			p.killIfOwned(child)
 		}
@@ -112,7 +112,7 @@ func (p *proof) harmless(child proctable.Process) bool {
 	switch {
 	case child.PID == p.self.PID:
 		return true
-	case child.Dead: // harmless only if already dead in the last round, so that this round lists its orphans
+	case child.Dead: // a new zombie may have left orphans that were not listed yet, so require that it was dead in the previous round
 		return slices.ContainsFunc(p.dead, child.Is)
 	}
 	return p.isOutsider(child) || p.inOutsidersSession(child) || isGuard(child)

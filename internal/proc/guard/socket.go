@@ -8,13 +8,16 @@ import (
 	"syscall"
 )
 
-// Socket is one end of the connection between lockrun and the guard or the gate.
+// Socket is one end of the connection between lockrun and a helper process: either the guard (a
+// watchdog) or the gate (which execs the command).
 //
-// The new process sends Ready. lockrun then sends the gate a Command. The guard may get CrashOrders, then an Assignment,
-// and then more messages. The connection ends when lockrun dies, or when the gate has executed the command.
+// The helper first sends Ready. lockrun then sends a Command to the gate. To the guard it sends
+// optional CrashOrders, an Assignment, and any later updates. The connection closes when lockrun
+// dies, or when the gate execs the command.
 type Socket int
 
-// Kind says what a message and its value mean.
+// Kind is the type of a message between lockrun and a helper process. It determines the meaning of
+// the message's integer value.
 type Kind int64
 
 const (

@@ -65,7 +65,7 @@ func (f *file) stopFeed() {
 	}
 }
 
-// restore undoes replay.
+// restore points f.fds at the inherited file again, if f.replay has replaced them.
 func (f *file) restore() {
 	f.stopFeed()
 	if f.original != nil {

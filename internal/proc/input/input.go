@@ -72,7 +72,8 @@ func (c *Checkpoint) addFile(fd int) {
 	}
 }
 
-// CheckPipes returns an error if data was read from a pipe or socket. The reader may be any process that shares it.
+// CheckPipes returns an error if data has been read from an input pipe or socket, because that data
+// cannot be replayed. It cannot distinguish reads by the command from reads by other processes.
 func (c Checkpoint) CheckPipes() error {
 	if fd, found := c.reads.first(); found {
 		return consumedError(fd)
@@ -101,8 +102,8 @@ func nameOf(fd int) string {
 	return fmt.Sprint("file descriptor ", fd)
 }
 
-// Replay lets the next try read each file from where the first try began. Call it immediately before that try, because other
-// processes can move a shared offset at any time.
+// Replay makes each input file readable from its initial offset again. Call it immediately before
+// retrying the command, because other processes can move a shared file offset at any time.
 func (c Checkpoint) Replay() error {
 	for _, f := range c.files {
 		if err := f.replay(); err != nil {
@@ -112,7 +113,8 @@ func (c Checkpoint) Replay() error {
 	return nil
 }
 
-// Err returns a read error that truncated the replayed input of the last try.
+// Err returns an error if an input file could not be read during the latest retry, in which case
+// the command received incomplete input.
 func (c Checkpoint) Err() error {
 	for _, f := range c.files {
 		if f.feed != nil && len(f.feed.failed) > 0 {

@@ -13,7 +13,8 @@ import (
 // reopen opens the same inode with an independent offset, even if the file has been renamed or deleted. It fails without /proc,
 // or if a more privileged user opened the original.
 func reopen(original *os.File, offset int64) (*os.File, error) {
-	// A command that locks its input would wait forever for the lock that its first try left on the original.
+	// Do not reopen a locked file. The lock belongs to the original descriptor, so a retried
+	// command that locks the reopened file would block forever.
 	if info, _ := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(int(original.Fd()))); bytes.Contains(info, []byte("\nlock:")) {
 		return nil, errors.New("the file is locked")
 	}

@@ -31,8 +31,9 @@ func init() {
 	}
 }
 
-// startCopier starts a process that copies from descriptor pipe to descriptor to. It waits until
-// that process ignores signals such as SIGHUP, which may arrive as soon as lockrun exits.
+// startCopier starts a process that copies data from the descriptor `pipe` to the descriptor `to`.
+// It returns only after that process has begun to ignore signals such as SIGHUP, which may arrive
+// as soon as lockrun exits.
 func startCopier(pipe, to int) error {
 	path, err := process.Executable()
 	if err != nil {

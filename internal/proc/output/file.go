@@ -92,14 +92,15 @@ func (f *file) readEnd(limit int) fileTail {
 	return fileTail{text: f.text(info.Size(), offset, limit), fullDisk: err == nil && disk.Blocks > 0 && disk.Bavail <= 0}
 }
 
-// text selects the command's output, given the file's current size and the offset of the shared descriptors.
+// text returns up to limit bytes from the end of the command's output. size is the file's current
+// size, and offset is the current position of the descriptors that the command writes to.
 func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// The follower stops when the log is truncated. If the command has written through the
-		// shared descriptors, fall back to their offset below, so that output after the truncation
-		// is still captured.
+		// f.follower stops reading once the log is truncated. If the command has written through
+		// its inherited descriptors, the code below then locates the output by their file offset,
+		// so that output written after the truncation is still captured.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}

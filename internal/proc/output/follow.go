@@ -5,7 +5,9 @@ import (
 	"os"
 )
 
-// anchorSize is how many bytes a follower compares to detect that a log was truncated and has grown again.
+// anchorSize is the number of previously read bytes that are compared with the log's current
+// contents. A mismatch shows that the log was truncated, even if it has since grown back to its old
+// size.
 const anchorSize = 256
 
 // follower reads data appended to a log through any descriptor, including descriptors that the

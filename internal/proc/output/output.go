@@ -142,7 +142,8 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	if f := openForReadBack(place, s, to); f != nil {
 		f.reopened = reopened
 
-		// If the command's log is known, what is appended to any other file comes from other programs.
+		// If t.Log names the command's log file, follow only that file. Data appended to any other
+		// file may come from unrelated programs.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower = newFollower(f.reader, f.size)
 		}
@@ -195,7 +196,7 @@ func (t *Tail) Collect() {
 	}
 }
 
-// keepEndOf adds the end of a file to the buffer, and closes its reader.
+// keepEndOf reads the last part of the command's output from f into t.kept, and closes f.reader.
 func (t *Tail) keepEndOf(f *file) {
 	read := make(chan fileTail, 1)
 	go func(size int) {

@@ -55,8 +55,8 @@ func Inherited() []int {
 	})
 }
 
-// descriptors returns the file descriptors that may be open, by reading the directory list
-// (normally /dev/fd).
+// descriptors returns the file descriptors that may be open. `list` is the path of a directory that
+// lists them, normally /dev/fd.
 //
 // The directory is missing on Linux without /proc, and shows only 0 to 2 on FreeBSD without
 // fdescfs. The listing is therefore trusted only if it includes the descriptor used to read it.

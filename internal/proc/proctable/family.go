@@ -29,9 +29,10 @@ func (f *Family) Scan(isRoot func(Process) bool) {
 	})
 }
 
-// Descend updates f.Members like Scan, but walks down the process tree from the PID subreaper
-// instead of reading every process on the host. The roots must be children of subreaper, orphans
-// must be reparented to it, and [SeesAll] must be true.
+// Descend updates f.Members like Scan, but reads only the descendants of the given subreaper
+// process instead of every process on the host. It has three preconditions: the processes selected
+// by isRoot are children of the subreaper, orphans are reparented to the subreaper, and [SeesAll]
+// is true.
 //
 // complete is true if Descend is certain to have found every member that started before the call.
 // It can be false if many processes exit during the walk.

@@ -2,10 +2,12 @@
 
 package proctable
 
-// Hides is false, because only Linux has hidepid.
+// Hides always returns false, because only Linux can hide processes with the hidepid mount option
+// of /proc.
 func Hides() bool { return false }
 
-// HidesFromUs is false, like Hides.
+// HidesFromUs always returns false, because only Linux can hide processes with the hidepid mount
+// option of /proc.
 func HidesFromUs() bool { return false }
 
 func readHidden(int) (Process, bool) { return Process{}, false }

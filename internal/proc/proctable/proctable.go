@@ -157,7 +157,7 @@ func (p Process) Signal(sig syscall.Signal) error {
 	return syscall.Kill(p.PID, sig)
 }
 
-// Name returns the name that top shows.
+// Name returns the process's command name, as shown by top(1).
 func (p Process) Name() string {
 	line, _ := readFile(pathOf(p.PID, "comm"), nil)
 	name, _ := cut(line, '\n')

@@ -22,9 +22,9 @@ type Deadline struct {
 	wake  func() // wakes the loop in Tree.Wait; may be nil
 }
 
-// Set schedules SIGTERM for time term and SIGKILL for time kill, both measured by boottime.Now, and
-// sends kill to the guard process. A kill deadline that has already passed cannot be extended,
-// because the guard may already have killed the job.
+// Set sets the times at which the job receives SIGTERM (`term`) and SIGKILL (`kill`), as values of
+// boottime.Now. It also sends the SIGKILL deadline to the guard (watchdog) process. A SIGKILL
+// deadline that has passed cannot be extended, because the guard may already have killed the job.
 func (d *Deadline) Set(term, kill time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -41,7 +41,8 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	}
 }
 
-// get returns the times for SIGTERM and SIGKILL. Without a deadline, both are the constant never.
+// get returns the times at which to send SIGTERM and SIGKILL. If no deadline is set, both are
+// infinitely far in the future.
 func (d *Deadline) get() (term, kill time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -51,7 +52,7 @@ func (d *Deadline) get() (term, kill time.Duration) {
 	return d.term, d.kill
 }
 
-// send writes the current deadline to the guard.
+// send sends the SIGKILL deadline to the guard (watchdog) process, if there is one.
 func (d *Deadline) send() {
 	if d.set && d.guard.pid != 0 {
 		d.guard.Send(guard.Deadline, int64(d.kill))

@@ -104,9 +104,9 @@ func (t *Tree) retireGuard() {
 	t.guard = helper{}
 }
 
-// dismissGuard kills the guard process, but leaves reaping it to Close so as not to delay the
-// release of the lease. StandDown is sent first, so that the guard exits without killing anything
-// if lockrun dies just before sending SIGKILL.
+// dismissGuard kills the guard (watchdog) process. Reaping is left to Close, so that it does not
+// delay the release of the lease. The guard is first sent a StandDown message, which makes it exit
+// without killing anything if lockrun dies before it can send SIGKILL.
 func (t *Tree) dismissGuard() {
 	if t.guard.pid == 0 {
 		return

@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/process"
 )
 
-// helper holds the PID and control socket of a guard or gate process. The zero value means no
-// process.
+// helper holds the PID and control socket of a helper process: either the guard (a watchdog) or the
+// gate (which execs the command). The zero value means no process.
 type helper struct {
 	pid int
 	guard.Socket
@@ -77,9 +77,9 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 	return helper{pid: pid, Socket: guard.Socket(ours)}, nil
 }
 
-// socketPair creates a connected pair of sockets, with descriptor numbers such that theirs > other.
-// It holds ForkLock until both sockets are close-on-exec, so that a concurrent fork cannot leak
-// them.
+// socketPair creates a connected pair of sockets: `ours` for lockrun and `theirs` for the child.
+// The descriptor number of `theirs` is greater than `other`. ForkLock is held until both sockets
+// are close-on-exec, so that a concurrent fork cannot leak them.
 func socketPair(other int) (ours, theirs int, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -92,8 +92,9 @@ func socketPair(other int) (ours, theirs int, err error) {
 	unix.CloseOnExec(ours)
 	unix.CloseOnExec(theirs)
 
-	// In the child, ForkExec may use the highest descriptor in Files plus one as scratch space.
-	// Move theirs up until theirs+1 is not a descriptor that the job must inherit.
+	// In the child, ForkExec may overwrite the descriptor that follows the highest one passed to
+	// it. Renumber the child's socket (`theirs`) until the following descriptor is not one that the
+	// job must inherit.
 	for theirs < other || guard.Inheritable(theirs+1) {
 		moved, err := unix.FcntlInt(uintptr(theirs), unix.F_DUPFD_CLOEXEC, theirs+1)
 		unix.Close(theirs)

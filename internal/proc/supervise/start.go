@@ -81,9 +81,9 @@ func (t *Tree) spawn() error {
 	return nil
 }
 
-// openGate sends the command to the gate process, and waits until the gate has called exec. If the
-// gate is killed during that wait, openGate returns nil and Wait reports that the command was
-// killed.
+// openGate sends the command to the gate, the helper process that execs it, and waits for the exec.
+// If the gate is killed during that wait, openGate returns nil and Wait reports that the command
+// was killed.
 func (t *Tree) openGate(gate helper) error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {

@@ -67,7 +67,8 @@ func newCrashOrders(text string) *guard.CrashOrders {
 	return orders
 }
 
-// Discard undoes Prepare and SetCrashOrders. It does not touch a job that was started.
+// Discard kills any idle helper processes and clears the instructions set by SetCrashOrders. It
+// does not affect a running job.
 func (s *Starter) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +88,7 @@ func (s *Starter) take() (*helpers, error) {
 	s.prepared, s.retired, s.running = nil, helper{}, true
 	s.mu.Unlock()
 
-	defer retired.discard() // after a crash, the old guard could release the lease while the new job runs
+	defer retired.discard() // kill the previous job's guard, which could release the new job's lease if lockrun crashed
 
 	if h != nil && h.awaitReady() == nil {
 		return h, nil

@@ -19,7 +19,7 @@ func (t *Tree) stopIfDue(now time.Duration) {
 	term, kill := t.deadline.get()
 	due := t.due(now, term)
 	if due != CauseNone && !t.ended {
-		t.reapCommand() // the command may have exited on its own if lockrun was frozen since the last reap
+		t.reapCommand() // check again, because the command may have exited while lockrun was frozen
 	}
 	if due != CauseNone && t.needsStop() {
 		t.recordCause(due)
@@ -30,7 +30,8 @@ func (t *Tree) stopIfDue(now time.Duration) {
 	}
 }
 
-// due returns the reason to stop the tree now, if there is one.
+// due returns the reason why the job must be terminated now, or CauseNone. term is the deadline for
+// sending SIGTERM.
 func (t *Tree) due(now, term time.Duration) Cause {
 	switch {
 	case now >= term:
@@ -170,7 +171,7 @@ func (t *Tree) leaveDescendants() {
 	t.gone = true
 	leftDaemons.Store(true)
 
-	say := t.job.Notice // starting a daemon on purpose should not cause mail from cron
+	say := t.job.Notice // not a warning, because a deliberately started daemon should not trigger cron mail
 	if t.self == 1 {
 		say = t.job.Warn
 	}

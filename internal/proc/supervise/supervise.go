@@ -69,7 +69,7 @@ const (
 	Kill                // send SIGTERM, then SIGKILL after the grace period
 )
 
-// Cause is why the tree was stopped.
+// Cause is the reason why lockrun terminated a job.
 type Cause int
 
 const (

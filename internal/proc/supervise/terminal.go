@@ -31,9 +31,9 @@ type terminal struct {
 	resumeDeadline time.Duration // if no SIGCONT arrives by this time, assume that the stop signal was discarded
 }
 
-// sigcontTimeout is how long lockrun waits for SIGCONT when it is running after sending itself a
-// stop signal. If no SIGCONT arrives, lockrun was never stopped, because the kernel discards
-// terminal stop signals sent to an orphaned process group.
+// sigcontTimeout is how long lockrun waits for SIGCONT after trying to suspend itself. If lockrun
+// is running but no SIGCONT arrives, the suspension never happened: the kernel discards terminal
+// stop signals that are sent to an orphaned process group.
 const sigcontTimeout = 100 * time.Millisecond
 
 func (tt *terminal) open(own int) {

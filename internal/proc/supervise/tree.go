@@ -101,7 +101,8 @@ func (t *Tree) wake() {
 	}
 }
 
-// Wait supervises the tree until it is gone or cannot be killed. Call it once.
+// Wait supervises the job until it has ended, or until lockrun gives up on processes that cannot be
+// killed. Call Wait only once.
 func (t *Tree) Wait() Result {
 	var received syscall.Signal
 	for {
@@ -168,10 +169,10 @@ func (t *Tree) nextRoundAt() time.Duration {
 
 // finish ends supervision and returns the job's result.
 //
-// If some processes could not be killed, the guard outlives lockrun and holds the files in Job.Keep
-// open until those processes are dead. finish then revokes the guard's CrashOrders, so that the
-// guard does not treat lockrun's exit as a crash: lockrun reports that the lease is held until it
-// expires.
+// If some processes could not be killed, the guard (watchdog process) outlives lockrun and holds
+// the files in Job.Keep open until those processes are dead. In that case lockrun reports that the
+// lease stays held until it expires. finish therefore revokes the guard's CrashOrders, which would
+// otherwise make the guard release the lease after lockrun exits.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
 		t.recordCause(CauseDeadline)
@@ -201,7 +202,8 @@ func (t *Tree) detach() {
 	t.signals.giveBack()
 }
 
-// Close reaps the guard. Call it after Wait; calling it again is harmless.
+// Close reaps the guard (watchdog) process if lockrun has killed it. Call Close after Wait. It is
+// idempotent.
 func (t *Tree) Close() {
 	if t.dismissed != 0 {
 		wait4(t.dismissed, nil, 0)

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"io"
+	"net"
 	"strconv"
 
 	"github.com/go-sql-driver/mysql"
@@ -42,7 +43,6 @@ type mysqlConn struct {
 func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 	var trace dial.Trace
 	c = c.Clone()
-	c.DialFunc = dial.Dialer{}.DialContext
 	if c.TLS != nil && !c.AllowFallbackToPlaintext {
 		c.TLS = trace.BeginHandshake(c.TLS)
 	}
@@ -51,7 +51,15 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// c.DialFunc must stay unset, because it would override a dialer that the program has registered with the driver.
 	raw, err := connector.Connect(ctx)
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		if errors.As(err, new(*net.DNSError)) {
+			return nil, dial.During(dial.Lookup, err)
+		}
+		return nil, dial.During(dial.Connect, err)
+	}
 	if err != nil {
 		return nil, dial.During(dial.Login, trace.Attribute(ctx, mysqlError(err)))
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -51,7 +52,7 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 	}
 
 	c.options = append(c.options, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
-		nats.SkipHostLookup(), nats.IgnoreDiscoveredServers(), // connect provides the only socket
+		nats.SkipHostLookup(), // package dial resolves host names
 		// A forbidden request is never answered, so hang up instead of waiting.
 		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
 
@@ -148,27 +149,20 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 	return conn, backends.Unreachable(ctx, server, err)
 }
 
-// established hands the library a connection that is open already, because the library's dialer gets no context.
-type established struct{ socket net.Conn }
+// contextDialer adapts package dial to the NATS library, which passes no context to its dialer. If a server rejects the
+// client, for example at its connection limit, the library also dials the cluster members that the server has advertised.
+type contextDialer struct{ ctx context.Context }
 
-func (e established) Dial(_, _ string) (net.Conn, error) { return e.socket, nil }
+func (d contextDialer) Dial(network, addr string) (net.Conn, error) {
+	return dial.Dialer{Shuffle: true}.DialContext(d.ctx, network, addr) // spread clients over the servers of one host name
+}
 
 // connect makes one connection. The library knows no context, so its try may go on in the background.
 func connect(ctx context.Context, server string, config *tls.Config, options []nats.Option) (_ *nats.Conn, err error) {
-	socket, err := dial.Dialer{Shuffle: true}.DialContext(ctx, "tcp", server) // spread clients over the servers of one host name
-	if err != nil {
-		return nil, explain(ctx, server, err)
-	}
-	defer func() {
-		if err != nil {
-			socket.Close()
-		}
-	}()
-
 	var trace dial.Trace
 	defer trace.Begin(dial.Login)()
 
-	options = append(options, nats.SetCustomDialer(established{socket}))
+	options = append(options, nats.SetCustomDialer(contextDialer{trace.Context(ctx)}))
 	if config != nil {
 		options = append(options, nats.Secure(trace.BeginHandshake(config)))
 	}
@@ -203,6 +197,8 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 // explain says in plain words why there is no answer.
 func explain(ctx context.Context, server string, err error) error {
 	switch {
+	case errors.Is(err, nats.ErrNoServers):
+		err = syscall.ECONNREFUSED
 	case errors.Is(err, nats.ErrSecureConnWanted):
 		err = tls.RecordHeaderError{}
 	case errors.Is(err, nats.ErrNoResponders):

@@ -11,22 +11,41 @@ const Allowance = 15 * time.Second
 
 type allowanceKey struct{}
 
+// allowance is the context value under allowanceKey.
+type allowance struct {
+	before time.Duration // time that the process had spent on DNS lookups when the allowance began
+	limit  time.Duration
+}
+
 // WithAllowance returns a context under which [WithTimeout] does not count time spent on DNS lookups. It must not be used for
 // renewing or releasing a lease.
 //
 // Lookups for any store of the process count, because connection pools dial without the context of the request that waits.
 func WithAllowance(ctx context.Context) context.Context {
-	return context.WithValue(ctx, allowanceKey{}, names.waiting.elapsed())
+	return context.WithValue(ctx, allowanceKey{}, allowance{before: names.waiting.elapsed(), limit: Allowance})
+}
+
+// LimitAllowance returns a context under which further DNS lookups extend a new [WithTimeout] by at most d.
+//
+// context.WithTimeout cannot set such a limit, because it starts no timer if the parent's current deadline is earlier.
+func LimitAllowance(ctx context.Context, d time.Duration) context.Context {
+	a, ok := ctx.Value(allowanceKey{}).(allowance)
+	if !ok {
+		return ctx
+	}
+
+	a.limit = min(a.limit, AllowanceUsed(ctx)+d)
+	return context.WithValue(ctx, allowanceKey{}, a)
 }
 
 // AllowanceUsed returns how much of the allowance of ctx has been used, or 0 if ctx has none.
 func AllowanceUsed(ctx context.Context) time.Duration {
-	before, ok := ctx.Value(allowanceKey{}).(time.Duration)
+	a, ok := ctx.Value(allowanceKey{}).(allowance)
 	if !ok {
 		return 0
 	}
 
-	return min(names.waiting.elapsed()-before, Allowance)
+	return min(names.waiting.elapsed()-a.before, a.limit)
 }
 
 // WithTimeout is context.WithTimeout, except that the deadline moves back while a DNS lookup uses the allowance of parent. It

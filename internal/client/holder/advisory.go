@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 )
 
@@ -67,7 +68,8 @@ func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context
 // try sends a request to the optional (advisory) store. The request gets half of the time remaining in ctx, which leaves the
 // other half for the required stores.
 func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
-	half, cancel := share(ctx, 2)
+	// DNS lookups must not extend this request, because the leases in the other stores could expire in the meantime.
+	half, cancel := share(dial.LimitAllowance(ctx, 0), 2)
 	defer cancel()
 
 	if err := request(half); isUnanswered(err) && ctx.Err() == nil {

@@ -15,7 +15,8 @@ import (
 // Veto probes all stores concurrently, and returns a refusal if any of them shows that the host is drained, the run id is done
 // or the key is paused. It acquires no lease. A store that does not respond within half of the timeout is ignored.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
-	ctx, cancel := dial.WithTimeout(ctx, o.timeout()/2)
+	// The run can continue without these stores, so wait for DNS only long enough to fail over to a second name server.
+	ctx, cancel := dial.WithTimeout(dial.LimitAllowance(ctx, o.timeout()/2), o.timeout()/2)
 	defer cancel()
 
 	req = pauseProbe(req)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 )
 
 // queryFunc looks up host. It calls permit before each exchange with a name server, and skips that server if the result is false.
@@ -51,6 +52,7 @@ type queries struct {
 type exchange struct {
 	ctx    context.Context
 	server string
+	sent   time.Time
 }
 
 type answer struct {
@@ -68,7 +70,7 @@ func (q *queries) run(ctx context.Context, bypass []string) answer {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 
-		q.exchanges = append(q.exchanges, exchange{ctx: ctx, server: server})
+		q.exchanges = append(q.exchanges, exchange{ctx: ctx, server: server, sent: time.Now()})
 		return true
 	})
 
@@ -97,4 +99,20 @@ func (q *queries) unresponsive() (servers []string) {
 	}
 
 	return servers
+}
+
+// untilFailover returns how much longer to wait before a name server can be considered down. Each DNS request is timed
+// separately, because a lookup with several search domains can be slow even though the server responds to every request.
+func (q *queries) untilFailover() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	wait := failoverDelay
+	for _, e := range q.exchanges {
+		if deadline, ok := e.ctx.Deadline(); ok && e.ctx.Err() == nil {
+			wait = min(wait, max(failoverDelay-time.Since(e.sent), time.Until(deadline.Add(-failoverLead))))
+		}
+	}
+
+	return wait
 }

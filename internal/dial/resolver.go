@@ -18,6 +18,9 @@ const (
 	// a request with the default timeout enough time to complete.
 	failoverDelay = 3500 * time.Millisecond
 
+	// failoverLead is the most by which a failover may precede the name server timeout in resolv.conf, which defaults to 5 s.
+	failoverLead = 5*time.Second - failoverDelay
+
 	// slowResultTTL is how long the result of a slow lookup is reused. Other results are not cached.
 	slowResultTTL = 5 * time.Second
 
@@ -155,7 +158,11 @@ func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, err
 			retry = time.After(delay)
 
 		case <-failover:
-			overdue = true
+			if wait := q.untilFailover(); wait > 0 {
+				failover = time.After(wait)
+			} else {
+				overdue = true
+			}
 		}
 
 		if fallback != nil && r.failOver(overdue) {

@@ -40,7 +40,9 @@ func Refuses(t *testing.T, s backends.Store, permanent bool, pattern string) {
 // WrongAddresses checks the errors for a wrong host and a wrong port. at opens the store at an address.
 func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
 	t.Helper()
-	Refuses(t, at("nowhere.invalid:9"), Temporary, "(DNS lookup of|cannot look up) nowhere.invalid.*; check the host")
+
+	// Resolvers reject a host name with an empty label without sending a DNS query.
+	Refuses(t, at("nowhere..invalid:9"), Temporary, "(DNS lookup of|cannot look up) nowhere..invalid.*; check the host")
 	Refuses(t, at("127.0.0.1:1"), Temporary, "127.0.0.1:1.*connection refused; check the port")
 	Fails(t, Try(Within(t, 200*time.Millisecond), at(Answering(t, "")), "k"), Temporary, "in time")
 	err := Try(Within(t, time.Second), at(Answering(t, "SSH-2.0-OpenSSH_9.2\r\n")), "k")

@@ -193,7 +193,7 @@ func (p *postgresURL) silentOnTLS() bool {
 
 // config lets pgconn add libpq's variables and files. An sslmode other than "" overrules them.
 func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
-	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} { // pgconn reads these files without a limit
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey", "passfile", "servicefile"} { // pgconn reads these files without a limit
 		path, inURL := p.settings[name]
 		if !inURL {
 			path = os.Getenv(variableOf(name))

@@ -153,15 +153,39 @@ func TestAProxyFailureNamesTheProxy(t *testing.T) {
 	}
 }
 
-func TestOversizedSecretFilesAreRejected(t *testing.T) {
+func TestOversizedProfileFilesAreRejected(t *testing.T) {
+	for variable, raw := range map[string]string{
+		"PGPASSFILE":                  "postgres://u@h.test/db",
+		"PGSERVICEFILE":               "postgres://u@h.test/db?service=s",
+		"AWS_CONFIG_FILE":             "s3://bucket?endpoint=http://h.test",
+		"AWS_SHARED_CREDENTIALS_FILE": "s3://bucket?endpoint=http://h.test",
+	} {
+		t.Run(variable, func(t *testing.T) {
+			t.Setenv("AWS_ACCESS_KEY_ID", "")
+			t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+			t.Setenv(variable, oversizedFile(t))
+			if err := load(t, raw); !strings.Contains(fmt.Sprint(err), "larger than") {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func oversizedFile(t *testing.T) string {
 	file := filepath.Join(t.TempDir(), "large")
 	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 9<<20)); err != nil {
 		t.Fatal(err)
 	}
+	return file
+}
+
+func TestOversizedSecretFilesAreRejected(t *testing.T) {
+	file := oversizedFile(t)
 
 	for _, prefix := range []string{
 		"rediss://h.test?ca=", "rediss://h.test?cert=", "redis+sentinel://h.test/m?sentinel_password_file=",
 		"nats://h.test/b?credentials=", "postgres://u@h.test/db?sslrootcert=",
+		"postgres://u@h.test/db?passfile=",
 	} {
 		if err := load(t, prefix+file); !errors.As(err, new(*backends.UsageError)) || !strings.Contains(err.Error(), "larger than") {
 			t.Errorf("%s: %v", prefix, err)

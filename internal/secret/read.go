@@ -9,7 +9,7 @@ import (
 )
 
 // firstReadTimeout is generous because the file may be a pipe from a secret manager.
-const firstReadTimeout = 10 * time.Second
+const firstReadTimeout = time.Minute
 
 // ReadFile is [ReadWithin] with limits that suit certificates, keys and tokens.
 func ReadFile(path string) ([]byte, error) { return ReadWithin(path, maxFile, firstReadTimeout) }

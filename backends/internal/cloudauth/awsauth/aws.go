@@ -97,6 +97,11 @@ func (s *awsSettings) readProfile() (err error) {
 	files := s.configFiles[0] + " or " + s.credentialsFiles[0]
 	name := cmp.Or(s.env.SharedConfigProfile, "default")
 
+	// The AWS SDK reads both files without a size limit.
+	if err := cmp.Or(secret.CheckSize(s.configFiles[0]), secret.CheckSize(s.credentialsFiles[0])); err != nil {
+		return cloudauth.Mistake("cannot load the AWS profile: "+err.Error(), "check AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE")
+	}
+
 	s.profile, err = config.LoadSharedConfigProfile(context.Background(), name, func(o *config.LoadSharedConfigOptions) {
 		o.ConfigFiles, o.CredentialsFiles = s.configFiles, s.credentialsFiles
 	})

@@ -120,7 +120,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 		"panic before the lease": {faults{"open": panicking}, "--on-unavailable run -- true", codeInternal, backends.Unavailable, []string{bug}},
 		"panic in a renewal": {faults{"renew": panicking, "history": forbidden, "release": forbidden, "close": forbidden},
 			"--exit-code internal=7 -- await doomsday", 7, backends.Lost, []string{bug}},
-		"panic and --on-lost continue": {faults{"renew": panicking, "release": forbidden}, "--on-lost continue -- await goes on", 0, backends.Lost,
+		"panic and --on-lost continue": {faults{"renew": panicking, "release": forbidden}, "--on-lost continue -- await keeps running", 0, backends.Lost,
 			[]string{"the lease is lost, but the command keeps running: " + bug, "the lease was lost, but the command went on: " + bug}},
 		"stuck client library": {faults{"release": hangs, "close": hangs}, "--backend-timeout 5ms -- false", 1, backends.Failed,
 			[]string{"cannot release the lock, .*: the store did not respond in time"}},

@@ -36,7 +36,7 @@ func TestCautions(t *testing.T) {
 		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=sqlite:/srv/shared.db", want: "the outer lockrun uses"},
 		{env: "LOCKRUN_OWNER=x LOCKRUN_STORE=sqlite:/var/lib/lockrun/lockrun.db"},
 
-		{flags: "--schedule @daily --schedule @hourly", want: `only "@hourly" counts`},
+		{flags: "--schedule @daily --schedule @hourly", want: `only "@hourly" takes effect`},
 		{env: "CRON_TZ=Pacific/Chatham", flags: "--schedule @daily", want: "'CRON_TZ=Pacific/Chatham @daily'"},
 		{env: "CRON_TZ=Pacific/Chatham " + conf("schedule = 'CRON_TZ=UTC @daily'")},
 		{env: "CRON_TZ=Pacific/Chatham"},

@@ -46,7 +46,8 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
-		// The write only recorded crashes or abandoned a lease. Repeat the request to obtain the refusal.
+		// The write succeeded without granting a lease: it only recorded crashes or undid an earlier grant. Send the
+		// request again to find out why this run is refused.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -95,13 +96,13 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	return err
 }
 
-// send requests the lease. After a wait it reuses the document that ended the wait, so that handing over the key takes
-// a single write.
+// send requests the lease. If the run has just finished waiting, send reuses the key's document as Wait last saw it, so
+// that acquiring the lease takes one write and no read.
 func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
-	// A run that needs several keys keeps its ticket when it moves between their queues, so an earlier ticket may have
-	// appeared since the wait ended. Such runs must read the queue again.
+	// A run that needs several keys must read the queue again. Such runs keep their ticket (queue position) when they
+	// move from one key's queue to another, so one of them may have joined ahead of this run since the wait ended.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -113,11 +114,11 @@ func (a *acquireCall) send(ctx context.Context) error {
 	return a.b.store.Change(ctx, a.r.Key, a.r.RunID, decide)
 }
 
-// mayAssumeNewKey reports whether the initial read may be skipped by optimistically passing an empty document to
-// decide.
+// mayAssumeNewKey reports whether Acquire may skip its initial read and guess that the key's document is empty.
 //
-// This is safe only if the run keeps no state derived from the document. A run that has seen a lease would conclude
-// that the store had lost it, and a run with --replace would compute the wrong ticket.
+// A wrong guess is harmless only if the run remembers nothing from the document. A run that has already seen another
+// holder's lease would conclude that the store had lost that lease, and a run with --replace would keep a wrong queue
+// ticket.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
@@ -146,7 +147,8 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
-	// A refusal normally writes nothing, but the crashes must be flagged as reported.
+	// If the request is refused but has found crashes, return nil so that the document is still written and the crashes
+	// are flagged as reported.
 	if backends.Positive(err) && len(a.crashes) > 0 {
 		return nil
 	}
@@ -180,7 +182,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	// OnFree is not called for a provisional lease, because another store may still refuse the run.
+	// Skip the OnFree callback if the lease is provisional (not yet confirmed), because another store that the run
+	// needs may still refuse it.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -222,7 +225,8 @@ func (a *acquireCall) granted(ctx context.Context) {
 		go a.b.queue.leave(context.WithoutCancel(ctx), a.waiter)
 	}
 
-	// Cleanup normally follows a release. Run it here too, because a job that always crashes never releases its lease.
+	// This run took over from a crashed holder, so clean up the key's old data now. Cleanup normally follows a release,
+	// but a job that always crashes never releases its lease.
 	if a.lease.slot.Takeover {
 		ctx, cancel := context.WithTimeout(ctx, min(a.r.TTL/4, a.b.store.Timeouts.Takeover))
 		defer cancel()
@@ -285,8 +289,8 @@ func (b *backend) Probe(ctx context.Context, request full.Request) error {
 	}))
 }
 
-// Abandon releases any lease that a failed Acquire may have created. It writes the document even if it finds no lease,
-// so that a write from Acquire that is still in flight fails its version check.
+// Abandon releases any lease that a failed Acquire may have created. If Acquire sent a write, Abandon rewrites the
+// key's document even when it finds no lease, so that a write that is still in flight fails its version check.
 func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	defer b.queue.leaveQueue(ctx, r.Owner)
 	if b.owners.get(r.Owner) == nil {
@@ -302,8 +306,8 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		// Clean up here, because the usual cleanup after a release never happens if another store always refuses the
-		// run.
+		// Clean up the key's old data here. Cleanup normally follows a release, but a job that another store always
+		// refuses only ever abandons its leases in this store.
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)

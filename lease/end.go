@@ -30,8 +30,9 @@ type reportCall struct {
 // Report implements full.Lease.
 //
 // If the lease is live and the job has just ended, a single write based on the cached document is enough. Otherwise the
-// store must be read first. A late report needs the pause rules to reclassify the ticks since the job ended. If the
-// lease is gone, the report needs the run id's state and any record of how the lease ended.
+// store must be read first. A late report corrects the status of the ticks (scheduled times) since the job ended, which
+// requires the store-wide pause rules. If the lease is gone, the report needs the run id's state and any record of how
+// the lease ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -47,7 +48,7 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 }
 
 func (c *reportCall) send(ctx context.Context) error {
-	// Only the original backend has a cached document; the one opened for a hedged request does not.
+	// Try the cached document first, unless this attempt uses the spare connection, which has no cached document.
 	if c.via.backend == c.b {
 		if err := c.b.store.ChangeCached(ctx, c.key, c.decidePrompt); !errors.Is(err, errMustRead) {
 			return err
@@ -129,8 +130,8 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey handles the report for a lease on an additional key (--with) that is no longer live. Such a
-// lease has no run record, so at most its lock delay needs updating.
+// decideGoneAdditionalKey handles a job's result for an additional key (--with) whose lease has already ended. Runs are
+// not recorded under additional keys, so only the slot's --lock-delay may need updating.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}

@@ -29,7 +29,7 @@ var (
 // route is the connection that one attempt to release a lease uses.
 type route struct {
 	*backend
-	minToken int64        // a document with an older token is rejected
+	minToken int64        // the lowest fencing token that the key's document may have; detects a different store
 	over     *atomic.Bool // set once the release has finished; nil if there is only one attempt
 }
 
@@ -94,9 +94,9 @@ type hedge struct {
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Let the first attempt run until its deadline even if ctx is cancelled after run returns. Stores discard a
-	// connection when a request on it times out; if the request were cancelled instead, the next one would reuse the
-	// dead connection.
+	// Once run has returned, cancelling ctx must not cancel the first attempt, which continues until its deadline.
+	// Store clients discard a connection when a request times out, but not when it is cancelled, so cancelling would
+	// leave a dead connection for the next request.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -126,8 +126,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first attempts the release on the existing connections. An error is returned immediately if the second attempt has
-// not started. After that, first retries instead, because returning would cancel the second attempt.
+// first attempts the release on the existing connections. Until the second attempt has started, any error is returned
+// immediately. Afterwards the request is retried, because returning an error would cancel the second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 

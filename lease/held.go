@@ -48,7 +48,8 @@ func (l *held) Files() []*os.File {
 	return nil
 }
 
-// restoreTerms restores the slot's Terms if an older version dropped them when rewriting the document.
+// restoreTerms restores this lease's settings (state.Terms) in d if an older version of lockrun dropped them when
+// rewriting the document.
 func (l *held) restoreTerms(d *state.Document) {
 	if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
 		own.Terms = l.slot.Terms
@@ -56,8 +57,8 @@ func (l *held) restoreTerms(d *state.Document) {
 }
 
 // changeOrDisown applies decide to the key's document, and frees the lease's local state if the lease has been lost.
-// Report must not use it: the holder has to appear alive until the result is stored, or a waiter would run the job
-// again.
+// Report must not call this method, because freeing that state can make the holder appear dead before its result is
+// stored, and a waiter would then run the job again.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
 	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
@@ -69,8 +70,8 @@ func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide
 	return err
 }
 
-// disown frees this process's state for the lease, unless the owner has since requested a newer lease that needs that
-// state.
+// disown frees this process's local state for the lease. It does nothing if the same run has since requested a newer
+// lease, because both leases share that state.
 func (l *held) disown() {
 	if c := l.b.owners.get(l.slot.Owner); c != nil && c.token.Load() == l.slot.Token {
 		l.b.owners.remove(l.key, l.slot.Owner)

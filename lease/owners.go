@@ -11,7 +11,7 @@ import (
 // ownership tracks a lease that this process holds, or may hold because it has sent a write.
 type ownership struct {
 	unanswered atomic.Bool  // a write got no response and may still be applied
-	creating   atomic.Bool  // a write tried to create the document, with no grant yet; see state.CreationTooSlow
+	creating   atomic.Bool  // a write to create the key's document is unconfirmed; see state.CreationTooSlow
 	token      atomic.Int64 // the token of the owner's newest lease
 }
 
@@ -79,7 +79,8 @@ func (o *owners) attend(r backends.Request) string {
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
 	if r.LockDelay > 0 {
-		// A proof would end the lease when the holder dies without recording the time, which the lock delay needs.
+		// Disable death detection for this lease. The lock delay is measured from the end of the lease, and the store
+		// can detect that a holder has died but not when.
 		return ""
 	}
 	return proof

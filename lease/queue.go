@@ -55,7 +55,8 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	}
 
 	if w == nil && r.Ticket != 0 {
-		// The run is queued for another of its keys, so only waiters with earlier tickets can block it here.
+		// The run needs several keys and is already waiting in another key's queue. Use its ticket (queue position)
+		// here too, so that only earlier waiters can block it.
 		w = &waiter{name: storage.QueueEntries.Dir(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
 	}
 
@@ -66,8 +67,8 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	return o.HeldError(r, at)
 }
 
-// obstacleTo lists the queue and finds the waiters that block r. If the run is not queued yet (w is nil), the tail of
-// the queue is usually enough.
+// obstacleTo lists the queue and finds the waiters that block r. If the run is not queued yet (w is nil), the last few
+// entries are checked first, because they usually show that r must wait.
 func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (state.Obstacle, error) {
 	if w == nil {
 		back, front, err := q.listEnds(ctx, d, r, at)

@@ -24,7 +24,7 @@ const (
 // contains the first entries. For a short queue, back contains all entries and front is nil.
 func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (back, front []string, err error) {
 	if q.store.Can.Pager == nil || q.store.Billed() {
-		// On these stores, one full listing is cheaper than several partial ones.
+		// If the store cannot paginate or charges per request, one full listing is cheaper than several partial ones.
 		back, err = q.listAhead(ctx, d, nil)
 		return back, nil, err
 	}
@@ -46,7 +46,8 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 	return back, front, err
 }
 
-// listBack returns the last entries of a queue, in order. At least need entries are known to follow the name after.
+// listBack returns the last entries of a queue, in order. The parameter after is the name of an entry, and need is the
+// number of entries known to follow it.
 //
 // Stores can only list forwards, so listBack finds the tail by a binary search on the timestamps in the entry names.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
@@ -107,8 +108,9 @@ func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backend
 	return o, err
 }
 
-// needsWholeQueue reports whether w, which has listed only the ends of the queue, must now list all of it. A polling
-// waiter derives its interval from its position, which it can no longer estimate once all of w.front has been served.
+// needsWholeQueue reports whether waiter w, which has listed only the ends of the queue, must now list all of it.
+// Without notifications, w's polling interval depends on its position. w estimates that position from w.front, the head
+// of the queue, which is no longer possible once all of those waiters have had their turn.
 func (q *queue) needsWholeQueue(d *state.Document, w *waiter) bool {
 	return w.front != nil && q.store.Can.Watcher == nil && path.Base(w.front[len(w.front)-1]) <= d.Queue.Served
 }

@@ -25,7 +25,8 @@ const (
 	readyStandbys = 2
 
 	// A reserve standby's polling delay starts short and doubles, so that the standby exits soon after a short job. The
-	// maximum leaves room for the settling period (backends.Caution) within the documented 30 seconds.
+	// maximum delay, plus the extra wait that follows a store outage (backends.Caution), must stay within the 30
+	// seconds that docs/large-fleets.md promises.
 	firstReserveDelay = 4 * time.Second
 	maxReserveDelay   = 25 * time.Second
 )
@@ -72,8 +73,9 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 
 // moveToReserve removes a standby from the queue if enough other standbys are ahead of it, and reports whether it did.
 //
-// Standbys that start simultaneously all find the queue empty. Each therefore checks again after writing its entry and
-// at its first few refreshes, by which time the earlier standbys have written theirs.
+// Standbys that start simultaneously all find the queue empty. Each standby therefore counts the others again after
+// writing its queue entry, and the first few times that it refreshes the entry. By then the earlier standbys' entries
+// are visible.
 func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2

@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/internal/reopen"
 )
 
-// spare is a second backend for the same store, with its own connection. It is open only while hedged releases use it.
-// Concurrent releases share it, so that a program with many leases does not flood a slow server with connections.
+// spare is a second backend for the same store, with its own connection. It is open only while a slow lease release is
+// being retried on it (see hedge.go). Concurrent releases share it, so that a program with many leases does not flood a
+// slow server with connections.
 type spare struct {
 	open    reopen.Func // nil if the store cannot be opened again
 	options backends.Options

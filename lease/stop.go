@@ -12,9 +12,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stopRequest is the document that requests a holder to stop, named after the holder's token. It is separate from the
-// key's document, where an older version would drop it. The holder deletes the request after releasing its lease, and
-// cleanup deletes requests that arrive later.
+// stopRequest is the document that requests a holder to stop, named after the holder's token. The request is not stored
+// in the key's document, because an older version of lockrun would drop it from there. The holder deletes the request
+// after releasing its lease, and cleanup deletes requests that arrive later.
 type stopRequest struct {
 	Reason string `json:"reason"`
 }
@@ -62,9 +62,9 @@ func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.R
 	return nil
 }
 
-// stoppedEarly returns a final refusal if a stop was requested for an earlier lease of r whose grant r never received.
-// That lease has expired, so the requester believes that the job has stopped, and the job must not start under a new
-// lease.
+// stoppedEarly returns a final refusal if run r was asked to stop before it could start its job. This happens if r was
+// granted a lease, the response was lost, and a stop was then requested for that lease. Once the lease has expired, the
+// requester believes that the job has stopped, so the job must not start under a new lease.
 func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if !b.owners.has(r.Owner) { // the run has sent no write, so it cannot have had a lease
 		return nil

@@ -26,7 +26,7 @@ type wakeup struct {
 	longest time.Duration // maximum sleep if no notification arrives
 	poll    time.Duration // polling interval if the store does not support notifications
 
-	inReserve bool // the run is not queued and only polls; no other field but longest is set
+	inReserve bool // the run polls instead of queueing; of the other fields, only longest is set
 }
 
 // stall is the read latency above which a waiter assumes that the store had a brief outage.
@@ -37,8 +37,8 @@ const stall = time.Second
 // backends.Caution.
 var errStalled = errors.New("the store was briefly unavailable")
 
-// Wait blocks until r may be able to acquire the lease, can never acquire it, or has moved from the standby reserve
-// into the queue. It returns nil in all three cases.
+// Wait blocks until r may be able to acquire the lease or can never acquire it. It also returns when a standby that was
+// only polling (see reserve.go) joins the queue. The result is nil in all three cases.
 func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
@@ -53,8 +53,8 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// The standby has joined the queue. Return so that the caller knows when continuous watching of the store
-			// began.
+			// The standby has stopped polling and joined the queue. Return so that the caller can note the time,
+			// because only from now on would the standby notice every store outage.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -184,8 +184,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// maintainEntry refreshes w's queue entry and the key's queue summary, and returns the waiters that block w. It sends
-// no requests if w is first and the key is free.
+// maintainEntry refreshes w's queue entry and the key's queue summary, and returns the waiters that block w. It
+// normally sends no requests if w is first and the key is free.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -246,8 +246,9 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	return o, err
 }
 
-// reorder lists the entries ahead of w again after an outage, once the other waiters have had time to rejoin. A run
-// with several keys does so on every call, because such runs keep their tickets when they move between queues.
+// reorder lists the queue entries ahead of w again if earlier waiters may have appeared. After an outage it does so
+// once, when the other waiters have had time to rejoin. If r needs several keys it does so on every call, because such
+// runs keep their position when they move from one key's queue to another.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -262,8 +263,8 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepEntryAlive refreshes w's queue entry during a transient refusal. A run retries such a refusal even after its wait
-// time is over, when it no longer calls Wait, which normally refreshes the entry.
+// keepEntryAlive refreshes w's queue entry while the run is retrying after a transient refusal. Wait normally refreshes
+// the entry, but these retries continue after the wait timeout, when Wait is no longer called.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {
@@ -354,7 +355,7 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 // lease without another read.
 //
 // The notification does not include the archive. If the key has archived run ids, r.RunID may be done although the
-// document does not show it, so the waiter must read both.
+// document does not show it, so the waiter must read the document and the archive.
 //
 // The notification does not include the store's time either. If that clock was set back, a newly renewed lease could
 // appear expired, so taking over an expired lease also requires a read.

@@ -204,7 +204,8 @@ func (w *waiter) giveTurn(v storage.View) {
 	w.turn, w.turnAt = v, time.Now()
 }
 
-// takeTurn returns and clears the view saved by giveTurn. It returns false if there is none from the last second.
+// takeTurn returns and clears the store response that showed that it is w's turn to acquire the lease. It returns false
+// unless giveTurn saved such a response within the last second.
 func (w *waiter) takeTurn() (storage.View, bool) {
 	if w == nil || time.Since(w.turnAt) > time.Second {
 		return storage.View{}, false
@@ -244,8 +245,8 @@ func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	}
 }
 
-// leave deletes w's queue entry. A concurrent caller waits for the first to finish, using a channel because the
-// simulator's clock does not advance while a goroutine is blocked on a mutex.
+// leave deletes w's queue entry. If a deletion is already in progress, leave waits for it. It waits on a channel,
+// because the fake clock in simulation tests does not advance while a goroutine is blocked on a mutex.
 func (q *queue) leave(ctx context.Context, w *waiter) {
 	if w.leaving.Swap(true) {
 		<-w.left

@@ -22,18 +22,19 @@ type waiterMemory struct {
 
 	reserve reserve
 
-	// crashes holds the crashes found by a write that got no response. If that write was applied, the retry will not
-	// find them again.
+	// crashes holds the crashed runs that this run tried to flag as reported, in a write that got no response. They are
+	// remembered because, if that write was applied, the retry will not find them again.
 	crashes []backends.Record
 }
 
 // seenLease is another run's lease that this run has observed to be live.
 type seenLease struct {
 	state.Slot
-	expiryDeadline time.Duration // in boottime; set only if the store has lost the lease
+	expiryDeadline time.Duration // latest possible expiry, by boottime.Now; set only if the store has lost the lease
 }
 
-// see updates m from d, and returns the reason why r cannot be granted now, ignoring earlier waiters.
+// see remembers the leases and the pause that d shows. It returns the reason why r cannot be granted now, ignoring
+// earlier waiters, or nil.
 func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
 	if r.Replace && m.ticket == "" {
 		m.ticket = d.ReplacerTicket(r, at)

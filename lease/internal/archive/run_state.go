@@ -82,11 +82,12 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 // if a job runs every few seconds and often fails.
 var ErrTicksFull = errors.New("the archived ticks exceed the document size limit")
 
-// Ticks adds runStates, whose keys must be ticks, to the archived tick ranges.
+// Ticks archives the states of scheduled runs as compact ranges. Every key of runStates must be a tick (a scheduled
+// time).
 //
-// It returns ErrTicksFull if a range document is full, and the caller must then store the states elsewhere. It does the
-// same for a tombstone, a document that an older version has emptied and is about to delete unconditionally, because
-// ticks added to it would be lost.
+// Ticks returns ErrTicksFull if an archive document is full, and the caller must then store the states elsewhere. It
+// also returns ErrTicksFull if an older version of lockrun is about to delete the document (see storage.IsTombstone),
+// because anything added would be lost.
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
 	for id := range runStates {

@@ -26,9 +26,9 @@ func New(store *storage.Client, gate *legacy.Gate, inUse InUse, updateRoster Ros
 	return &Cleaner{store: store, legacy: gate, inUse: inUse, updateRoster: updateRoster}
 }
 
-// AfterRecord performs any cleanup that is due after a record or run state was added to d. It also adds an automatic
-// pause of the key to the audit log. Most calls send no requests. Errors are ignored, because a later call repeats the
-// work.
+// AfterRecord performs any cleanup that is due after a record or run state was added to d. If --pause-after has paused
+// the key, it also records that in the audit log. Most calls send no requests. Errors are ignored, because a later call
+// repeats the work.
 func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.Moment) {
 	if act, found := d.AutoPauseRecord(at); found {
 		ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
@@ -50,7 +50,8 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	// Also do a full cleanup every 16 pages, because older versions drop d.Swept.
+	// Also do a full cleanup after every 16 history pages, because older versions of lockrun drop d.Swept, the
+	// timestamp from which overdue is computed.
 	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 

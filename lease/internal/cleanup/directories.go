@@ -16,8 +16,9 @@ type directory struct {
 	kind storage.Kind
 	due  due
 
-	// clean processes a sorted list of document names. If the key no longer exists, the names were listed before the
-	// key was read, so none can belong to a newer run.
+	// clean deletes the obsolete documents among names, which is sorted. If the key no longer exists, all of them can
+	// be deleted: they were listed before the key was read, so none can belong to a run that has since recreated the
+	// key.
 	clean func(s *sweeper, ctx context.Context, names []string) error
 
 	// step lists and cleans one batch of a directory that is too large for a single run. It is nil if the directory can
@@ -25,7 +26,7 @@ type directory struct {
 	step func(s *sweeper, ctx context.Context) error
 }
 
-// due specifies when a run that compacts the key's document also cleans a directory.
+// due specifies how often a directory is included in the cleanup that follows a run.
 type due int
 
 const (
@@ -84,8 +85,8 @@ func (s *sweeper) needsStop(name string) bool {
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
 }
 
-// needsOutput reports whether a saved output must be kept. The name contains only the run's start time, so the records
-// are also checked in case the run was long.
+// needsOutput reports whether the named saved output must be kept. Retention counts from the end of a run, but the name
+// contains only the start time, so the output is also kept if an unexpired record refers to it.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil

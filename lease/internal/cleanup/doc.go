@@ -8,6 +8,6 @@
 // safe:
 //
 //   - Data is archived before it is removed from the key's document, and readers read the key's document first. A
-//     done-mark can therefore be seen twice, but is never missed. See sweeper.compact and sweeper.fold.
+//     reader can therefore see a completed run twice, but never misses it. See sweeper.compact and sweeper.fold.
 //   - A document whose name can be reused is deleted only if it is unchanged since it was read. See sweeper.remove.
 package cleanup

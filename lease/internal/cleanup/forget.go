@@ -57,8 +57,9 @@ func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err e
 	return known, err
 }
 
-// removeForgotten deletes those of the named documents that belong to forgotten keys. A document is kept if its token
-// is far ahead of the clock, because later tokens must exceed it.
+// removeForgotten deletes those of the named documents that belong to forgotten keys. A document is kept if its fencing
+// token is far ahead of the clock, because a recreated key derives its token from the clock and tokens must never
+// decrease.
 func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	if c.store.Can.Remover == nil {
 		return nil
@@ -99,9 +100,9 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	})
 }
 
-// retire raises the store-wide token floor, so that new keys get tokens above token. It must be called before a key's
-// document is deleted. Runs read the key before the floor, so a run that finds the key missing always sees the new
-// floor.
+// retire raises the store-wide minimum for fencing tokens, so that new keys get tokens greater than token. It must be
+// called before a key's document is deleted. Runs read the key first and the minimum second, so a run that finds the
+// key missing always sees the new minimum.
 func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	if token == 0 {
 		return nil

@@ -17,14 +17,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// pruner holds the state of one Prune call. It scans the keys and then each other directory in batches, so memory use
-// is independent of the store's size, and keys with nothing to prune need no individual requests.
+// pruner holds the state of one Prune call. It scans the key documents first and the remaining directories afterwards.
+// Because it reads in batches, memory use is independent of the store's size, and keys with nothing to prune need no
+// individual requests.
 type pruner struct {
 	*Cleaner
 	backends.PruneOptions
 
 	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
-	retired atomic.Int64 // the token floor that this prune has written; see retire
+	retired atomic.Int64 // the minimum for new fencing tokens that this prune has stored; see retire
 	mu      sync.Mutex
 	sum     backends.Pruned
 	removed map[string]bool // for each key in the audit log, whether it was removed as idle
@@ -172,7 +173,7 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
 		if d.Token > p.retired.Load() {
-			past := at.Early.UnixMicro() // use the current time as the token floor, so one write covers all idle keys
+			past := at.Early.UnixMicro() // tokens are timestamps, so this one value exceeds those of all idle keys
 			if err := p.retire(ctx, past); err != nil {
 				return err
 			}
@@ -215,8 +216,8 @@ func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind)
 	return nil
 }
 
-// idle reports whether the key has not been used for the given duration, and has no lease, pause, waiter, or retained
-// run id that was started.
+// idle reports whether the key has been unused for the given duration and can be removed. A key is never idle while it
+// has a lease, a pause or a waiter, or still retains the state of a run id that was started.
 func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) {
 	d := s.d
 	if unused == 0 || d.LastUse().After(s.at.Early.Add(-unused)) {

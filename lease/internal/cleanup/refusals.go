@@ -29,7 +29,8 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	}
 
 	s := c.sweeper(d, c.store.Moment(v))
-	// Skip recent refusals, or many concurrently refused runs would all try to pack the same ones.
+	// Leave the last minute's refusal records alone. Otherwise runs that are refused concurrently would all try to
+	// combine the same records into one document.
 	s.settle = time.Minute
 	if rec.Schedule != "" && s.takeRosterTurn(ctx, rec.RunID) {
 		_ = s.saveRoster(ctx)
@@ -63,8 +64,8 @@ func (c *Cleaner) writeRefusal(ctx context.Context, d *state.Document, owner str
 	return v, nil
 }
 
-// enterRefusal records in the key's ledger that a tick was refused rather than missed, because the refusal record
-// itself is not retained for long.
+// enterRefusal notes in the key's document that a scheduled run was refused, so that its tick is not reported as
+// missed. The refusal's own record is not retained long enough to show that.
 func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	return c.store.Change(ctx, rec.Key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.EnterRefusal(rec) {
@@ -90,7 +91,8 @@ func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	})
 }
 
-// cleanRefusals deletes refusal records that exceed the retention limits, and combines the rest into packs.
+// cleanRefusals deletes refusal records that exceed the retention limits, and combines the rest into documents of
+// packSize records each.
 func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	if s.d.Gone() {
 		return s.delete(ctx, names)
@@ -161,8 +163,9 @@ func (s *sweeper) pack(ctx context.Context, names []string) error {
 	return s.delete(ctx, contained(singles.Items, pack))
 }
 
-// deletePacked deletes individual refusals that are already in the newest pack, which an interrupted cleanup can leave
-// behind. It returns the remaining names.
+// deletePacked deletes individual refusal records that have already been copied into the newest pack (a document that
+// combines many refusals). An interrupted cleanup can leave such duplicates behind. deletePacked returns the remaining
+// names.
 func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, error) {
 	var suspects []string // the newest pack, followed by the individual refusals that precede it
 	for _, name := range slices.Backward(names) {

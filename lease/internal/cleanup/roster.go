@@ -22,12 +22,13 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn reports whether this host, which was refused at tick, should update the roster. An update reads the
-// refusals of all hosts, so only one host per tick performs it to avoid quadratic cost.
+// takeRosterTurn reports whether this host, whose run for tick was refused, should update the roster (the key's summary
+// of runs per host). An update reads the refusal records of all hosts, so only one host per tick performs it to avoid
+// quadratic cost.
 //
-// The default retention keeps two ticks' worth of refusals for the largest roster, so none is deleted between updates.
-// With a shorter retention any host may update the roster, which is then cheap. Losing the document that records the
-// turn only causes one extra update.
+// One update per tick misses no refusal, because the default retention keeps two ticks' worth even for the maximum
+// number of hosts. With a shorter retention there are few records to read, so every host may update the roster. Losing
+// the document that stores the tick of the last update only causes one extra update.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true
@@ -50,7 +51,8 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 
 	switch kept := s.retention.Runs; {
 	case kept < state.PageSize+state.MinRecent:
-		// With so short a retention, any run can drop a record without a compaction.
+		// So few records are retained that any run may drop one, even without compacting, so update the roster after
+		// every run.
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts

@@ -28,8 +28,8 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 		return err
 	}
 
-	// Without ticks to compact or forgotten data to delete, documents that are too recent to have expired need not be
-	// read.
+	// Skip documents that are too recent to have expired. They need reading only if the key is scheduled (its ticks can
+	// be compacted) or was once forgotten (its earlier data must be deleted).
 	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.runStatesSince()) })
 	}

@@ -14,7 +14,8 @@ import (
 // TrimSnapshots deletes a key's obsolete output snapshots. It is separate from AfterRecord so that a job without
 // snapshots sends no request for them. Unlike Prune it does not search older records, which can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
-	// List before reading the key's document, so that the document is aware of every listed run.
+	// List the snapshots before reading the key's document, so that no listed snapshot belongs to a run that started
+	// after the read.
 	names, err := c.store.List(ctx, storage.Snapshots.Dir(key))
 	if err != nil || len(names) == 0 {
 		return err
@@ -51,7 +52,7 @@ func (c *Cleaner) SnapshotExpired(stored snapshot.Snapshot, d *state.Document, a
 	return d.Gone() || run.Expired(at.Early, c.sweeper(d, at).recordsSince())
 }
 
-// runFinder returns the run of a snapshot whose record is not in the key's document.
+// runFinder looks up the run that wrote a snapshot. It is used when the run's record is not in the key's document.
 type runFinder func(context.Context, snapshot.Snapshot) (snapshot.Run, error)
 
 func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {

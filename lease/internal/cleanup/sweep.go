@@ -102,10 +102,11 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 
 // remove deletes documents whose names can be reused, unless they have changed since they were read.
 //
-// On a store without conditional deletes, a delayed delete could destroy newer data under the same name. Tick ranges
-// are therefore never deleted on such stores. They are replaced with a blank line, which leaves one byte per 100 days.
+// On a store without conditional deletes, a delayed delete could destroy newer data under the same name. Documents of
+// archived ticks are therefore never deleted on such stores. Each covers 100 days, and is replaced with a single
+// newline.
 //
-// There are too many run ids to leave a document for each. Such a document is conditionally replaced with an empty
+// Documents of archived run ids are too numerous to leave behind. Each one is conditionally replaced with an empty
 // tombstone, and then deleted by the cleaner that wrote the tombstone. No other process writes to or deletes a
 // tombstone, so the name is protected until the delete arrives. If it never arrives, cleanRunStates removes the
 // tombstone once the name can no longer be written.

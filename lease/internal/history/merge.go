@@ -202,7 +202,8 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 
 		following, _ := t.next()
-		// Keep the cursor open if its next record has the same time, because a bookmark cannot point between the two.
+		// Keep the cursor open if its next record has the same timestamp as the one just emitted. A closed cursor
+		// resumes from a timestamp, so it could not tell the two records apart.
 		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at))
 	}
 	m.emitted += len(all)
@@ -210,8 +211,9 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closedComesFirst reports whether the next record may belong to a closed cursor. Refusal names have only millisecond
-// precision, so smaller differences are ignored when too many cursors are open.
+// closedComesFirst reports whether the next record may belong to a closed cursor. When too many cursors are open, a
+// lead of up to one millisecond is ignored, because the times in the names of refusal documents are no more precise
+// than that.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0

@@ -23,8 +23,8 @@ type refusalSource struct {
 	seen          map[uint64]copies
 }
 
-// copies counts identical records seen individually and in packs. A refusal exists in both forms while it is being
-// packed.
+// copies counts how often an identical refusal record was seen in its own document (single) and in a combined document
+// (packed). A record exists in both forms while cleanup is combining it with others.
 type copies struct{ single, packed int32 }
 
 var refusalSeed = maphash.MakeSeed()

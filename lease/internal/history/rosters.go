@@ -23,7 +23,7 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// A scheduled key has no runs if it has always been paused.
+		// A key without runs may still be scheduled, because it may have been paused since it was created.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)

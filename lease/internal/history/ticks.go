@@ -21,7 +21,7 @@ func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	return e.Missed()
 }
 
-// started returns the ticks of Selection.Within that were started.
+// started returns the ticks (scheduled times) in the intervals r.Within for which a run was started.
 func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error) {
 	if len(r.Within) == 0 {
 		return nil, nil

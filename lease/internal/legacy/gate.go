@@ -36,8 +36,8 @@ func NewGate(store *storage.Client) *Gate { return &Gate{store: store} }
 func (g *Gate) source() layout0.Source { return layout0.Of(g.store.Raw, g.store.Timeouts.Request) }
 
 // Admit returns an error if data from version 0.1.0 prevents granting r, and sets d.Layout.Checked if nothing is left
-// to migrate. A key that version 0.2.0 has already used despite unmigrated data only gets a warning, because an error
-// would break a working job.
+// to migrate. If version 0.2.0 has already used the key without migrating the old data, Admit returns only a warning,
+// because an error would break a working job.
 func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request) (warning string, err error) {
 	if err := doneEarly(d.Layout, r); err != nil {
 		return "", err
@@ -98,7 +98,8 @@ func (g *Gate) heldByOldJob(key string) error {
 // RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0. Without this check,
 // operator commands would show a key as free while a 0.1.0 job holds it.
 func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
-	// Check the records too, because a --record store grants no leases, so its d.Token stays 0.
+	// Look for tokens in the run records too. A store that only receives copies of records (--record) grants no leases,
+	// so its d.Token stays 0 even though it is in use.
 	hadLease := func(r backends.Record) bool { return r.Token > 0 }
 	if d.Layout.Checked || d.Token > 0 || d.Log.Newest(hadLease) != nil {
 		return nil

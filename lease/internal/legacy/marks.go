@@ -15,8 +15,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RestoreCopied marks r.RunID as done in d if an older version copied a success record for it to this store without
-// doing so. History pages are not read for a scheduled run, because its current tick would be among the recent records.
+// RestoreCopied marks r.RunID as done in d if the history contains a success record for it that was copied from another
+// store. Older versions of lockrun copied such records without marking the run id as done. For a scheduled run only the
+// recent records are searched, because a record of the current tick would be among them.
 func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if _, known := d.Runs[r.RunID]; known || r.RunID == "" {
 		return nil
@@ -51,9 +52,9 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	return nil
 }
 
-// InferTick recovers the tick of a run state that an older version archived under the hash of its run id. Most runs end
-// soon after their tick, so it hashes each preceding minute until one matches. States without a match stay where they
-// are until they expire.
+// InferTick recovers the tick (scheduled time) that was the run id of an archived state. Older versions stored only the
+// hash of the run id, in name. Most runs end soon after their tick, so InferTick steps back from runState.At one minute
+// at a time until the hash matches. A state without a match keeps its own document until it expires.
 func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
 	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)
@@ -69,7 +70,8 @@ func InferTick(name string, runState state.RunState) (id string, found bool) {
 	return "", false
 }
 
-// HasCopiedSuccess reports whether the key's last success is one that RestoreCopied would find, and ended after since.
+// HasCopiedSuccess reports whether the key's last success record was copied from another store, has a run id, and is
+// newer than since. RestoreCopied treats such a run id as done.
 func HasCopiedSuccess(d *state.Document, since time.Time) bool {
 	lastSuccess := d.Log.LastSuccess
 	return lastSuccess != nil && lastSuccess.Backend != "" && lastSuccess.RunID != "" && lastSuccess.EndedAt.After(since)

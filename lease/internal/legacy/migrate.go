@@ -113,7 +113,8 @@ func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 		m.target = timedStore{Store: stage, timeout: m.into.Timeouts.Request}
 	}
 
-	// An embedded store skips this test write, because its table is only created by Fence.
+	// Write a marker to check that the target is writable. Skip this for an embedded (SQLite) store, whose table does
+	// not exist until Fence is called below.
 	if !m.embedded() {
 		if err := m.note(ctx, string(storage.Migrations)+"begun"); err != nil {
 			return nil, err

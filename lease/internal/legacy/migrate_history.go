@@ -226,8 +226,9 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog points g at the merged history, all, whose older entries have been written to new pages starting at first.
-// was is the log as read before the merge; records added since then are kept.
+// switchLog makes g refer to the merged history. The parameter all is that history, whose older entries have already
+// been written to new pages, numbered from first. The parameter was is the log as it stood before the merge; records
+// added to g since then are kept.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

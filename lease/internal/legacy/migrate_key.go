@@ -74,7 +74,7 @@ func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
 }
 
 // marks migrates the state of old run ids into the archive. Run ids that are in the key's document are updated there
-// both before and after archiving, because a concurrent run may move them between the two.
+// both before and after archiving, because a concurrent run may move them between the document and the archive.
 func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
 	if len(marks) == 0 {
 		return nil
@@ -128,8 +128,8 @@ func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	return merged
 }
 
-// archiveMarks archives each run id as a separate document, which all versions can read. Only old ticks of a key with
-// very many run ids are stored in the compact ranges.
+// archiveMarks archives each run id as a separate document, which all versions can read. As an exception, if the key
+// has very many run ids, ticks older than two days are archived as compact ranges.
 func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
 	const busySchedule, past = 1024, 48 * time.Hour
 

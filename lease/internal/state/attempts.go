@@ -80,8 +80,8 @@ func (d *Document) countInSlot(slot, n int) int {
 // unused reports whether the lease expired before its command could have started. That is certain in two cases:
 //
 //   - The lease is still provisional, and a command starts only after its lease is confirmed.
-//   - The lease's owner is still sending request r, so it never received the grant. This matters only if r limits
-//     attempts.
+//   - The lease belongs to the run that is still requesting it with r, so that run never received the grant. This case
+//     is checked only if r limits attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && l.Owner == r.Owner
 	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
@@ -145,8 +145,8 @@ func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *ba
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt returns the record found by startedAttempt if that attempt was interrupted, meaning that a standby
-// would run the job again. Otherwise it returns nil.
+// interruptedAttempt returns the record of the latest started attempt of r.RunID, up to attempt n, if that attempt was
+// interrupted (for example by a crash) so that a standby would run the job again. Otherwise it returns nil.
 func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
 		return nil
@@ -170,7 +170,7 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 			// The record has been archived, and the RunState alone cannot distinguish an interruption from a failure.
 			return nil
 		case rec.Owner == r.Owner && r.Owner != "":
-			// Skip this run's own earlier lease, whose grant it never received.
+			// Skip an earlier lease of this same run. The response that granted it was lost, so no job was started.
 		case rec.Outcome == backends.Lost && rec.Tries == 0:
 			// Skip a lease that was lost before the command could start.
 		default:

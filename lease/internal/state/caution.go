@@ -13,8 +13,8 @@ import (
 // store therefore sets backends.Caution in its request, and the rules in this file delay it for a settling period of a
 // few seconds.
 
-// cautionRefusal returns a refusal if r must wait for the settling period after an outage even though the key is free,
-// and nil otherwise.
+// cautionRefusal returns a refusal if r must wait even though the key is free, and nil otherwise. After a store outage,
+// r waits briefly so that other hosts can report their results and rejoin the queue.
 func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	if err := d.unreportedRefusal(r, at); err != nil || !r.Caution.Unordered {
 		return err

@@ -7,16 +7,18 @@ import (
 )
 
 // A crashed run cannot report its own crash. The job's next lease request reports it instead, whether or not that
-// request is granted, and flags the slot so that the crash is reported only once. A different job that holds the key
-// through --with does not have the crashed job's hooks, so it saves the token in Document.PendingCrashes.
+// request is granted, and flags the slot so that the crash is reported only once. A different job that acquires the key
+// through --with cannot report the crash, because it lacks the crashed job's notification hooks. It saves the crashed
+// run's token in Document.PendingCrashes instead.
 
 // crashed reports whether l belongs to a run other than r, may have started its job, and ended without being released.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
 }
 
-// UnreceivedToken returns the token of an expired lease of owner, or 0. It is called while owner is still trying to
-// acquire the key, so owner never received that grant.
+// UnreceivedToken returns the token of an expired lease that was granted to owner without its knowledge, or 0. The
+// caller must still be trying to acquire the key for owner, which implies that the response to any earlier grant was
+// lost.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -46,7 +48,8 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		// The outcome can differ, because older versions record a lost lease without freeing its slot.
+		// An unreleased slot is not always a crash: older versions of lockrun record the outcome "lost" without freeing
+		// the slot.
 		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder

@@ -13,8 +13,8 @@ import (
 )
 
 // format is the version of the document format. It must not change, because older versions of lockrun reject any other
-// value. They may also drop unknown fields, so it must be safe to lose any field added since 0.2.0 (the second group of
-// fields in each stored struct).
+// value. They may also drop unknown fields, so it must be safe to lose any field added since 0.2.0. Each stored struct
+// lists those fields after the original ones.
 const format = 1
 
 // Document is the stored state of one key, excluding archived data.
@@ -149,7 +149,8 @@ type LayoutNote struct {
 	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`
 
-	// Early is the completion time of a successful run that version 0.1.0 assigned to a future tick.
+	// Early is when a successful run finished, if version 0.1.0 recorded that run under a tick (scheduled time) that
+	// was still in the future. Ticks up to this time count as done.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown
@@ -182,8 +183,9 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 }
 
-// Claim returns the primary store that has claimed this key in a fallback store. Losing the claim is safe: the key
-// becomes unclaimed, as in older versions, and the next primary store that needs the key claims it.
+// Claim returns the primary store for which this key is reserved. It applies to keys in a fallback store, which several
+// primary stores may share. Losing the claim is safe: the key becomes unclaimed, as in older versions, and the next
+// primary store that needs the key claims it.
 func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
 
 // SetClaim assigns this key of a fallback store to the primary store named in c.

@@ -10,8 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// An operator can declare that a run id has succeeded (lockrun done). This is stored as an ordinary done-mark plus a
-// success record without a token, so every version of lockrun honours it and considers the job healthy again.
+// An operator can declare that a run id has succeeded (lockrun done). This sets RunState.Done as a real success would,
+// and adds a success record without a token, so every version of lockrun honours the declaration and considers the job
+// healthy again.
 
 // MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any archived state of the run
 // id must already have been restored into the document.
@@ -74,7 +75,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	if hadRecord || d.Runs[id].isDeclared() {
 		runState = d.Runs[id]
 		runState.Declared = time.Time{}
-		// The higher revision takes precedence over the blank archived copies.
+		// Use a higher revision than blank, which overwrites the archived copies, so that this restored state takes
+		// precedence over them.
 		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{}
 	}
 

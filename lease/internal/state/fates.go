@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Fates updates the ledger and returns the ranges of past ticks that have not run to completion, oldest first.
+// Fates returns the ranges of past ticks (scheduled times) that have not run to completion, oldest first. It first
+// brings d.Ledger, which tracks those ticks, up to date.
 func (d *Document) Fates(at Moment) (all []backends.Stretch) {
 	d.Settle(at)
 
@@ -78,9 +79,9 @@ func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	return all
 }
 
-// Uncounted returns the first tick that may have been missed while r's schedule was inactive, or the zero time. Only
-// the request that reactivates the schedule gets a result, so the gap is reported once. The caller must call Settle
-// first.
+// Uncounted returns the first tick that may have been missed while d.Ledger considered r's schedule to be out of use
+// and did not track it. The result is the zero time if there is no such tick, or if r does not reactivate the schedule,
+// so each gap is reported only once. The caller must call Settle first.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
 	own, isTick := TickOf(r.RunID)
@@ -155,7 +156,8 @@ func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks
 			add(tick)
 		}
 	}
-	// Check the records too, because a --record store adds only successful runs to d.Runs.
+	// Check the run records too. A store that only receives copies of records (--record) has no entry in d.Runs for an
+	// unsuccessful run.
 	for _, line := range d.Log.Recent {
 		r := ParseRecord(line)
 		if tick, isTick := TickOf(r.RunID); isTick && r.Outcome.Started() {

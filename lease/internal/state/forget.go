@@ -10,7 +10,7 @@ import (
 // data. Second, the key's other documents are deleted. Finally, the minimal document is deleted, provided that it is
 // unchanged and the store supports conditional deletes.
 
-// Forgetting records when a key was last forgotten. If this information is lost, old records and done-marks that have
+// Forgetting records when a key was last forgotten. If this information is lost, old records and run states that have
 // not been deleted yet may become valid again.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
@@ -26,8 +26,8 @@ func (d *Document) Forgotten() bool { return d.Rev > 0 && d.Rev == d.Forgot.Rev 
 // Gone reports whether the key does not exist or has been forgotten.
 func (d *Document) Gone() bool { return d.Rev == 0 || d.Forgotten() }
 
-// Forget clears everything except the counters. It skips one history page number, because a run may still be writing
-// that page.
+// Forget clears the key's state, but keeps its revision, fencing token, migration status and history page numbering. It
+// skips one page number, because a run may still be writing that page.
 func (d *Document) Forget(at Moment) {
 	*d = Document{
 		Format: format,
@@ -41,19 +41,21 @@ func (d *Document) Forget(at Moment) {
 	}
 }
 
-// creationTime is the longest that creating a key's document may take before the token in it must be replaced.
+// creationTime is the time limit for the write that creates a key's document. After a slower write, the lease needs a
+// new fencing token; see CreationTooSlow.
 const creationTime = time.Second
 
 // CreationTooSlow reports whether the write that created a document took so long that its token must not be used.
 //
 // Compare-and-swap has an ABA problem for missing documents: a delayed create still succeeds if, in the meantime,
 // another run obtained a higher token and the key was removed again. UntilRemovable therefore keeps a forgotten key for
-// creationTime after its last token. A faster create cannot have missed a run, and a slower one is followed by a second
-// write with a new token.
+// creationTime after its last token. A create that finishes within creationTime therefore cannot have missed another
+// run. A slower create is followed by a second write with a new token.
 func CreationTooSlow(decided, now time.Time) bool { return now.Sub(decided) > creationTime }
 
-// UntilRemovable returns how long to wait before the document can safely be deleted. After that time, tokens and
-// revisions derived from the clock exceed the document's, and CreationTooSlow rejects any lower token.
+// UntilRemovable returns how long to wait before the document can safely be deleted. A recreated key derives its
+// fencing token and revision from the clock, so the clock must first pass the document's values. By then,
+// CreationTooSlow also rejects any delayed write with a lower token.
 func (d *Document) UntilRemovable(at Moment) time.Duration {
 	uncertainty := at.Now.Sub(at.Early)
 	safe := schedule.Latest(time.UnixMicro(d.Token).Add(creationTime), time.UnixMicro(d.Rev)).Add(uncertainty + time.Millisecond)

@@ -32,7 +32,7 @@ type Calendar struct {
 	Latest      int64     `json:"latest"`            // the latest time at which the schedule is known to have been active
 	Until       int64     `json:"until"`             // ticks up to this time have been classified
 	Over        bool      `json:"over,omitempty"`    // true if the key no longer uses this schedule
-	ManualTicks []int64   `json:"by_hand,omitempty"` // ticks since Latest after which the job ran without a schedule
+	ManualTicks []int64   `json:"by_hand,omitempty"` // ticks after Latest that were followed by a manual (unscheduled) run
 	Open        stretches `json:"open,omitempty"`
 
 	// Since is when the store first saw the schedule. Only later ticks are eligible for catch-up. Zero means no
@@ -136,8 +136,8 @@ func (c *Calendar) is(expr, zone string) bool {
 // cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether tick belongs to the active schedule but has not been classified yet. A host that starts early,
-// or a backfill, can request such a tick.
+// ahead reports whether tick belongs to the active schedule but is later than c.Until, the time up to which ticks have
+// been given a status. A run can request such a tick if its host starts early or if it is a backfill.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }

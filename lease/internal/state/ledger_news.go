@@ -55,8 +55,8 @@ func refusalEntry(r backends.Record) entry {
 	return absent
 }
 
-// enterNewSchedule activates the schedule of r, a run that had nothing to catch up because its schedule was new to the
-// store. Later ticks are then eligible for catch-up, even if lockrun is never started at a scheduled time.
+// enterNewSchedule starts tracking the schedule of r, a --catch-up run that was skipped because the store had never
+// seen its schedule. Later ticks can then be caught up, even if lockrun is never started exactly at a scheduled time.
 func (d *Document) enterNewSchedule(r backends.Record) bool {
 	if schedule.Recorded(r.Schedule, r.Zone) == nil || !d.Ledger.readable() || d.Ledger.find(r.Schedule, r.Zone) != nil {
 		return false
@@ -71,8 +71,8 @@ func (d *Document) enterNewSchedule(r backends.Record) bool {
 	return true
 }
 
-// CloseTicks removes ticks that were completed in another store from the ledger, and reports whether the ledger
-// changed.
+// CloseTicks removes the given ticks from the ledger of incomplete ticks, because their runs completed in another
+// store. It reports whether the ledger changed.
 func (d *Document) CloseTicks(ticks []time.Time) (changed bool) {
 	if !d.Ledger.readable() {
 		return false

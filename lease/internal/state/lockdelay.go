@@ -42,7 +42,7 @@ func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 }
 
 // LiftOwnHold clears the minimum hold and lock delay of an expired lease whose owner is still trying to acquire the
-// key. That owner never received the grant, so no job was started.
+// key. The response that granted the lease must have been lost, so no job was started.
 func (d *Document) LiftOwnHold(owner string, at Moment) {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released && !l.Live(at) }); l != nil {
 		l.Hold = time.Time{}
@@ -69,8 +69,9 @@ func (l *Slot) holdReason() string {
 	return backends.MinimumHold
 }
 
-// lockDelayRefusal refuses a run id during the lock delay of its previous attempt, even if another slot is free. If the
-// minimum hold ends later, the refusal lasts until then, because only the later of the two times is stored.
+// lockDelayRefusal refuses a run id while the --lock-delay of its previous attempt is running, even if another slot is
+// free. If that attempt's minimum hold time ends after the delay, the refusal lasts until the hold ends, because
+// Slot.Hold stores only the later of the two times.
 func (d *Document) lockDelayRefusal(id string, at Moment) error {
 	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.LockDelay > 0 })
 	if l == nil {

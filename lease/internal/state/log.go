@@ -29,11 +29,13 @@ type Log struct {
 	// detect that a job has stopped running.
 	Traces []string `json:"traces,omitempty"`
 
-	// Pinned holds records that health checks need but that backfills may have evicted from Recent. See log_pinned.go.
+	// Pinned holds copies of the records that health checks need, in case newer records such as backfills push them out
+	// of Recent. See log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Unmarked is a page number. Earlier pages may contain successes that were copied from another store without
-	// marking their run ids as done. If it is nil, any page may contain them.
+	// Unmarked limits the search for success records that older versions copied from another store without marking
+	// their run ids as done. Only history pages numbered below Unmarked can contain such records. If Unmarked is nil,
+	// any page can.
 	Unmarked *int `json:"unmarked,omitempty"`
 
 	added   []addedRecord // records added since the document was read; see streak.go
@@ -143,8 +145,8 @@ func (g *Log) Records() (all []backends.Record) {
 	return all
 }
 
-// recordDeaths records a crash for each holder that is known to be dead. An unrecorded crash is reported with the
-// current time, so it would always appear newer than the runs in other slots.
+// recordDeaths records a crash for each holder that is known to be dead. Recording gives the crash a permanent
+// timestamp. Without one, reports use the current time, so the crash always appears newer than the runs in other slots.
 func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {

@@ -9,8 +9,9 @@ import (
 
 // A job's health is evaluated from the key's document alone, which holds only the last few records. A series of
 // backfills, "lockrun done" commands or runs that did not start could evict last night's failure and make the job
-// appear healthy. While such records are the newest, the records that determine health are therefore pinned in the
-// document. If an older version drops the pinned records, health is evaluated from the recent ones, as in that version.
+// appear healthy. To prevent this, the records that determine health are copied to Log.Pinned for as long as the newest
+// records are of those kinds. If an older version drops the pinned records, health is evaluated from the recent ones,
+// as in that version.
 
 // pin updates the pinned records after r was added.
 func (g *Log) pin(r backends.Record) {

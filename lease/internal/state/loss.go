@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// LostIn reports whether d shows that the store has lost lease l. born is the Born field of the earlier document in
-// which l was live.
+// LostIn reports whether d shows that the store has lost lease l. born is the creation revision (Document.Born) of the
+// earlier document in which l was live.
 //
 // A missing lease is not sufficient evidence, because it may have been released unused or its record may have been
 // archived. Only data loss, however, can decrease the token, undo a renewal or change Born.
@@ -36,8 +36,8 @@ func (l *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
 }
 
-// RememberedError returns the refusal of r caused by l, a lease that the store has lost but that may still be in use.
-// left is the lease's maximum remaining time.
+// RememberedError returns the error that refuses request r because of lease l. The store has lost l, but its holder may
+// still be running the job. left is the lease's maximum remaining time.
 func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	no.Left = left

@@ -45,8 +45,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// Ignore provisional leases, which run no job. Otherwise a tick that was missed because another of the job's
-		// stores was down would be reported as merely skipped.
+		// Ignore provisional (unconfirmed) leases, which run no job. A job acquires them while another of its stores is
+		// down, and a tick that passes during such an outage must be reported as missed, not as skipped.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}

@@ -19,7 +19,7 @@ type Pause struct {
 	At     time.Time `json:"at"`
 	Until  time.Time `json:"until,omitzero"`
 
-	Bulk    bool                `json:"bulk,omitempty"` // set by a bulk pause; if false, the key must be resumed by name
+	Bulk    bool                `json:"bulk,omitempty"` // set by --all or --prefix; if false, the key must be resumed by name
 	Scope   backends.PauseScope `json:"scope,omitempty"`
 	unknown unknown
 }
@@ -80,8 +80,8 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 // pause returns the key's active pause that ends last, or nil.
 func (d *Document) pause(at Moment) *Pause { return d.pauseFor(backends.Request{}, at) }
 
-// pauseFor returns the longest active pause that applies to r, or nil. A nested run is exempt from pauses that also
-// cover an enclosing job.
+// pauseFor returns the longest active pause that applies to r, or nil. If r was started from inside another lockrun
+// job, pauses that also cover that job do not apply.
 func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 	own, _ := d.ownPauses()
 	all := append(own, d.rulesInForce(at)...)
@@ -100,8 +100,8 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused but r, a nested run, is exempt. r may then bypass the queue, because
-// the waiters cannot run.
+// passesPause reports whether the key is paused but r is exempt, because r was started from inside a running job that
+// the same pause covers. r may then bypass the queue, because the pause still blocks the waiters.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
@@ -144,8 +144,9 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends the pause that was set on this key by name. If there is none, it ends a bulk pause set by an older
-// version, as that version would. It returns backends.ErrNotHeld if neither exists.
+// Resume ends the pause that was set on this key individually. If there is none, it ends a pause that an older version
+// of lockrun set on many keys, which matches that version's behaviour. It returns backends.ErrNotHeld if neither
+// exists.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -154,7 +155,8 @@ func (d *Document) Resume(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeBulk ends the bulk pauses stored in the key's document, or returns backends.ErrNotHeld if there are none.
+// ResumeBulk ends the bulk pauses (--all or --prefix) stored in the key's document, or returns backends.ErrNotHeld if
+// there are none.
 func (d *Document) ResumeBulk(at Moment) error {
 	if d.endOwn(Pause.bulk, at) {
 		return nil
@@ -162,11 +164,13 @@ func (d *Document) ResumeBulk(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeScope ends the key's bulk pauses that have this scope or were set by an older version. It reports whether a
-// pause, or the key's copy of a store-wide rule, was ended. d.Rules must have been read after the document.
+// ResumeScope ends the key's bulk pauses (--all or --prefix) that have the given scope, or have none because an older
+// version set them. It also updates the key's copy of the store-wide pause rules, and reports whether either step ended
+// a pause. d.Rules must have been read after the document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// Treat d.Rules as current, so that the key's copy of a rule is removed even if the store has lost the original.
+	// Make d.Rules appear at least as new as the key's copy of a store-wide pause. Otherwise that copy would never be
+	// removed if the store had lost the original rule.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}

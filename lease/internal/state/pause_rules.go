@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host. Older versions never
-// modify it.
+// PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host. Versions of lockrun
+// that predate this document never modify it.
 type PauseRules struct {
 	Format  int       `json:"lockrun"`
 	Did     string    `json:"did"`

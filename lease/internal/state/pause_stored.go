@@ -12,14 +12,14 @@ import (
 // as history. When an older version pauses or resumes the key, it appends Document.Pause to that list, which also ends
 // those other pauses.
 //
-// A new field cannot distinguish these roles, because version 0.2.0 drops unknown fields on every write. However, it
-// preserves existing timestamps exactly and creates only whole-microsecond ones. The nanosecond digits of Pause.At
-// therefore encode the role and a copy of the Bulk flag.
+// A role says which of these kinds a stored pause is. It cannot be stored in a new field, because version 0.2.0 drops
+// unknown fields on every write. However, that version preserves existing timestamps exactly and creates only
+// whole-microsecond ones. The nanosecond digits of Pause.At therefore encode the role and a copy of the Bulk flag.
 type role int
 
 const (
 	plain   role = iota // a pause set on the key itself
-	copied              // a copy of the store-wide rules that were set up to Pause.At
+	copied              // a copy of the store-wide rules as of Pause.At
 	covered             // an active pause of the key, hidden by one that ends later
 )
 
@@ -42,7 +42,8 @@ func (p Pause) as(r role) Pause {
 
 func (d *Document) hasCopy() bool { return d.Pause != nil && d.Pause.role() == copied }
 
-// ownPauses returns the key's own pauses that have not been ended, followed by its past pauses.
+// ownPauses returns the pauses stored for this key, in two lists. own holds those that have not been ended, excluding
+// any copy of a store-wide pause, and ended holds the past ones.
 func (d *Document) ownPauses() (own, ended []Pause) {
 	if d.Pause == nil {
 		return nil, d.Pauses
@@ -61,7 +62,8 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 // storePauses writes own, ended and a copy of the store-wide rules to d.Pause and d.Pauses. It is the inverse of
 // ownPauses. Every pause in own must be active.
 func (d *Document) storePauses(own, ended []Pause, at Moment) {
-	// Move the pause that was set by name to the front, so that it wins if several end at the same time.
+	// Move the pause that was set on this key individually to the front, so that it takes precedence over bulk pauses
+	// that end at the same time.
 	if i := slices.IndexFunc(own, Pause.byName); i > 0 {
 		own[0], own[i] = own[i], own[0]
 	}
@@ -70,8 +72,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		// If the key is also paused by name, clear Bulk so that "resume --all" in version 0.3.0 does not end both
-		// pauses.
+		// If the key is also paused individually, do not flag this copy of the store-wide pause as Bulk. Otherwise
+		// "resume --all" in version 0.3.0 would end the individual pause too.
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
@@ -106,9 +108,9 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether the past pause p is a copy of the store-wide rules that an older version resumed, which
-// exempts the key from those rules on all hosts. If another pause began exactly when p ended, p was replaced rather
-// than resumed, and the rules still apply.
+// liftedCopy reports whether an older version of lockrun resumed the key by ending p, the key's copy of a store-wide
+// pause. All hosts then treat the key as exempt from that store-wide pause. If another pause began exactly when p
+// ended, p was only replaced, and the key is not exempt.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
@@ -120,8 +122,8 @@ func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }
 
-// expirePauses drops pauses that ended before the given time. A resumed copy of the store-wide rules is kept, because
-// those rules would otherwise apply to the key again.
+// expirePauses drops pauses that ended before the given time. It keeps an entry that shows that the key was resumed
+// during a store-wide pause (see liftedCopy), because that pause would otherwise apply to the key again.
 func (d *Document) expirePauses(before time.Time) {
 	_, ended := d.ownPauses()
 	kept := slices.DeleteFunc(slices.Clone(ended), func(p Pause) bool { return p.Until.Before(before) && !d.liftedCopy(p) })

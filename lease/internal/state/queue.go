@@ -125,11 +125,11 @@ func (d *Document) wants(p *QueueEntry, at Moment) bool {
 	return !d.Served(p, at) && !d.overtaken(p) && d.RunRefusal(r, at) == nil
 }
 
-// Obstacle describes how earlier waiters block a run. The zero value means that they leave a slot available.
+// Obstacle describes how earlier waiters block a run. The zero value means that the run is not blocked.
 type Obstacle struct {
 	*QueueEntry // one of the blocking waiters
-	// Sufficient is true if the waiters would block the run even if the key were free. The run then only needs to watch
-	// QueueEntry.
+	// Sufficient is true if the waiters would block the run even if the key were free. The run then watches QueueEntry
+	// for changes instead of watching the key.
 	Sufficient bool
 }
 
@@ -168,8 +168,8 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 // HeldError returns the refusal for a request r that is queued behind waiter p.
 //
 // If r has a run id, the refusal is transient: p may be dead, so r retries until p starts or expires rather than leave
-// the work undone. It is also transient if p needs other keys, because p moves to their queues if it cannot acquire
-// them.
+// the work undone. The refusal is also transient if p needs other keys, because p leaves this queue if it has to wait
+// for one of them.
 func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
@@ -206,8 +206,8 @@ func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether d.Queue must be updated so that new runs, and earlier runs with --replace, notice waiter
-// p.
+// Unannounced reports whether d.Queue, the summary of the queue, does not yet reflect waiter p. New runs rely on the
+// summary to notice p, and so do any --replace runs that p supersedes.
 func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)
@@ -216,8 +216,8 @@ func (d *Document) Unannounced(p *QueueEntry) bool {
 	return noteEndsEarly || (newest && !notedAsFirst)
 }
 
-// Announce records in d.Queue that p is waiting. The expiry is extended by margin to keep updates rare, because each
-// one costs the lease holder an extra round trip.
+// Announce records in d.Queue that p is waiting. It adds margin to the expiry time so that updates are rare, because
+// each update makes the lease holder's next write conflict and costs it a round trip.
 func (d *Document) Announce(p *QueueEntry, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = schedule.Latest(d.Queue.Until, p.Until.Add(margin))

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// overtaken reports whether p is a replacer that has been superseded by a newer one, and must give up.
+// overtaken reports whether waiter p is a --replace run that must give up because a newer --replace run has arrived.
 //
 // A replacer is a run with --replace, which stops the current holders and then runs. Replacers are ordered by ticket,
 // and the key's document stores the highest ticket, even if that replacer never had to wait.
@@ -29,9 +29,9 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
-// ReplacerTicket returns the ticket for a run with --replace. The ticket is based on the run's start time, so time
-// spent waiting in another store counts. A run that released its lease here because another store was down keeps its
-// previous ticket.
+// ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based on when the run
+// started, even if the run first waited in another store. A run that is retrying, after releasing its lease here
+// because another store was down, keeps its previous ticket.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -98,7 +98,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 		return nil
 	}
 
-	// Ignore the settling period after an outage, because stopping a holder would not shorten it.
+	// Ignore the short wait that r.Caution imposes after a store outage, because stopping a holder would not shorten
+	// that wait.
 	r.Caution = backends.Caution{}
 
 	rest := *d

@@ -44,7 +44,8 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		// This is the latest possible expiry, because renewals stopped when the job ended.
+		// leaseOver is the latest time at which the lease can have expired, because renewals stopped when the job
+		// ended.
 		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}
@@ -97,8 +98,8 @@ func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Re
 }
 
 // uncoverTicks reclassifies the ticks between the end of a job and the expiry of its lease. They were recorded as
-// skipped because the job appeared to be running. A late report has shown that it had already finished, so nothing in
-// the history would explain the skips.
+// skipped because the job appeared to be running. The job's result has now arrived late and shows that the job had
+// already finished, so it cannot be the reason why those ticks did not run.
 func (d *Document) uncoverTicks(after period, at Moment) {
 	c := d.Ledger.current()
 	if c == nil || !d.Ledger.readable() {
@@ -131,7 +132,8 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 	return d.Runs[l.RunID].Attempts > l.Attempt || laterLease != nil || laterRun != nil
 }
 
-// addLate is like add, but keeps LastSuccess if that run ended after r.
+// addLate is like add, for a result that was reported late. It leaves g.LastSuccess unchanged if that success is more
+// recent than r.
 func (g *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
 	lastSuccess, line := g.LastSuccess, g.LastSuccessLine
 

@@ -29,8 +29,9 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	return k
 }
 
-// Retention returns the effective retention for operations other than starting a run. The caller's settings, own,
-// apply, but cannot shorten a stored retention that exceeds the default.
+// Retention returns the effective retention for operations other than starting a run. The parameter own holds the
+// caller's settings. They override the key's stored settings, except that a stored retention longer than the default is
+// never shortened.
 func (d *Document) Retention(own backends.Keep) backends.Keep {
 	usual := backends.DefaultKeep
 	return backends.Keep{
@@ -76,7 +77,8 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	return size() < before
 }
 
-// LastUse returns when the key last had a run or was paused by name. Cleanup and bulk pauses do not count as use.
+// LastUse returns when the key last had a run or was paused individually. Cleanup, and pauses set by --all or --prefix,
+// do not count as use.
 func (d *Document) LastUse() time.Time {
 	times := d.uses()
 	if len(times) == 0 && d.Used.IsZero() {

@@ -187,7 +187,8 @@ func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slo
 	return taken, limit, first
 }
 
-// Abandon undoes an acquisition whose response owner never received. The token is not reused.
+// Abandon undoes any lease that was granted to owner in a response that never arrived. The lease's fencing token is not
+// reused.
 func (d *Document) Abandon(owner string, at Moment) {
 	for {
 		l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released })
@@ -200,8 +201,9 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
-// AbandonIfDone undoes an acquisition whose response was lost if an earlier attempt has since reported success for
-// r.RunID. The job has not started yet, so this prevents a duplicate run. It reports whether a lease was abandoned.
+// AbandonIfDone prevents a duplicate run when r is retried after a lost response. If r already holds a lease, but an
+// earlier attempt has since reported success for r.RunID, the lease is undone before its job can start. AbandonIfDone
+// reports whether it undid a lease.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
 	if !isDone || d.LeaseOf(r.Owner, at) == nil {

@@ -58,7 +58,8 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		return no
 	}
 
-	// Prefer the temporary refusal, because the last attempt may still report a success.
+	// No attempts are left. Just after a store outage, return a temporary refusal instead of the final one, because the
+	// last attempt may still report a success.
 	if spent != nil {
 		return cmp.Or[error](d.unreportedRefusal(r, at), spent)
 	}
@@ -116,7 +117,7 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 
 		// An empty schedule matches, because version 0.2.0 drops the field.
 		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule)
-		// With --run-id, a tick can be run before its scheduled time.
+		// Ignore a tick that was run before its scheduled time, which is possible with --run-id.
 		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
@@ -298,7 +299,8 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 	if runState.Done.IsZero() != have.Done.IsZero() {
 		better = have.Done.IsZero()
 	} else if runState.Done.IsZero() && max(runState.Attempts, have.Attempts) > maxAttemptsInRanges {
-		// Compare attempts instead of revisions, because archived ticks share one revision per day.
+		// Compare attempt counts to find the newer state. Revisions are unreliable here, because the archive stores a
+		// single revision for all ticks of a day.
 		better = runState.Attempts > have.Attempts
 	}
 
@@ -310,8 +312,8 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is the maximum time from a tick to the end of its run for which the tick can be inferred when no schedule
-// was stored.
+// LatestEnd is the longest assumed time from a tick (scheduled time) to the end of its run. If a run's state has no
+// stored schedule, the run is matched to a tick only within this limit.
 const LatestEnd = 25 * time.Hour
 
 // Schedules returns the schedules that occur in d.Runs and in the recent records.

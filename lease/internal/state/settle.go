@@ -10,8 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle updates d.Ledger and d.FinalAttempts. It must be called before each change to the document, while the leases
-// and pauses since the last write are still visible, and again afterwards.
+// Settle updates the key's incomplete ticks (d.Ledger) and last permitted attempts (d.FinalAttempts). It must be called
+// both before and after each change to the document. The first call is needed because the change may remove leases and
+// pauses that explain why a tick did not run.
 //
 // Older versions do not update the ledger, so their runs are added from whichever records remain in the document.
 func (d *Document) Settle(at Moment) {
@@ -110,11 +111,11 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether the ledger must process lease l.
+// needsProcessing reports whether lease l must be applied to the ledger of ticks.
 //
-// A lease without a schedule counts as a manual run only once it is confirmed, because a single run can acquire
-// provisional leases repeatedly while another store is down. After confirmation the lease is processed on every call,
-// which is idempotent.
+// A lease without a schedule counts as a manual run, but not while it is provisional (unconfirmed), because one run can
+// acquire many provisional leases while another store is down. Once confirmed, such a lease is applied on every update,
+// which is harmless because applying it is idempotent.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -163,12 +164,14 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 
 // change activates r's schedule starting at tick, and returns its calendar, or nil if it was not activated.
 //
-// A backfill does not prove that the schedule has been in use since its tick. It therefore never replaces an active
-// schedule, and otherwise activates the schedule only from the run's start time.
+// A backfill (a run of a past tick) does not prove that the schedule has been in use since that tick. A backfill
+// therefore never replaces an active schedule. If none is active, it activates its own schedule from the run's start
+// time.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
 	if cron == nil || !cron.Has(tick) {
-		// Older versions did not record the time zone, and this host's zone may not match.
+		// The schedule cannot be parsed or does not contain the tick, so stop tracking ticks. This can happen because
+		// older versions did not record the time zone, and this host's zone may differ from the run's.
 		b.endCurrent(r.StartedAt)
 		return nil
 	}

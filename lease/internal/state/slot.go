@@ -32,7 +32,7 @@ type Slot struct {
 	AutoRenewed bool          `json:"minded,omitempty"` // renewed by a heartbeat, so other renewals must not shorten TTL
 	Takeover    bool          `json:"takeover,omitempty"`
 	Released    bool          `json:"released,omitempty"` // the lease was released, but the slot stays occupied until Hold
-	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log
+	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log, or none is needed
 
 	Provisional   bool `json:"provisional,omitempty"` // not yet confirmed by a renewal; see backends.Request
 	CrashReported bool `json:"told,omitempty"`        // a later run has reported that this run crashed
@@ -44,8 +44,8 @@ type Slot struct {
 // Terms holds the slot fields that older versions drop when they rewrite the document. The holder restores them on each
 // write.
 type Terms struct {
-	// Limit is the maximum number of concurrent holders that this holder allows. 0 means no limit: treating a dropped
-	// value as 1 would wrongly skip runs while some hosts use an older version.
+	// Limit is the maximum number of concurrent holders that this holder allows. It is 0 if an older version of lockrun
+	// dropped the field. That is treated as no limit, because assuming a limit of 1 would wrongly skip runs.
 	Limit     int    `json:"limit,omitempty"`
 	Zone      string `json:"zone,omitempty"`
 	Stoppable bool   `json:"stoppable,omitempty"`
@@ -110,8 +110,8 @@ func (l *Slot) until(at Moment) time.Time {
 	return l.Hold
 }
 
-// left returns the time remaining before until. If until is the lease's expiry, the result is capped at the requested
-// TTL, which clock uncertainty could otherwise exceed.
+// left returns the duration from now to the given time. If that time is the lease's expiry, the result is capped at the
+// requested TTL, because the expiry includes a margin for clock uncertainty.
 func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(l.Expires) {
 		return min(until.Sub(at.Now), l.For)

@@ -188,8 +188,8 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	return act, true
 }
 
-// CountCrashes records the crashes that r finds if they reach the --pause-after limit, or if that limit has already
-// paused the key. It reports whether the document must be written.
+// CountCrashes records the crashed runs that request r finds, in two cases: the crashes bring the failure count to the
+// --pause-after limit, or that limit has already paused the key. It reports whether the document must be written.
 //
 // A crash is normally recorded by the write that takes over its slot, but here the pause refuses r, so there is no
 // takeover.

@@ -110,7 +110,7 @@ func (lines TickLines) Erase(tick time.Time) {
 	}
 }
 
-// Retain keeps only the days for whose newest state retains returns true.
+// Retain calls retains with the newest state of each day, and deletes the days for which it returns false.
 func (lines TickLines) Retain(retains func(newest RunState) bool) {
 	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
 }

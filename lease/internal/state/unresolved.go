@@ -15,7 +15,8 @@ import (
 // interrupted attempt, even if an older version recorded the crash.
 //
 // Older versions preserve the list without updating it. They do update the RunState, so the RunState determines whether
-// an entry is still unresolved. Version 0.2.0 drops the list, which hides the runs but permits no additional attempt.
+// an entry is still unresolved. Version 0.2.0 drops the list, which removes the interrupted runs from reports but
+// permits no additional attempt.
 
 const (
 	maxUnresolved    = 20 // run ids per key
@@ -41,8 +42,8 @@ type FinalAttempt struct {
 	Signal  string           `json:"signal,omitempty"`
 	EndedAt time.Time        `json:"ended,omitzero"`
 
-	// Done is true while the run id is marked as done. The entry is kept if there is room, because an operator can undo
-	// that.
+	// Done is true while the run id is marked as done. Such an entry is kept if there is room, because an operator can
+	// remove the mark.
 	Done bool `json:"done,omitempty"`
 
 	unknown unknown

@@ -95,7 +95,7 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 // attempt calls decide once and tries to write the result. If another process wrote first, it returns ErrConflict and
 // the newer document.
 func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide Decision) (is View, err error) {
-	began := v.sent // a local time no later than the store clock reading that decide uses
+	began := v.sent // host time at or before the moment when the store's clock was read
 	if v.Stale {
 		began = boottime.Now()
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// minCopies is the number of requested documents that must be cached before checking their versions is cheaper than
-// fetching them.
+// minCopies is the minimum number of cache hits for which a version check is worthwhile. With fewer hits, it is cheaper
+// to fetch all the documents.
 const minCopies = 8
 
 // Copies is a document cache for readers that poll the same names. Versions are never reused, so a cached document is

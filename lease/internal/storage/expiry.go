@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// minLifetime is the minimum server-side retention required for completed run ids and indefinite pauses. Stores with
-// limited retention rewrite the documents that runs read, so a week preserves a daily job's data indefinitely.
+// minLifetime is the minimum server-side retention required for completed run ids and indefinite pauses. A week is
+// enough for a daily job, because stores with limited retention extend the life of the documents that runs read by
+// rewriting them.
 const minLifetime = 7 * 24 * time.Hour
 
 // CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the

@@ -51,8 +51,8 @@ func KeyName(key string) string { return Keys.Prefix(key) }
 // RosterName returns the name of a key's roster, the summary of its runs per host.
 func RosterName(key string) string { return Rosters.Dir(key) + "hosts" }
 
-// RosterTurnName returns the name of the document that limits roster updates by refused hosts to one per tick. It
-// contains the tick of the last update.
+// RosterTurnName returns the name of the document that stores the last tick for which a refused host updated the key's
+// roster (its summary of runs per host). The document ensures that only one such host updates the roster per tick.
 func RosterTurnName(key string) string { return Rosters.Dir(key) + "turn" }
 
 // StopName is the name of the request to stop the holder of a token.

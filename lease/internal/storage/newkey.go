@@ -14,9 +14,9 @@ import (
 // A program that uses a new key for every lock, such as one per order, gains nothing from reading each key first. After
 // consecutive new keys, the client assumes that the next key is also new, and writes without reading.
 //
-// The write is conditional on the key not existing, and on the pause rules (including the token floor) being unchanged.
-// The store's time is extrapolated from a recent response, as for a renewal. If a condition fails or the lease would
-// not be granted, the client falls back to a normal read.
+// The write is conditional on the key not existing, and on no change to the store-wide pause rules, which also hold the
+// minimum for new fencing tokens. The store's time is extrapolated from a recent response, as for a renewal. If a
+// condition fails or the lease would not be granted, the client falls back to a normal read.
 
 // clockFreshFor is how long the store's time may be extrapolated from one response.
 const clockFreshFor = time.Second

@@ -84,8 +84,8 @@ func (c *Client) Reader(batch int, timeout time.Duration) Reader {
 // pause rules.
 //
 // The order matters. A run id's state is archived before it is removed from the key's document, and stores read the
-// first name first. State that is missing from the key's document is therefore found in the archive. In the opposite
-// order, both reads could miss it.
+// key's document first because it is the first name requested. State that is missing from the key's document is
+// therefore found in the archive. In the opposite order, both reads could miss it.
 //
 // The archive names depend on the store's time and the key's retention, which are known only from the response. Read
 // predicts the names from the host's clock to save a round trip, and loads everything again if it missed one.

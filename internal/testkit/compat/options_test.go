@@ -23,8 +23,8 @@ var (
 	verbList   = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
 	optionLine = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
 
-	// Since 1.1.0, a command that takes the options of a run only names them.
-	optionsOfARun = regexp.MustCompile(`(?m)^.* lockrun help run explains:\n(    .*\n)+`)
+	// Since 1.1.0, a command that takes the options of a run only names them. The heading was reworded in 1.4.0.
+	optionsOfARun = regexp.MustCompile(`(?m)^.* lockrun help run(?: explains|\)):\n(    .*\n)+`)
 )
 
 type option struct{ short, name, argument string }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// file is a seekable input of the command. lockrun never seeks the inherited descriptor, because
+// file is a seekable input of the command. lockrun never rewinds the inherited descriptor, because
 // its offset is shared with the parent process. To replay the input for a retry, lockrun instead
 // replaces its own descriptors with private ones, which the retried command inherits.
 type file struct {
@@ -69,8 +69,23 @@ func (f *file) stopFeed() {
 func (f *file) restore() {
 	f.stopFeed()
 	if f.original != nil {
+		f.skipConsumed()
 		_ = f.redirect(f.original) // ignore the error, because the command will not run again
 		f.original.Close()
+	}
+}
+
+// skipConsumed advances the inherited descriptor past the input that the last retry has read, as if the
+// command had read it directly. Otherwise the parent process would process that input a second time.
+func (f *file) skipConsumed() {
+	consumed, err := unix.Seek(f.fds[0], 0, io.SeekCurrent)
+	if err != nil || consumed <= f.start { // a pipe has no offset
+		return
+	}
+
+	// A relative seek cannot move the offset backwards, even if another process reads concurrently.
+	if shared, err := f.original.Seek(0, io.SeekCurrent); err == nil && shared < consumed {
+		_, _ = f.original.Seek(consumed-shared, io.SeekCurrent)
 	}
 }
 

@@ -22,7 +22,8 @@ type acquireCall struct {
 	memory *waiterMemory
 	turn   bool // true if Wait has just found no waiter ahead of this run
 
-	// The inputs and results of the last call to decide. d is nil if the store never responded.
+	// The following fields hold the inputs (d, at) and the results (lease, crashes) of the most recent call to the
+	// decide method. If the store never responded, decide was not called and d is nil.
 	d       *state.Document
 	at      state.Moment
 	lease   *held // nil if the write only records crashes or abandons a lease
@@ -46,8 +47,9 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
-		// The write succeeded without granting a lease: it only recorded crashes or undid an earlier grant. Send the
-		// request again to find out why this run is refused.
+		// The write succeeded but did not grant a lease. This happens when the write only recorded that other runs had
+		// crashed, or undid a lease that this run had been granted earlier. Send the request again to find out why this
+		// run is refused.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -101,8 +103,9 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
-	// A run that needs several keys must read the queue again. Such runs keep their ticket (queue position) when they
-	// move from one key's queue to another, so one of them may have joined ahead of this run since the wait ended.
+	// If Wait has just found this run to be first in the queue, reuse that result, unless the run needs several keys.
+	// Runs that need several keys keep their original position when they move from one key's queue to another. Another
+	// such run may therefore have joined ahead of this one since Wait returned, so the queue must be read again.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -114,11 +117,11 @@ func (a *acquireCall) send(ctx context.Context) error {
 	return a.b.store.Change(ctx, a.r.Key, a.r.RunID, decide)
 }
 
-// mayAssumeNewKey reports whether Acquire may skip its initial read and guess that the key's document is empty.
+// mayAssumeNewKey reports whether Acquire may skip its initial read and assume that the key's document is empty.
 //
-// A wrong guess is harmless only if the run remembers nothing from the document. A run that has already seen another
-// holder's lease would conclude that the store had lost that lease, and a run with --replace would keep a wrong queue
-// ticket.
+// The assumption may be wrong, so it is allowed only if the run would draw no lasting conclusion from an empty
+// document. That excludes two cases. A run that has already seen another holder's lease would conclude that the store
+// had lost that lease. A run with --replace would compute a wrong queue position and keep it for its later requests.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
@@ -155,8 +158,8 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	return err
 }
 
-// take adds the run's lease to the document, or returns the refusal. turn is true if no waiter is ahead, in which case
-// the queue is not checked again.
+// take adds the run's lease to the key's document, or returns an error that explains why the lease is refused. The
+// caller sets turn if it already knows that no waiter is ahead of this run, and take then skips checking the queue.
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
@@ -182,8 +185,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	// Skip the OnFree callback if the lease is provisional (not yet confirmed), because another store that the run
-	// needs may still refuse it.
+	// Notify the caller that the key is free, unless the lease is only provisional. A run with a provisional lease also
+	// needs a lease from another store, and that store may still refuse the run.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -225,8 +228,8 @@ func (a *acquireCall) granted(ctx context.Context) {
 		go a.b.queue.leave(context.WithoutCancel(ctx), a.waiter)
 	}
 
-	// This run took over from a crashed holder, so clean up the key's old data now. Cleanup normally follows a release,
-	// but a job that always crashes never releases its lease.
+	// If this run took over from a crashed holder, clean up the key's old data now. Cleanup normally happens when a
+	// lease is released, so it would never happen for a job that crashes every time.
 	if a.lease.slot.Takeover {
 		ctx, cancel := context.WithTimeout(ctx, min(a.r.TTL/4, a.b.store.Timeouts.Takeover))
 		defer cancel()
@@ -251,7 +254,8 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	switch {
 	case a.d == nil: // the store did not respond
 	case isHeld && no.Drained, ends && a.r.Job != "":
-		// Refusals are not recorded for drained hosts or for additional keys (--with).
+		// Leave the queue without adding the refusal to the history. This applies if an operator has drained this host
+		// (taken it out of service), or if the key is not the job's main key but an additional one passed with --with.
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
@@ -306,8 +310,9 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		// Clean up the key's old data here. Cleanup normally follows a release, but a job that another store always
-		// refuses only ever abandons its leases in this store.
+		// Clean up the key's old data, which normally happens only when a lease is released. If a job needs leases from
+		// two stores and the other store always refuses it, every lease in this store is abandoned instead of released,
+		// and the data would never be cleaned up.
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)

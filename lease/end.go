@@ -27,12 +27,16 @@ type reportCall struct {
 	recorded // the result of the last decision
 }
 
-// Report implements full.Lease.
+// Report implements full.Lease. It records the job's result and releases the lease. The parameter ago is the time that
+// has passed since the job ended.
 //
-// If the lease is live and the job has just ended, a single write based on the cached document is enough. Otherwise the
-// store must be read first. A late report corrects the status of the ticks (scheduled times) since the job ended, which
-// requires the store-wide pause rules. If the lease is gone, the report needs the run id's state and any record of how
-// the lease ended.
+// Normally the job has just ended and the lease is still live, so a single write based on the cached document is
+// enough. In two cases Report must read the store first:
+//
+//   - The job ended a second or more ago. Report then corrects the status of the ticks that have passed since, and
+//     needs the store-wide pause rules to do so.
+//   - The lease has already ended. Report then needs the stored state of the run id, and any record of how the lease
+//     ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -130,8 +134,9 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey handles a job's result for an additional key (--with) whose lease has already ended. Runs are
-// not recorded under additional keys, so only the slot's --lock-delay may need updating.
+// decideGoneAdditionalKey reports the end of a job to one of the additional keys that the job locked with --with, in
+// the case where the lease on that key has already ended. The result is recorded only under the job's main key. All
+// that may need updating here is the --lock-delay, which keeps the key blocked for a while after a job ends abnormally.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}

@@ -89,14 +89,15 @@ type hedge struct {
 	over    atomic.Bool
 }
 
-// run returns the result of the first attempt, unless the second attempt succeeds sooner. The backend in the result
-// stays open until ctx ends.
+// run starts the first attempt to release the lease, and starts a second attempt on a new connection if the first is
+// slow. It returns the result of the first attempt, unless the second succeeds sooner. The connection that produced the
+// result stays open until ctx ends, so that the caller can use it for cleanup.
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Once run has returned, cancelling ctx must not cancel the first attempt, which continues until its deadline.
-	// Store clients discard a connection when a request times out, but not when it is cancelled, so cancelling would
-	// leave a dead connection for the next request.
+	// Give the first attempt its own context, which is cancelled with ctx only while run is executing. If the second
+	// attempt wins, the first must be left to time out, because its connection may be dead. Store clients discard a
+	// connection after a timeout, but after a cancellation they would reuse it for the next request.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -126,8 +127,9 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first attempts the release on the existing connections. Until the second attempt has started, any error is returned
-// immediately. Afterwards the request is retried, because returning an error would cancel the second attempt.
+// first makes the first attempt to release the lease, using the existing connections. If the attempt fails before the
+// second attempt has started, first returns the error immediately. If the second attempt is already running, first
+// retries instead, because returning an error would cancel the second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 

@@ -70,8 +70,8 @@ func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide
 	return err
 }
 
-// disown frees this process's local state for the lease. It does nothing if the same run has since requested a newer
-// lease, because both leases share that state.
+// disown frees the local state that this process keeps for the lease. That state is kept per run, not per lease, so
+// disown does nothing if the same run has since requested a newer lease, which still needs the state.
 func (l *held) disown() {
 	if c := l.b.owners.get(l.slot.Owner); c != nil && c.token.Load() == l.slot.Token {
 		l.b.owners.remove(l.key, l.slot.Owner)

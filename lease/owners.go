@@ -69,8 +69,9 @@ func (o *owners) remove(key, owner string) {
 	}
 }
 
-// attend registers the holder with a store that can detect process death, and returns the value for Slot.Proof. It must
-// be called before the lease is written. If it returns "", the lease lasts until it is released or expires.
+// attend lets the store detect the death of this process, so that other runs need not wait for the lease to expire. It
+// must be called before the lease is written, and returns the identifier to save in Slot.Proof. The result is "" if
+// detection is unsupported or disabled, in which case the lease lasts until it is released or expires.
 func (o *owners) attend(r backends.Request) string {
 	//lint:ignore SA1019 older programs set it
 	if o.store.Can.Witness == nil || r.Loose || r.Detached {
@@ -79,8 +80,8 @@ func (o *owners) attend(r backends.Request) string {
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
 	if r.LockDelay > 0 {
-		// Disable death detection for this lease. The lock delay is measured from the end of the lease, and the store
-		// can detect that a holder has died but not when.
+		// With --lock-delay, let the lease expire instead of ending it as soon as its holder dies. The delay could not
+		// be counted from the holder's death, because the store can detect only that a holder has died, not when.
 		return ""
 	}
 	return proof

@@ -38,8 +38,9 @@ func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) e
 	return q.refusal(ctx, d, backends.Request{Key: d.Key, Slots: 1}, nil, at)
 }
 
-// refusal returns the reason why r cannot be granted now, including earlier waiters, or nil. w is nil if the run is not
-// queued.
+// refusal returns an error that explains why r cannot be granted now, or nil if it can be. It checks both the state of
+// the key and whether other runs are ahead in the queue. The parameter w is the run's own waiter, or nil if the run is
+// not queued.
 func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	if err := d.RefusalInQueue(r, w.ownEntry(), at); err != nil {
 		return err
@@ -67,8 +68,9 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	return o.HeldError(r, at)
 }
 
-// obstacleTo lists the queue and finds the waiters that block r. If the run is not queued yet (w is nil), the last few
-// entries are checked first, because they usually show that r must wait.
+// obstacleTo finds the waiters in the queue that block r. If the run is not queued yet (w is nil), obstacleTo starts
+// with the last few entries of the queue. Those waiters are usually enough to block r, which saves listing the whole
+// queue.
 func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (state.Obstacle, error) {
 	if w == nil {
 		back, front, err := q.listEnds(ctx, d, r, at)
@@ -119,8 +121,9 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
-// findObstacle loads the queue entries named in ahead, in growing batches, until they are sufficient to block r. It
-// also returns the entries that it read.
+// findObstacle determines whether the waiters named in ahead block r. It loads their queue entries in batches of
+// increasing size, and stops early once it has found enough waiters to block r even if the key were free. It also
+// returns the entries that it loaded.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
 	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {

@@ -11,9 +11,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A run that joins a long queue lists only its head and tail, because listing everything would make the total cost
-// quadratic in the number of waiters. The tail usually shows that the run must wait, and for which waiter. Otherwise
-// the run lists the whole queue, so a lease is never granted on the basis of a partial listing.
+// A run that joins a long queue lists only the first and last few entries. If every run listed the whole queue, the
+// total cost would be quadratic in the number of waiters.
+//
+// The last entries usually include a waiter that blocks the new run, and the run then waits behind that waiter. If they
+// include no such waiter, the run lists the whole queue, so a lease is never granted on the basis of a partial listing.
 
 const (
 	shortQueue = 24 // a queue of up to this length is listed in full
@@ -46,8 +48,9 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 	return back, front, err
 }
 
-// listBack returns the last entries of a queue, in order. The parameter after is the name of an entry, and need is the
-// number of entries known to follow it.
+// listBack returns the names of the last entries of a queue, oldest first. The parameter need is the minimum number of
+// entries wanted. The parameter after names the entry at which the search starts, and the caller must have seen at
+// least that many entries behind it.
 //
 // Stores can only list forwards, so listBack finds the tail by a binary search on the timestamps in the entry names.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
@@ -90,9 +93,9 @@ func (q *queue) listBetween(ctx context.Context, directory, after string, w *wai
 	}
 }
 
-// obstacleNearby is like findObstacle, for a waiter that has listed only the ends of the queue. It lists the entries
-// just ahead of w again, because other runs may have joined concurrently. The result is reliable only if its Sufficient
-// field is set.
+// obstacleNearby looks for waiters that block r among the entries just ahead of w, without listing the whole queue. It
+// lists those entries afresh, because other runs may have joined at the same time as w. If the result's Sufficient
+// field is false, the search was inconclusive and the caller must check the whole queue.
 func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backends.Request, w *waiter, asOf time.Time,
 	at state.Moment) (state.Obstacle, error) {
 	farthest := w.ahead[len(w.ahead)-1]
@@ -109,8 +112,10 @@ func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backend
 }
 
 // needsWholeQueue reports whether waiter w, which has listed only the ends of the queue, must now list all of it.
-// Without notifications, w's polling interval depends on its position. w estimates that position from w.front, the head
-// of the queue, which is no longer possible once all of those waiters have had their turn.
+//
+// On a store without change notifications, a waiter polls more often as it nears the front. It estimates its position
+// from w.front, the entries that were at the front when it joined. Once all of those waiters have had their turn, it
+// needs a new listing to know its position.
 func (q *queue) needsWholeQueue(d *state.Document, w *waiter) bool {
 	return w.front != nil && q.store.Can.Watcher == nil && path.Base(w.front[len(w.front)-1]) <= d.Queue.Served
 }

@@ -12,14 +12,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Only one of the standbys for a run id can take over, so only the first two are "ready": they have queue entries and
-// watch the key. The others are "in reserve": they poll the key occasionally and need no connection in between. A
-// reserve standby joins the queue when it finds that a ready one has left. This keeps the load from a large fleet low
-// while a job runs.
+// A standby is a run that waits to take over if the host that is running the same run id fails. Only one standby can
+// take over, so to limit the load from a large fleet, only the first two are "ready": they have queue entries and watch
+// the key. The others are "in reserve": they poll the key occasionally and need no connection in between. A reserve
+// standby joins the queue when it finds that a ready one has left.
 //
-// Mutual exclusion is unaffected, because a reserve standby acquires the lease like any other run. However, it can
-// sleep through an outage, and must then give the job's host time to report its result. Only the caller knows how long
-// the store has been reachable, so a run enters the reserve only if it sets full.Request.OnReserve.
+// Mutual exclusion is unaffected, because a reserve standby acquires the lease like any other run. However, it may not
+// notice a store outage between two polls, which could have kept the job's host from reporting its result. The standby
+// must allow time for that report before taking over. This is the caller's responsibility, because only the caller
+// knows how long the store has been reachable. A run is therefore put in reserve only if the caller opts in by setting
+// full.Request.OnReserve.
 
 const (
 	readyStandbys = 2
@@ -37,8 +39,9 @@ type reserve struct {
 	delay time.Duration // the most recent polling delay
 }
 
-// planWakeup chooses the delay before the next poll. The delay is reset if the key is free or only briefly blocked,
-// because the queued standbys that should take over may just have died.
+// planWakeup chooses how long a standby that is outside the queue sleeps before it polls the key again. The delay
+// normally doubles each time. It drops back to the minimum if the key is free (no is nil) or only briefly blocked. In
+// that case one of the queued standbys should take over, but they may have died, so this standby checks again soon.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {
@@ -52,8 +55,9 @@ func mayBeReserve(r full.Request) bool {
 	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && r.OnReserve != nil
 }
 
-// keepInReserve reports whether a standby can stay out of the queue because enough other standbys are queued. v.Extra
-// holds the entries of the standbys found by the previous poll.
+// keepInReserve reports whether a standby (a run waiting to take over if the holder fails) can stay out of the queue
+// because enough other standbys are queued. It first checks the standbys that the previous poll found, whose queue
+// entries the caller has loaded into v.Extra, and searches the queue only if too few of them remain.
 func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
 	if !mayBeReserve(r) {
 		return false, nil
@@ -73,9 +77,9 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 
 // moveToReserve removes a standby from the queue if enough other standbys are ahead of it, and reports whether it did.
 //
-// Standbys that start simultaneously all find the queue empty. Each standby therefore counts the others again after
-// writing its queue entry, and the first few times that it refreshes the entry. By then the earlier standbys' entries
-// are visible.
+// Checking before joining is not enough, because standbys that start simultaneously all find the queue empty and all
+// join it. Each standby therefore repeats the check after writing its queue entry, and again during its first few
+// refreshes of the entry, by which time the other standbys' entries are visible.
 func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2

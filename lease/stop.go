@@ -110,8 +110,9 @@ func (l *held) StopRequested(ctx context.Context) bool {
 	return found
 }
 
-// awaitCreation blocks until the named document may exist. It returns immediately if the store cannot watch, and on
-// SQLite, whose Watch polls far more often than is needed here.
+// awaitCreation waits for a notification that the named document has been created. It can return early, so the caller
+// must check whether the document exists. It returns immediately if the store does not support watching. It also does
+// so on SQLite, where Watch is implemented by polling far more often than is needed here.
 func (b *backend) awaitCreation(ctx context.Context, name string) {
 	can := b.store.Can
 	for quiet := can.Watcher != nil && can.Witness == nil; quiet && backends.Ended(ctx) == nil; {

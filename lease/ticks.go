@@ -9,11 +9,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TickTime implements full.TickKeeper.
+// TickTime implements full.TickKeeper. It returns the time from which the current tick is determined.
 //
-// Hosts normally use the store's clock so that they agree on the current tick. With SQLite there is only one host, and
-// the store's clock ignores system clock changes while a job is running. Cron follows those changes, so the host's
-// clock is used instead.
+// This is normally the store's time (the parameter shown), so that all hosts agree on the tick. For SQLite, which
+// serves only one host, it is the system time instead. The reason is that cron follows changes to the system clock,
+// whereas the SQLite store's clock ignores them while a job is running.
 func (b *backend) TickTime(shown time.Time) time.Time {
 	if b.store.Can.Witness != nil {
 		return state.Micros(time.Now())

@@ -32,13 +32,16 @@ type wakeup struct {
 // stall is the read latency above which a waiter assumes that the store had a brief outage.
 const stall = time.Second
 
-// errStalled reports an outage that was too short to cause a timeout. It is returned when a waiter is about to rerun a
-// job whose lease expired during the outage, because that job's host has not had time to report its result. See
-// backends.Caution.
+// errStalled reports a store outage that was too short to cause a timeout. A lease may have expired during the outage
+// only because its holder could not reach the store to report the job's result. A waiter that is about to rerun such a
+// job gets this error instead, so that the holder has time to report. See backends.Caution.
 var errStalled = errors.New("the store was briefly unavailable")
 
-// Wait blocks until r may be able to acquire the lease or can never acquire it. It also returns when a standby that was
-// only polling (see reserve.go) joins the queue. The result is nil in all three cases.
+// Wait blocks until the caller should try Acquire again. It returns nil in three cases:
+//
+//   - The lease may now be available to r.
+//   - The lease will never be granted to r, so there is no point in waiting.
+//   - The run is a standby that was polling from outside the queue (see reserve.go), and has now joined the queue.
 func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
@@ -53,8 +56,9 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// The standby has stopped polling and joined the queue. Return so that the caller can note the time,
-			// because only from now on would the standby notice every store outage.
+			// This standby has just joined the queue. Until now it polled only occasionally and could have missed a
+			// store outage. Return so that the caller can start measuring how long the store has been continuously
+			// reachable.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -153,7 +157,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 		if err != nil {
 			return nil, err
 		}
-		// Discard the standbys' queue entries that were read above, because they are not necessarily ahead of w.
+		// The code below expects v.Extra to hold the queue entries ahead of w. Because w has only just joined, v.Extra
+		// instead holds the entries of other standbys, which may be anywhere in the queue, so discard them.
 		v.Extra = nil
 	}
 
@@ -246,9 +251,13 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	return o, err
 }
 
-// reorder lists the queue entries ahead of w again if earlier waiters may have appeared. After an outage it does so
-// once, when the other waiters have had time to rejoin. If r needs several keys it does so on every call, because such
-// runs keep their position when they move from one key's queue to another.
+// reorder refreshes w.ahead, the list of waiters ahead of w, if other runs may have joined the queue in front of w.
+// That can happen in two situations:
+//
+//   - After a store outage, runs join the queue in the order of their start times. reorder refreshes the list once,
+//     after they have had time to join.
+//   - Runs that need several keys keep their position when they move from one key's queue to another. If r is such a
+//     run, reorder refreshes the list on every call.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -263,8 +272,9 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepEntryAlive refreshes w's queue entry while the run is retrying after a transient refusal. Wait normally refreshes
-// the entry, but these retries continue after the wait timeout, when Wait is no longer called.
+// keepEntryAlive refreshes w's queue entry from within Acquire, so that the entry does not expire. Wait normally does
+// this. However, a run that finds the key only briefly blocked keeps retrying Acquire even after its wait timeout, and
+// by then it no longer calls Wait.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {

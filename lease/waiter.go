@@ -53,8 +53,9 @@ type waiter struct {
 	front []string         // the head of a long queue, if ahead is incomplete; see listEnds
 	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered is true if runs with earlier tickets may have joined since ahead was listed. This happens after an
-	// outage, when each run's ticket is backdated to its start time.
+	// unordered is true if the field ahead may be incomplete, because other runs may since have joined the queue in
+	// front of this one. This happens after a store outage, when runs are queued by their start time instead of the
+	// time at which they join.
 	unordered bool
 
 	seen           time.Time // the store's time at the last check
@@ -88,8 +89,8 @@ func (w *waiter) ownEntry() *state.QueueEntry {
 	return &w.entry
 }
 
-// isNotBehind reports whether the named queue entry is w's own or a later one. A nil waiter is not queued, so it is
-// behind every entry.
+// isNotBehind reports whether the named queue entry is w's own entry or comes after it in the queue. If w is nil, the
+// run has not joined the queue, so every entry is ahead of it and the result is false.
 func (w *waiter) isNotBehind(name string) bool { return w != nil && name >= w.name }
 
 // snapshot returns a partial copy of w with the same ticket. It reads only immutable fields, so it is safe to call

@@ -11,9 +11,12 @@ import (
 
 // waiterMemory is the state that a run keeps from its first request until it acquires the lease or gives up.
 //
-// The key's current document is not sufficient, for two reasons. If the store loses data, the key appears free while
-// the job is still running, and a waiter would acquire it immediately. In addition, a delayed run with --replace would
-// consider itself the newest such run.
+// A run cannot rely on the key's current document alone, for two reasons:
+//
+//   - If the store loses data, the key appears free while the holder's job is still running. A waiter must remember the
+//     leases that it has seen, or it would acquire the key immediately.
+//   - Among runs with --replace, the newest one wins. Such a run must remember its original queue position, or after a
+//     delay it would wrongly consider itself the newest.
 type waiterMemory struct {
 	ticket string // for a run with --replace, the ticket assigned at its first request
 	born   int64  // the Born field of the document in which leases were seen
@@ -33,8 +36,8 @@ type seenLease struct {
 	expiryDeadline time.Duration // latest possible expiry, by boottime.Now; set only if the store has lost the lease
 }
 
-// see remembers the leases and the pause that d shows. It returns the reason why r cannot be granted now, ignoring
-// earlier waiters, or nil.
+// see updates m with the leases and any pause in the key's document d. It then returns an error that explains why r
+// cannot be granted now, or nil if it can be. It does not check whether other runs are ahead in the queue.
 func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
 	if r.Replace && m.ticket == "" {
 		m.ticket = d.ReplacerTicket(r, at)

@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// loadAuditedKeys initialises p.removed with the keys that appear in the audit log, so that pruneKey can flag the ones
-// that it removes.
+// loadAuditedKeys adds every key that appears in the audit log to the map p.removed, with the value false. When
+// pruneKey removes one of these keys, it sets the value to true, so that the key's audit log entries are removed too.
 func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	v, err := p.store.Timed().Load(ctx, storage.AuditLogName)
 	if err != nil {

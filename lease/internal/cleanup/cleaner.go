@@ -17,8 +17,8 @@ type Cleaner struct {
 	updateRoster RosterUpdater
 }
 
-// InUse returns the refusal that a new exclusive request for the key would get, or nil if the key is free and has no
-// waiters.
+// InUse checks whether a key is in use. It returns nil if the key is free and has no waiters. Otherwise it returns the
+// error that a new run would get if it requested an exclusive lease on the key.
 type InUse func(ctx context.Context, d *state.Document, at state.Moment) error
 
 // New returns a Cleaner for store. The Cleaner never removes a key that is in use.
@@ -50,8 +50,9 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	// Also do a full cleanup after every 16 history pages, because older versions of lockrun drop d.Swept, the
-	// timestamp from which overdue is computed.
+	// Do a full cleanup if one is overdue, and also once every 16 history pages. The page count is a fallback: overdue
+	// depends on d.Swept, the time of the last full cleanup, and older versions of lockrun drop that field when they
+	// rewrite the document.
 	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 

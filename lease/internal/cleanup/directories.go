@@ -16,9 +16,11 @@ type directory struct {
 	kind storage.Kind
 	due  due
 
-	// clean deletes the obsolete documents among names, which is sorted. If the key no longer exists, all of them can
-	// be deleted: they were listed before the key was read, so none can belong to a run that has since recreated the
-	// key.
+	// clean receives a sorted list of document names and deletes the documents that are obsolete.
+	//
+	// If the key no longer exists, clean may delete all of them. This is safe even if a run recreates the key
+	// concurrently, because the names were listed before the key was found missing and so cannot include that run's
+	// documents.
 	clean func(s *sweeper, ctx context.Context, names []string) error
 
 	// step lists and cleans one batch of a directory that is too large for a single run. It is nil if the directory can
@@ -78,8 +80,9 @@ func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, conte
 
 func (s *sweeper) needsPage(name string) bool { return numberIn(name) >= int64(s.d.Log.First) }
 
-// needsStop reports whether the named stop request targets a live lease, or a token granted after the key's document
-// was read.
+// needsStop reports whether cleanup must keep the named stop request (a document that requests a lease's holder to
+// stop). The request is kept if its lease is still live. It is also kept if its fencing token is newer than s.d,
+// because the lease was then granted after s.d was read.
 func (s *sweeper) needsStop(name string) bool {
 	token := numberIn(name)
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil

@@ -55,8 +55,9 @@ func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 	return p.sum, c.store.Explain("prune", err)
 }
 
-// eachBatch lists the documents under prefix, and calls f for each batch of keys that own them. f receives the names of
-// the key documents, and the listed names grouped by key document.
+// eachBatch lists the documents under prefix, groups them by the key that they belong to, and calls f for each batch of
+// keys. In the arguments of f, a key is identified by the name of its main document: keys holds those names, and listed
+// maps each of them to the documents found for that key.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
 	for names, err := range p.store.Scan(ctx, prefix, storage.ListSize) {
 		if err != nil {
@@ -85,8 +86,8 @@ func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []str
 // pruneWorkers is the number of keys pruned concurrently. Each worker may itself send concurrent requests.
 const pruneWorkers = 8
 
-// eachKey lists the documents under prefix, and calls f for each key that owns any, passing the key's document and the
-// listed names.
+// eachKey lists the documents under prefix, groups them by the key that they belong to, and calls f for each group. The
+// function f receives a sweeper for the key, the key's main document, and the names of the documents in the group.
 func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, backends.Item, []string) error) error {
 	return p.eachBatch(ctx, prefix, func(keys []string, listed map[string][]string) error {
 		v, rules, err := p.store.Timed().LoadKeys(ctx, keys...)
@@ -195,7 +196,8 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind) string) error {
 	for _, directory := range directories {
 		err := p.eachKey(ctx, prefix(directory.kind), func(s *sweeper, _ backends.Item, names []string) error {
-			// A real prune would already have removed an idle key, so simulate that.
+			// A real prune has removed the idle keys by this point, but a dry run has not. Mark an idle key as removed
+			// in memory, so that the dry run counts the same documents that a real prune would delete.
 			if p.DryRun && !s.d.Gone() {
 				idle, err := s.idle(ctx, p.Idle)
 				if err != nil {
@@ -217,7 +219,8 @@ func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind)
 }
 
 // idle reports whether the key has been unused for the given duration and can be removed. A key is never idle while it
-// has a lease, a pause or a waiter, or still retains the state of a run id that was started.
+// is held, is paused or has waiters. Nor is it idle while the store must still remember that one of the key's run ids
+// was attempted or completed.
 func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) {
 	d := s.d
 	if unused == 0 || d.LastUse().After(s.at.Early.Add(-unused)) {

@@ -65,7 +65,7 @@ func (c *Cleaner) writeRefusal(ctx context.Context, d *state.Document, owner str
 }
 
 // enterRefusal notes in the key's document that a scheduled run was refused, so that its tick is not reported as
-// missed. The refusal's own record is not retained long enough to show that.
+// missed. The refusal also has a record in the history, but that record is deleted too soon to serve this purpose.
 func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	return c.store.Change(ctx, rec.Key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.EnterRefusal(rec) {

@@ -22,13 +22,14 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn reports whether this host, whose run for tick was refused, should update the roster (the key's summary
-// of runs per host). An update reads the refusal records of all hosts, so only one host per tick performs it to avoid
-// quadratic cost.
+// takeRosterTurn reports whether this host should update the roster (the key's summary of runs per host) after its run
+// for tick was refused. An update reads the refusal records of all hosts, so the cost would be quadratic if every host
+// did one. Instead, the hosts race to write tick to a marker document, and only the winner updates the roster. If the
+// store loses the marker, the only effect is one extra update.
 //
-// One update per tick misses no refusal, because the default retention keeps two ticks' worth even for the maximum
-// number of hosts. With a shorter retention there are few records to read, so every host may update the roster. Losing
-// the document that stores the tick of the last update only causes one extra update.
+// One update per tick is enough to see every refusal before it is deleted, because the default retention keeps the
+// records of two ticks even with the maximum number of hosts. With a shorter retention there are few records to read,
+// so every host is allowed to update the roster.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true
@@ -51,8 +52,8 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 
 	switch kept := s.retention.Runs; {
 	case kept < state.PageSize+state.MinRecent:
-		// So few records are retained that any run may drop one, even without compacting, so update the roster after
-		// every run.
+		// The history limit is so low that any run may push an old record out of the history, even without a
+		// compaction. Update the host roster after every run, so that each record is counted before it is dropped.
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts

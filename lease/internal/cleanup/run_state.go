@@ -28,8 +28,9 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 		return err
 	}
 
-	// Skip documents that are too recent to have expired. They need reading only if the key is scheduled (its ticks can
-	// be compacted) or was once forgotten (its earlier data must be deleted).
+	// Avoid reading documents that are too recent to have expired. There are two exceptions. If the key has a schedule,
+	// recent documents may hold ticks that can be stored more compactly. If the key was ever removed with "lockrun
+	// forget", they may hold data from before the removal, which must be deleted.
 	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.runStatesSince()) })
 	}
@@ -83,18 +84,20 @@ func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	return s.remove(ctx, append(expired, folded...))
 }
 
-// closed reports whether the time period in this archive name is over, so that no host will write the name again, even
-// if its clock is a day behind.
+// closed reports whether the named archive document can no longer be written by any host. Each name contains the time
+// period during which hosts write to it. The document is closed one day after that period ends, which allows for a host
+// whose clock is behind.
 func (s *sweeper) closed(name string) bool {
 	return s.at.Early.Sub(storage.PeriodOf(name)) > storage.Period+24*time.Hour
 }
 
-// fold copies individually archived ticks into the compact ranges. The caller then deletes the individual documents.
+// fold copies ticks that are archived in one document each into the shared documents that store ticks as compact
+// ranges. The caller then deletes the individual documents.
 //
-// A store may read archive documents in any order. A concurrent run could read the ranges before the copy and the
-// individual document after its deletion, find the tick in neither, and run it again. To prevent this, fold rewrites
-// the key's document between the copy and the deletion. The run read that document first, so its compare-and-swap fails
-// and it reads everything again.
+// The move could hide a completed tick from a concurrent run, because a store may read archive documents in any order.
+// The run could read the ranges before the copy and the individual document after its deletion, find the tick in
+// neither, and run it again. To prevent this, fold rewrites the key's document after the copy. Such a run read the
+// key's document before the archive, so its compare-and-swap on that document fails and it reads everything again.
 func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) error {
 	if len(ticks) == 0 || s.dry {
 		return nil

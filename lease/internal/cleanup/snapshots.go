@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TrimSnapshots deletes a key's obsolete output snapshots. It is separate from AfterRecord so that a job without
-// snapshots sends no request for them. Unlike Prune it does not search older records, which can take 100 requests.
+// TrimSnapshots deletes a key's obsolete snapshots of job output. It is not part of the regular cleanup in AfterRecord,
+// so that jobs that take no snapshots avoid the extra request. Unlike Prune, TrimSnapshots does not search the archived
+// history for the run that wrote a snapshot, because that search can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
 	// List the snapshots before reading the key's document, so that no listed snapshot belongs to a run that started
 	// after the read.

@@ -102,14 +102,15 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 
 // remove deletes documents whose names can be reused, unless they have changed since they were read.
 //
-// On a store without conditional deletes, a delayed delete could destroy newer data under the same name. Documents of
-// archived ticks are therefore never deleted on such stores. Each covers 100 days, and is replaced with a single
-// newline.
+// If the store has no conditional delete, a plain delete is unsafe, because it could be delayed and destroy newer data
+// under the same name. On such a store, remove handles the two kinds of document as follows:
 //
-// Documents of archived run ids are too numerous to leave behind. Each one is conditionally replaced with an empty
-// tombstone, and then deleted by the cleaner that wrote the tombstone. No other process writes to or deletes a
-// tombstone, so the name is protected until the delete arrives. If it never arrives, cleanRunStates removes the
-// tombstone once the name can no longer be written.
+//   - A document of archived ticks is overwritten with a single newline and never deleted. There are few of these
+//     documents, because each covers 100 days.
+//   - Documents of archived run ids are too numerous to leave behind. remove conditionally replaces each with an empty
+//     document (a tombstone), and deletes it only if that write succeeded. No other process overwrites or deletes a
+//     tombstone, so a delayed delete cannot destroy new data. If the delete is lost, cleanRunStates removes the
+//     tombstone later, when hosts no longer write to that name.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

@@ -77,9 +77,11 @@ func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.R
 	return all, nil
 }
 
-// keyOfAction returns the key to display for an audit log entry in the results of q. An action on a key prefix appears
-// under the queried key if that matches, or as a pattern such as "db/*" if q names no key. An action on a host has no
-// key.
+// keyOfAction returns the key to display for the audit log entry act in the results of q.
+//
+// An action can apply to a key prefix, such as a pause of all keys under "db/". A query for the single key "db/backup"
+// shows that action under "db/backup", and a query that names no key shows it under "db/*". For an action on a host,
+// the result is empty.
 func keyOfAction(act backends.Record, q backends.Query) string {
 	prefix, ofKeys := act.Scope.Prefix()
 

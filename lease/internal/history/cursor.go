@@ -206,9 +206,11 @@ func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// unseen returns the records in page that have not been returned before. It also updates p.before, the upper bound on
-// the end times in older pages. The bound is the latest end time in the older half of page. Using only the page's
-// oldest record could give too early a bound, because a record can be written long after its run ended.
+// unseen returns the records in page that have not been returned before.
+//
+// It also updates p.before, the upper bound on the end times in the older pages that are still unread. Records are only
+// roughly ordered by end time, because a record can be written long after its run ended. The end time of this page's
+// oldest record could therefore be too early a bound, so unseen uses the latest end time in the older half of the page.
 func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 	if len(page) > 0 {
 		p.before = slices.MinFunc(page[len(page)/2:], backends.NewestFirst).EndedAt

@@ -1,9 +1,13 @@
 // Package history implements the read-only queries for status, history and monitoring.
 //
-// A key's records are spread over its document, older history pages and refusal documents. A cursor iterates backwards
-// over one key's runs or refusals, loading documents on demand (cursor.go). A survey reports on one key at a time
-// (survey.go), and a history query merges the cursors of all keys by time (merge.go). To limit memory use, both keep
-// only a name and a position for keys that are not currently being read.
+// A key's records are stored in three places: recent runs in the key's document, older runs in history pages, and
+// refused runs in separate documents. A cursor iterates over one key's runs or refusals, newest first, loading
+// documents on demand (cursor.go).
 //
-// Runs and cleanup continue concurrently. A record that is being moved can be read twice, so cursors remove duplicates.
+// There are two kinds of query. A survey reports on one key at a time (survey.go), and a history query merges the
+// records of all keys by time (merge.go). To limit memory use, both keep only a name and a position for keys that are
+// not currently being read.
+//
+// Runs and cleanup can modify the store during a query. A record that is being moved between documents can be read
+// twice, so cursors remove duplicates.
 package history

@@ -211,9 +211,11 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closedComesFirst reports whether the next record may belong to a closed cursor. When too many cursors are open, a
-// lead of up to one millisecond is ignored, because the times in the names of refusal documents are no more precise
-// than that.
+// closedComesFirst reports whether the next record to emit may belong to a closed cursor, which must then be reopened.
+//
+// If too many cursors are already open, the closed cursor must be ahead of them by more than a millisecond. A smaller
+// difference may be only rounding, because a cursor's position can come from the timestamp in the name of a refusal
+// document, which has millisecond precision.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0

@@ -23,8 +23,9 @@ type refusalSource struct {
 	seen          map[uint64]copies
 }
 
-// copies counts how often an identical refusal record was seen in its own document (single) and in a combined document
-// (packed). A record exists in both forms while cleanup is combining it with others.
+// copies counts the occurrences of one refusal record, in order to detect duplicates. Each refusal is first stored in
+// its own document (counted in single), and cleanup later moves it into a document that combines many refusals (counted
+// in packed). During the move, a reader can see the record in both places.
 type copies struct{ single, packed int32 }
 
 var refusalSeed = maphash.MakeSeed()
@@ -135,8 +136,9 @@ func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	})
 }
 
-// listTogether lists the refusals of as many sources as fit in one request. This is effective in large stores, where
-// most keys have few refusals or none.
+// listTogether lists the refusal documents of many keys with a single request, and fills in each source whose key is
+// completely covered by the response. This saves many requests in a large store, where most keys have few refusals or
+// none.
 func (r *reporter) listTogether(ctx context.Context, sources []*refusalSource) (err error) {
 	prefix := storage.Refusals.Prefix(r.Prefix)
 	names, more := r.refusals, false

@@ -9,8 +9,10 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readRosters loads the host roster of each entry, if requested. It must be called before the records are read, because
-// cleanup may concurrently summarise records in the roster and delete them.
+// readRosters loads each key's roster (its summary of runs per host) into entries, if the report needs rosters.
+//
+// It must be called before the run records are read. Cleanup adds records to the roster and then deletes them, and may
+// do so concurrently with this report.
 func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
@@ -23,7 +25,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// A key without runs may still be scheduled, because it may have been paused since it was created.
+		// Only scheduled keys have a host roster. A key that has never run may be scheduled too, for example if it has
+		// been paused ever since it was created.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)
@@ -41,8 +44,9 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	return nil
 }
 
-// CurrentRoster returns a key's up-to-date host roster, or nil if it has none. Expired records are included, because
-// they are about to be deleted.
+// CurrentRoster returns a key's roster (its summary of runs per host) updated with the latest records, or nil if the
+// key has no roster. Expired records are counted too, because this is the last chance to do so before cleanup deletes
+// them.
 func (h *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
 	r := h.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
 	r.expiredToo = true

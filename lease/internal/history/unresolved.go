@@ -13,8 +13,9 @@ import (
 // readUnresolved adds the unresolved runs (those whose last permitted attempt was interrupted) to entries, if ctx
 // requests them.
 //
-// An older version may have resolved a run and then archived its state, so the archive is read too. Keys without an
-// interrupted final attempt need no request.
+// The key's document alone may wrongly show a run as unresolved, because an older version of lockrun may have resolved
+// the run and then moved its state to the archive. readUnresolved therefore also reads the archive, but only for keys
+// that have an interrupted final attempt.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil

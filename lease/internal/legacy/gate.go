@@ -35,9 +35,11 @@ func NewGate(store *storage.Client) *Gate { return &Gate{store: store} }
 // source returns a reader for the store's 0.1.0 data, or nil if that version did not support this kind of store.
 func (g *Gate) source() layout0.Source { return layout0.Of(g.store.Raw, g.store.Timeouts.Request) }
 
-// Admit returns an error if data from version 0.1.0 prevents granting r, and sets d.Layout.Checked if nothing is left
-// to migrate. If version 0.2.0 has already used the key without migrating the old data, Admit returns only a warning,
-// because an error would break a working job.
+// Admit checks whether data from version 0.1.0 prevents granting the lease request r, and returns an error if so. If
+// nothing is left to migrate, Admit sets d.Layout.Checked so that later runs can skip the check.
+//
+// Unmigrated data is normally an error. However, if version 0.2.0 has already used the key without migrating, Admit
+// returns only a warning, because an error would break a job that has been working.
 func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request) (warning string, err error) {
 	if err := doneEarly(d.Layout, r); err != nil {
 		return "", err
@@ -71,8 +73,9 @@ func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Reques
 	return g.RestoreCopied(ctx, d, r, at)
 }
 
-// doneEarly refuses a tick whose run already succeeded under a different run id. Version 0.1.0 named a run after the
-// nearest tick, which could be in the future, whereas later versions use the most recent tick.
+// doneEarly returns a DoneError if version 0.1.0 has already run the job for r's tick, but recorded it under the
+// following tick. Version 0.1.0 used the nearest tick as the run id, whereas later versions use the most recent tick.
+// For example, an hourly job started at 10:40 was recorded as 11:00, but now counts as the run for 10:00.
 func doneEarly(n state.LayoutNote, r backends.Request) error {
 	if n.Early.IsZero() || r.Schedule == "" || r.Rerun {
 		return nil

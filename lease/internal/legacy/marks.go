@@ -15,9 +15,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RestoreCopied marks r.RunID as done in d if the history contains a success record for it that was copied from another
-// store. Older versions of lockrun copied such records without marking the run id as done. For a scheduled run only the
-// recent records are searched, because a record of the current tick would be among them.
+// RestoreCopied marks r.RunID as done in d if the history shows that it succeeded under a lease from another store.
+// This is needed because older versions of lockrun copied success records between stores without marking the run id as
+// done.
+//
+// For a scheduled run, RestoreCopied skips the older history pages, because any record of the current tick is recent.
 func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if _, known := d.Runs[r.RunID]; known || r.RunID == "" {
 		return nil
@@ -52,9 +54,11 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	return nil
 }
 
-// InferTick recovers the tick (scheduled time) that was the run id of an archived state. Older versions stored only the
-// hash of the run id, in name. Most runs end soon after their tick, so InferTick steps back from runState.At one minute
-// at a time until the hash matches. A state without a match keeps its own document until it expires.
+// InferTick works out which tick an archived run state belongs to. Older versions of lockrun did not store the tick
+// itself, only its hash, which is the last element of name.
+//
+// Most runs end soon after their tick, so InferTick hashes each whole minute, going backwards from runState.At, until
+// it finds a match. If there is none, found is false, and the state stays in its own document until it expires.
 func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
 	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)

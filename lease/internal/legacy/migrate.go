@@ -142,8 +142,9 @@ func (m *migration) finish(ctx context.Context) error {
 	return nil
 }
 
-// migrateKey migrates one key, unless a 0.1.0 job holds it. In an embedded store, which stays in use during the
-// migration, a held key's current data is migrated anyway.
+// migrateKey migrates one key. It normally skips a key that a version 0.1.0 job still holds. The exception is an
+// embedded (SQLite) store: because that store stays in use during the migration, even a held key is migrated, with the
+// data that it has so far.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	if m.embedded() && !m.DryRun {
 		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
@@ -206,9 +207,11 @@ func (m *migration) countKey(ctx context.Context, k layout0.Key) error {
 	return err
 }
 
-// mergedName returns the name of the marker showing that k has been migrated in its current state. Markers let a
-// repeated migration continue where it stopped, without restoring pauses, leases or records that have since been
-// removed.
+// mergedName returns the name of the marker document that is written once k has been migrated. The name includes a hash
+// of k's state, so the marker no longer applies if version 0.1.0 changes that state.
+//
+// A repeated migration skips keys that have a marker. It therefore resumes where it stopped, and does not bring back
+// pauses, leases or records that have been removed since the first migration.
 func mergedName(origin string, k layout0.Key) string {
 	var paused time.Time
 	if k.Pause != nil {

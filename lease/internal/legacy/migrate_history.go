@@ -226,9 +226,12 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog makes g refer to the merged history. The parameter all is that history, whose older entries have already
-// been written to new pages, numbered from first. The parameter was is the log as it stood before the merge; records
-// added to g since then are kept.
+// switchLog replaces the history in g, the key's current log, with the merged history in the slice all. The caller has
+// already written the older entries to new history pages, starting at page number first. The remaining entries go into
+// g.Recent.
+//
+// Runs may have added records to g during the merge. switchLog finds them by comparing g with its earlier copy (the
+// parameter was), and keeps them.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

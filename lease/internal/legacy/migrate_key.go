@@ -73,8 +73,11 @@ func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
 	return d, err
 }
 
-// marks migrates the state of old run ids into the archive. Run ids that are in the key's document are updated there
-// both before and after archiving, because a concurrent run may move them between the document and the archive.
+// marks migrates what version 0.1.0 recorded about each run id (its attempt count and whether it succeeded) into the
+// archive.
+//
+// If a run id also appears in the key's document, that copy must be updated too. marks updates the document both before
+// and after writing the archive, because a concurrent run may move a run id from one place to the other.
 func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
 	if len(marks) == 0 {
 		return nil

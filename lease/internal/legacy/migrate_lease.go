@@ -12,8 +12,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// An embedded (SQLite) store remains usable while 0.1.0 jobs and scripts still hold keys in it. Each of their leases is
-// mirrored in a slot, on which the current unlock, renew and release commands operate.
+// An embedded (SQLite) store remains usable while jobs and scripts of version 0.1.0 still hold keys in it. Each of
+// their leases is mirrored by a copy (a state.Slot) in the key's document, so that the current version's unlock, renew
+// and release commands can operate on the lease.
 
 // mergeLease mirrors a 0.1.0 lease in d if it is live or within its minimum hold time, so that waiters and reports see
 // it.
@@ -45,8 +46,8 @@ func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	slices.SortFunc(d.Slots, func(a, b state.Slot) int { return a.N - b.N })
 }
 
-// mirrorsOldLease reports whether l is only a mirror of a 0.1.0 lease. Once the current version renews the slot, it
-// becomes an independent lease.
+// mirrorsOldLease reports whether l is merely the copy that the migration made of a version 0.1.0 lease. Once the
+// current version of lockrun has renewed the copy, it counts as a lease in its own right and the result is false.
 func mirrorsOldLease(l *state.Slot) bool {
 	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }

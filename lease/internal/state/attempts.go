@@ -77,11 +77,13 @@ func (d *Document) countInSlot(slot, n int) int {
 	return d.SlotStarts[slot]
 }
 
-// unused reports whether the lease expired before its command could have started. That is certain in two cases:
+// unused reports whether lease l has expired and is certain never to have started its command. There are two such
+// cases.
 //
-//   - The lease is still provisional, and a command starts only after its lease is confirmed.
-//   - The lease belongs to the run that is still requesting it with r, so that run never received the grant. This case
-//     is checked only if r limits attempts.
+// In the first, l is still provisional (unconfirmed). A command starts only after its lease is confirmed.
+//
+// In the second, l and the request r belong to the same run. Because that run is still requesting a lease, it never
+// received the response that granted l. This case is checked only if r sets a limit on attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && l.Owner == r.Owner
 	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
@@ -145,8 +147,9 @@ func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *ba
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt returns the record of the latest started attempt of r.RunID, up to attempt n, if that attempt was
-// interrupted (for example by a crash) so that a standby would run the job again. Otherwise it returns nil.
+// interruptedAttempt returns the record of the latest attempt of r.RunID if that attempt was interrupted, and nil
+// otherwise. An interruption, such as a host crash, differs from a failure of the job itself in that a standby host
+// would run the job again. Attempts numbered above n, and attempts that never started the job, are ignored.
 func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
 		return nil

@@ -44,9 +44,11 @@ func (d *Document) settlingRefusal(no backends.HeldError, at Moment) error {
 	return cause.With(&no, cause.Cause{Kind: cause.Doubt})
 }
 
-// UnreportedAttempt returns the last attempt of r.RunID if its lease expired and the job's result is unknown, and nil
-// otherwise. The result counts as known if the guard process or the store (see backends.Witness) detected the holder's
-// death.
+// UnreportedAttempt returns the last attempt of r.RunID if that attempt's lease expired without a reported result, and
+// nil otherwise. The job may have finished while the store was unreachable, so its result may still arrive.
+//
+// It also returns nil if the holder is known to have died. A death can be detected by the store (see backends.Witness)
+// or by the guard, lockrun's watchdog process on the holder's host.
 func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Record {
 	runState := d.Runs[r.RunID]
 	if r.RunID == "" || r.Rerun || d.attemptsOf(r, at) == 0 || runState.Failed == runState.Attempts {

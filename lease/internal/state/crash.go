@@ -16,9 +16,11 @@ func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
 }
 
-// UnreceivedToken returns the token of an expired lease that was granted to owner without its knowledge, or 0. The
-// caller must still be trying to acquire the key for owner, which implies that the response to any earlier grant was
-// lost.
+// UnreceivedToken returns the fencing token of a lease that was granted to the run identified by owner and has since
+// expired, or 0 if there is none.
+//
+// Call it only while that run is still trying to acquire the key. Any earlier lease is then one that the run never knew
+// about, because the store's response was lost.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -89,8 +91,9 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 	return crashes
 }
 
-// ShowsCrash reports whether the document shows the run with this token as crashed, with the crash flagged as reported
-// by CollectCrashes.
+// ShowsCrash reports whether the run with this token crashed and CollectCrashes has already flagged the crash as
+// reported. A caller that lost the response to the write that set the flag uses ShowsCrash to check whether the flag
+// was stored.
 func (d *Document) ShowsCrash(token int64) bool {
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 

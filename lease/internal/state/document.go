@@ -149,8 +149,8 @@ type LayoutNote struct {
 	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`
 
-	// Early is when a successful run finished, if version 0.1.0 recorded that run under a tick (scheduled time) that
-	// was still in the future. Ticks up to this time count as done.
+	// Early handles successes that version 0.1.0 recorded under a tick (scheduled time) that was still in the future.
+	// It holds the time at which the latest such run actually finished. All ticks up to that time count as done.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown

@@ -61,12 +61,12 @@ func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	}
 }
 
-// ForgetDone allows a completed run id to run again, and returns the blank state with which to overwrite its archived
-// copies.
+// ForgetDone allows a run id that is marked as done to run again. It returns a blank RunState, which the caller must
+// write over the archived copies of the run id's state.
 //
-// Forgetting a real success resets the attempt count. Undoing "lockrun done" restores the previous state instead: a
-// payment job that had used all its attempts must not restart automatically, and must be reported as needing attention
-// again.
+// If the job really succeeded, its attempt count is reset. If an operator only declared it successful with "lockrun
+// done", the state from before that command is restored, including the attempt count. For example, a payment job that
+// had used all its attempts must not restart automatically, and must again be reported as needing attention.
 func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	blank = RunState{Rev: d.NextRev(at), At: at.Now}
 

@@ -79,9 +79,12 @@ func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	return all
 }
 
-// Uncounted returns the first tick that may have been missed while d.Ledger considered r's schedule to be out of use
-// and did not track it. The result is the zero time if there is no such tick, or if r does not reactivate the schedule,
-// so each gap is reported only once. The caller must call Settle first.
+// Uncounted returns the first tick that may have been missed without being recorded, or the zero time if there is none.
+//
+// d.Ledger stops recording the missed ticks of a schedule that appears to be out of use, for example after the key has
+// run with a different schedule. When request r puts the old schedule back into use, Uncounted searches the untracked
+// period. For any other request it returns the zero time, so each period is reported only once. The caller must call
+// Settle first.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
 	own, isTick := TickOf(r.RunID)
@@ -95,8 +98,9 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 		return time.Time{}
 	}
 
-	// Different jobs may share a key for mutual exclusion. Backdate each lease slightly, so that a job that lost the
-	// race for the key is not considered to have missed its tick.
+	// Treat each lease as if it had started slightly earlier. If two jobs share a key and are both due at 03:00:00, one
+	// may acquire the key at 03:00:01 and block the other. Without the adjustment, the key would appear free at
+	// 03:00:00, and the blocked job's tick would count as missed rather than skipped.
 	past := d.obstacles(newBookkeeper(d, at).records(), at)
 	race := min(time.Minute, cron.After(own).Sub(own)/4)
 	for i := range past.leases {

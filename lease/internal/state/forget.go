@@ -53,9 +53,11 @@ const creationTime = time.Second
 // run. A slower create is followed by a second write with a new token.
 func CreationTooSlow(decided, now time.Time) bool { return now.Sub(decided) > creationTime }
 
-// UntilRemovable returns how long to wait before the document can safely be deleted. A recreated key derives its
-// fencing token and revision from the clock, so the clock must first pass the document's values. By then,
-// CreationTooSlow also rejects any delayed write with a lower token.
+// UntilRemovable returns how long to wait before the key's document can safely be deleted.
+//
+// If the key is created again, its fencing token and revision are taken from the clock. They must not go backwards, so
+// the clock must first pass d.Token and d.Rev. The wait also lasts until creationTime after d.Token. If a delayed write
+// then recreates the key with a lower token, that write is old enough for CreationTooSlow to detect it.
 func (d *Document) UntilRemovable(at Moment) time.Duration {
 	uncertainty := at.Now.Sub(at.Early)
 	safe := schedule.Latest(time.UnixMicro(d.Token).Add(creationTime), time.UnixMicro(d.Rev)).Add(uncertainty + time.Millisecond)

@@ -136,8 +136,9 @@ func (c *Calendar) is(expr, zone string) bool {
 // cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether tick belongs to the active schedule but is later than c.Until, the time up to which ticks have
-// been given a status. A run can request such a tick if its host starts early or if it is a backfill.
+// ahead reports whether tick is one that c has not processed yet: c is the active schedule, tick is one of its
+// scheduled times, and tick is later than c.Until. A run can request such a tick if its host starts the job early, or
+// if the run names its tick explicitly, as a backfill does.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }

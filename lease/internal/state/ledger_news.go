@@ -11,9 +11,12 @@ import (
 // Settle derives the ledger from the key's document. This file adds the events that the document does not show: refused
 // runs, and runs in another store. Call Settle before any function in this file.
 
-// EnterRefusal changes the tick of the refused run r from missed to skipped or paused. This is needed if the key was
-// free at the scheduled time but not when the request arrived, so most refusals change nothing. It reports whether the
-// ledger changed. The caller must call Settle first.
+// EnterRefusal records in d.Ledger why the tick of the refused run r did not run, and reports whether the ledger
+// changed. The caller must call Settle first.
+//
+// Most refusals change nothing, because the ledger already reflects the key's state at the scheduled time. However, a
+// key may be free at 03:00:00, and held or paused when the request arrives at 03:00:05. EnterRefusal then corrects the
+// tick's status from "missed" to "skipped" or "paused".
 func (d *Document) EnterRefusal(r backends.Record) bool {
 	if reason.IsNewSchedule(r.Reason) {
 		return d.enterNewSchedule(r)
@@ -55,8 +58,11 @@ func refusalEntry(r backends.Record) entry {
 	return absent
 }
 
-// enterNewSchedule starts tracking the schedule of r, a --catch-up run that was skipped because the store had never
-// seen its schedule. Later ticks can then be caught up, even if lockrun is never started exactly at a scheduled time.
+// enterNewSchedule starts tracking missed ticks for the schedule of r, and reports whether the ledger changed. r is a
+// --catch-up run that was skipped because its schedule was new to the store.
+//
+// Recording the schedule now lets later runs catch up the ticks that are missed from now on. Otherwise a job that is
+// never started exactly at a scheduled time would be skipped every time.
 func (d *Document) enterNewSchedule(r backends.Record) bool {
 	if schedule.Recorded(r.Schedule, r.Zone) == nil || !d.Ledger.readable() || d.Ledger.find(r.Schedule, r.Zone) != nil {
 		return false

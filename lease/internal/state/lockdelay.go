@@ -69,9 +69,11 @@ func (l *Slot) holdReason() string {
 	return backends.MinimumHold
 }
 
-// lockDelayRefusal refuses a run id while the --lock-delay of its previous attempt is running, even if another slot is
-// free. If that attempt's minimum hold time ends after the delay, the refusal lasts until the hold ends, because
-// Slot.Hold stores only the later of the two times.
+// lockDelayRefusal returns an error if the run id must still wait for --lock-delay, the waiting period after its
+// previous attempt was killed or crashed. The run id must wait even if the key has another free slot.
+//
+// The wait ends at Slot.Hold. That field also enforces the attempt's minimum hold time and stores whichever deadline is
+// later, so the wait can be longer than the lock delay.
 func (d *Document) lockDelayRefusal(id string, at Moment) error {
 	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.LockDelay > 0 })
 	if l == nil {

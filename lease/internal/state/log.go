@@ -33,9 +33,11 @@ type Log struct {
 	// of Recent. See log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Unmarked limits the search for success records that older versions copied from another store without marking
-	// their run ids as done. Only history pages numbered below Unmarked can contain such records. If Unmarked is nil,
-	// any page can.
+	// Unmarked is the number of the first history page that need not be searched to find out whether a run id has
+	// succeeded. If it is nil, any page may need to be searched.
+	//
+	// The search exists because older versions of lockrun copied success records from other stores without marking the
+	// run ids as done. Such records occur only in pages numbered below Unmarked.
 	Unmarked *int `json:"unmarked,omitempty"`
 
 	added   []addedRecord // records added since the document was read; see streak.go
@@ -145,8 +147,10 @@ func (g *Log) Records() (all []backends.Record) {
 	return all
 }
 
-// recordDeaths records a crash for each holder that is known to be dead. Recording gives the crash a permanent
-// timestamp. Without one, reports use the current time, so the crash always appears newer than the runs in other slots.
+// recordDeaths adds a crash record to the log for each lease holder that is known to be dead.
+//
+// The record fixes the time of the crash. Reports date an unrecorded crash with the current time, so it would always
+// look like the key's latest result, even after other runs of the key had finished.
 func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {
@@ -185,7 +189,9 @@ func (g *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked initialises g.Unmarked to the first page number that will contain none of the existing records.
+// NoteUnmarked sets g.Unmarked, if it is nil, to the first history page that will hold only records added from now on.
+// Only earlier pages then need to be searched for successes that an older version recorded without marking the run id
+// as done.
 func (g *Log) NoteUnmarked() {
 	if g.Unmarked == nil {
 		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)

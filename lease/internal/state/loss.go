@@ -7,11 +7,12 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// LostIn reports whether d shows that the store has lost lease l. born is the creation revision (Document.Born) of the
-// earlier document in which l was live.
+// LostIn reports whether the store has lost lease l, for example in a failover. l was live in an earlier read of the
+// key's document, born is Document.Born from that read, and d is the current document.
 //
-// A missing lease is not sufficient evidence, because it may have been released unused or its record may have been
-// archived. Only data loss, however, can decrease the token, undo a renewal or change Born.
+// The absence of l from d proves nothing, because l may have been released unused or its record may have been archived.
+// LostIn instead looks for changes that only data loss can cause: a renewal was undone, the fencing token decreased, or
+// the document's creation revision (Born) changed.
 func (l *Slot) LostIn(d *Document, born int64) bool {
 	if l.KnownTo(d) {
 		return false

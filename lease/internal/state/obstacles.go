@@ -58,8 +58,10 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	return o
 }
 
-// occupiedUntil returns when the slot became free, or will become free unless it is renewed. For a released lease only
-// the minimum hold counts, because the run's record covers the time until the release.
+// occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is renewed.
+//
+// A released lease is a special case: the result is the end of its minimum hold time, or the start of the lease if it
+// has no minimum hold. The caller gets the period during which the job ran from the run's record instead.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {

@@ -144,9 +144,11 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends the pause that was set on this key individually. If there is none, it ends a pause that an older version
-// of lockrun set on many keys, which matches that version's behaviour. It returns backends.ErrNotHeld if neither
-// exists.
+// Resume ends the pause that was set on this key individually.
+//
+// If there is no such pause, Resume ends a bulk pause (such as "pause --all") that an older version of lockrun wrote to
+// this key, because resuming a single key has that effect in the older version too. If there is neither, Resume returns
+// backends.ErrNotHeld.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -164,13 +166,16 @@ func (d *Document) ResumeBulk(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeScope ends the key's bulk pauses (--all or --prefix) that have the given scope, or have none because an older
-// version set them. It also updates the key's copy of the store-wide pause rules, and reports whether either step ended
-// a pause. d.Rules must have been read after the document.
+// ResumeScope applies "resume --all" or "resume --prefix" to this key, and reports whether a pause ended.
+//
+// It ends the key's bulk pauses that were set with the same scope. It also ends bulk pauses set by older versions,
+// which recorded no scope. Finally, it refreshes the key's copy of the store-wide pauses from d.Rules, which the caller
+// must have read after reading the key's document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// Make d.Rules appear at least as new as the key's copy of a store-wide pause. Otherwise that copy would never be
-	// removed if the store had lost the original rule.
+	// The key's document may hold a copy of a store-wide pause, which stays in force while it is newer than d.Rules. If
+	// the store has lost the original pause, the copy could stay newer indefinitely. Advance the timestamp of d.Rules
+	// so that the copy can be removed.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}

@@ -7,14 +7,16 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Older versions honour only Document.Pause, so that field holds the pause that ends last, which may be a copy of the
-// store-wide rules. The key's other active pauses are stored at the end of Document.Pauses, which older versions treat
-// as history. When an older version pauses or resumes the key, it appends Document.Pause to that list, which also ends
-// those other pauses.
+// role distinguishes the three kinds of pause that a key's document stores, which are listed below.
 //
-// A role says which of these kinds a stored pause is. It cannot be stored in a new field, because version 0.2.0 drops
-// unknown fields on every write. However, that version preserves existing timestamps exactly and creates only
-// whole-microsecond ones. The nanosecond digits of Pause.At therefore encode the role and a copy of the Bulk flag.
+// A key can have several active pauses, but older versions of lockrun honour only Document.Pause. That field therefore
+// holds the pause that ends last, which may be a copy of the store-wide rules. The other active pauses are stored at
+// the end of Document.Pauses, which older versions treat as history. When an older version pauses or resumes the key,
+// it appends Document.Pause to that list. The other pauses are then no longer at the end, and count as ended too.
+//
+// The role cannot be stored in a new field, because version 0.2.0 drops unknown fields on every write. However, that
+// version preserves existing timestamps exactly, and its own timestamps are whole microseconds. The nanosecond digits
+// of Pause.At are therefore free to encode the role and a copy of the Bulk flag.
 type role int
 
 const (
@@ -108,16 +110,20 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether an older version of lockrun resumed the key by ending p, the key's copy of a store-wide
-// pause. All hosts then treat the key as exempt from that store-wide pause. If another pause began exactly when p
-// ended, p was only replaced, and the key is not exempt.
+// liftedCopy reports whether the ended pause p shows that this key was resumed during a store-wide pause.
+//
+// A store-wide pause is copied into each key's document for older versions of lockrun. If such a version resumes the
+// key, it ends the copy, and all hosts then treat the key as exempt from the store-wide pause. A copy also ends when a
+// new pause replaces it, which does not exempt the key. That case is recognised by a pause that begins exactly when p
+// ends.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether d.Rules, if read before the document, may be stale and must be read again. This is
-// detectable because every change to the rules is followed by a write to each affected key.
+// NeedsCurrentRules reports whether the store-wide pause rules in d.Rules may be stale and must be read again. It is
+// for callers that read the rules before the key's document, and so may have missed a change in between. The document
+// can reveal such a change, because every change to the rules is followed by a write to each affected key.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }

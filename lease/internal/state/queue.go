@@ -108,8 +108,9 @@ func (d *Document) Served(p *QueueEntry, at Moment) bool {
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
 
-// ServedInTurn reports whether the waiter with this ticket now holds the key exclusively and did not bypass the queue.
-// If so, no earlier waiter remains.
+// ServedInTurn reports whether the waiter with this ticket (queue position) reached the front of the queue and now
+// holds the key exclusively. If so, no earlier waiter remains, so the run directly behind that waiter knows that it is
+// next without reading the queue again.
 func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 	_, owner := splitTicket(ticket)
 	l := d.LeaseOf(owner, at)
@@ -128,8 +129,9 @@ func (d *Document) wants(p *QueueEntry, at Moment) bool {
 // Obstacle describes how earlier waiters block a run. The zero value means that the run is not blocked.
 type Obstacle struct {
 	*QueueEntry // one of the blocking waiters
-	// Sufficient is true if the waiters would block the run even if the key were free. The run then watches QueueEntry
-	// for changes instead of watching the key.
+	// Sufficient is true if the earlier waiters alone are enough to block the run, even if nobody holds the key. In
+	// that case a release of the key would not unblock the run, so the run watches QueueEntry for changes instead of
+	// the key.
 	Sufficient bool
 }
 
@@ -165,11 +167,11 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 	return Obstacle{}
 }
 
-// HeldError returns the refusal for a request r that is queued behind waiter p.
+// HeldError returns the error that refuses request r because waiter p is ahead of it in the queue.
 //
-// If r has a run id, the refusal is transient: p may be dead, so r retries until p starts or expires rather than leave
-// the work undone. The refusal is also transient if p needs other keys, because p leaves this queue if it has to wait
-// for one of them.
+// The error is marked as transient, so that r is retried, in two cases. The first is that r has a run id. Because p may
+// be dead, giving up could leave the work undone, so r is retried until p starts or its queue entry expires. The second
+// is that p needs several keys, because p will leave this queue if it has to wait for another key.
 func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
@@ -206,8 +208,9 @@ func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether d.Queue, the summary of the queue, does not yet reflect waiter p. New runs rely on the
-// summary to notice p, and so do any --replace runs that p supersedes.
+// Unannounced reports whether waiter p needs to call Announce to update d.Queue, the queue summary in the key's
+// document. Newly arriving runs read the summary to find out that a run is waiting. If p uses --replace, earlier
+// --replace runs also read the summary to find out that p has superseded them.
 func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)

@@ -29,9 +29,11 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
-// ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based on when the run
-// started, even if the run first waited in another store. A run that is retrying, after releasing its lease here
-// because another store was down, keeps its previous ticket.
+// ReplacerTicket returns the ticket (queue position) for a run with --replace. Tickets order such runs by start time,
+// so any time that the run has already spent waiting, even in another store, is subtracted from the current time.
+//
+// If the document already holds this run's ticket, that ticket is reused. This happens when a run that uses several
+// stores releases its lease because one of them is down, and then retries.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -98,8 +100,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 		return nil
 	}
 
-	// Ignore the short wait that r.Caution imposes after a store outage, because stopping a holder would not shorten
-	// that wait.
+	// Clear r.Caution, which makes a request wait briefly after a store outage. The loop below selects holders to stop
+	// for as long as r would be refused, but stopping a holder cannot shorten that wait.
 	r.Caution = backends.Caution{}
 
 	rest := *d

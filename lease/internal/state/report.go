@@ -97,9 +97,12 @@ func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Re
 	return rec
 }
 
-// uncoverTicks reclassifies the ticks between the end of a job and the expiry of its lease. They were recorded as
-// skipped because the job appeared to be running. The job's result has now arrived late and shows that the job had
-// already finished, so it cannot be the reason why those ticks did not run.
+// uncoverTicks corrects the status of ticks that were wrongly recorded as skipped because a job appeared to be running.
+// The parameter after is the period from the job's real end to the expiry of its lease.
+//
+// For example, a job ends at 03:00:50 but cannot reach the store, so its lease stays live and the 03:01 tick is
+// recorded as skipped. When the job's result finally arrives, it shows that the job did not block that tick. The tick
+// then becomes "missed", unless a pause or another lease explains it.
 func (d *Document) uncoverTicks(after period, at Moment) {
 	c := d.Ledger.current()
 	if c == nil || !d.Ledger.readable() {

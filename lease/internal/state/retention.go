@@ -87,8 +87,9 @@ func (d *Document) LastUse() time.Time {
 	return schedule.Latest(append(times, d.Used)...)
 }
 
-// noteLastUse saves the time of last use before a write that must not count as use. Otherwise LastUse would return the
-// time of that write for a key without runs or pauses.
+// noteLastUse keeps a maintenance write from making an idle key look recently used, and must be called before such a
+// write. For a key without runs or pauses, LastUse falls back to the time of the last write, so noteLastUse saves the
+// current result of LastUse in d.Used.
 func (d *Document) noteLastUse() {
 	if len(d.uses()) == 0 {
 		d.Used = d.LastUse().UTC()

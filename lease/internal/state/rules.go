@@ -166,8 +166,10 @@ func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backen
 	return no
 }
 
-// occupancy returns the number of occupied slots, the concurrency limit, and the slot that will become free first. The
-// lowest limit of the request and all holders applies, so a holder with a limit of one has exclusive access.
+// occupancy returns the number of occupied slots, the concurrency limit, and the slot that will become free first.
+//
+// The new request has a limit (the slots parameter), and so does each current holder. The smallest of these is
+// returned. For example, a holder with a limit of 1 has exclusive access even if the request allows 3 holders.
 func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slot) {
 	limit = slots
 	for i := range d.Slots {

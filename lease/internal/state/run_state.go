@@ -23,8 +23,9 @@ type RunState struct {
 	Zone     string `json:"zone,omitempty"`
 	Failed   int    `json:"failed,omitempty"` // number of the last attempt that failed and must not be retried by a standby
 
-	// Declared equals Done if an operator marked the run id as done after at least one attempt. It is a time rather
-	// than a flag, because older versions can change Done without clearing Declared.
+	// Declared records that Done was set by an operator ("lockrun done") after at least one attempt, rather than by a
+	// successful run. It is a copy of Done, and is valid only while the two are equal. A boolean could become stale,
+	// because older versions of lockrun change Done without updating this field.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -51,8 +52,9 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
 		no.SameRun = true
 
-		// In two cases, --replace must not stop a holder with the same run id. For a scheduled job, every host would
-		// stop and restart the same tick. With no attempts left, the request would stop the holder and then be refused.
+		// --replace normally stops a holder that has the same run id, but two cases get a final refusal instead. If the
+		// job is scheduled, all hosts request the same tick, so each would stop the previous host's run. If the run id
+		// has no attempts left, the holder would be stopped although its replacement could not start.
 		mustNotReplace := r.Schedule != "" || spent != nil
 		no.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
 		return no
@@ -312,8 +314,8 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is the longest assumed time from a tick (scheduled time) to the end of its run. If a run's state has no
-// stored schedule, the run is matched to a tick only within this limit.
+// LatestEnd is how long after its tick (scheduled time) a run is assumed to end at the latest. When a run's state does
+// not include its schedule, lockrun has to infer which tick the run belonged to, and looks back no further than this.
 const LatestEnd = 25 * time.Hour
 
 // Schedules returns the schedules that occur in d.Runs and in the recent records.

@@ -96,8 +96,11 @@ func (b *bookkeeper) newRuns() []backends.Record {
 	return runs
 }
 
-// newRecords returns the records that the ledger has not processed. If some unprocessed records may already have been
-// archived, the ticks in that period cannot be classified and are ignored.
+// newRecords returns the run records that have not yet been applied to the ledger of incomplete ticks.
+//
+// If even the oldest record in the document is new to the ledger, earlier records may have been archived before they
+// were applied. It is then unknown which ticks ran before that record, so newRecords advances the ledger past those
+// ticks rather than report them as missed.
 func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
@@ -111,11 +114,12 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether lease l must be applied to the ledger of ticks.
+// needsProcessing reports whether the ledger of incomplete ticks must be updated for the run that holds lease l.
 //
-// A lease without a schedule counts as a manual run, but not while it is provisional (unconfirmed), because one run can
-// acquire many provisional leases while another store is down. Once confirmed, such a lease is applied on every update,
-// which is harmless because applying it is idempotent.
+// A lease with a schedule is processed once. A lease without a schedule is a manual run, and is processed on every
+// update, which is harmless because the processing is idempotent. However, a manual run is ignored while its lease is
+// provisional (unconfirmed), because a run that uses several stores can acquire many provisional leases while one store
+// is down.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -147,8 +151,8 @@ func (b *bookkeeper) follow(r backends.Record) {
 	}
 }
 
-// maxManualTicks is the number of consecutive ticks for which a job may run without its schedule before the schedule is
-// considered removed.
+// maxManualTicks is the threshold for deciding that a job's schedule has been removed. If the job runs without
+// --schedule for more than this many consecutive ticks, lockrun stops expecting ticks of that schedule.
 const maxManualTicks = 3
 
 func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
@@ -194,11 +198,12 @@ func punctual(cron *schedule.Schedule, r backends.Record, tick time.Time) bool {
 	return cron.OnTime(tick, r.StartedAt, r.Waited)
 }
 
-// endCurrent deactivates the active schedule at the given time, when the key started running with a different schedule
-// or none.
+// endCurrent stops tracking the ticks of the active schedule as of when. It is called once the key is being run with a
+// different schedule, or without one.
 //
-// Ticks already reported as missed are kept, because lockrun cannot know when the crontab changed, or whether two jobs
-// simply share the key. Only a tick that was still within its grace period is dropped.
+// Ticks that were already reported as missed stay missed, because they may really have been expected: lockrun cannot
+// know when the crontab changed, or whether two jobs simply share the key. The latest tick is dropped if it was not yet
+// late enough to count as missed.
 func (b *bookkeeper) endCurrent(when time.Time) {
 	c := b.current()
 	if c == nil {

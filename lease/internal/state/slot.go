@@ -54,8 +54,9 @@ type Terms struct {
 
 	MaxAttempts int `json:"max_attempts,omitempty"` // copied from backends.Request.Attempts
 
-	// LockDelay extends Slot.Hold. HoldAtLeast is stored only if LockDelay is set, so that releasing the lease can
-	// restore the original Hold.
+	// LockDelay is how long the slot stays occupied after the job is killed or crashes. It is enforced by extending
+	// Slot.Hold, which overwrites the end of the requested minimum hold time. HoldAtLeast saves that minimum so that a
+	// release can restore Slot.Hold, and is stored only if LockDelay is set.
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
 

@@ -116,8 +116,11 @@ func (g *Log) lastSuccessToken() int64 {
 	return g.LastSuccess.Token
 }
 
-// restartStreak resets the failure count after a success. If the success was reported late, failures of later runs
-// still count. If the key was paused only because the successful run appeared to have crashed, the key is resumed.
+// restartStreak resets the count of consecutive failures after a successful run.
+//
+// A success can reach the store after the run has already been recorded as crashed, for example after an outage. In
+// that case, failures of runs that started later still count. If --pause-after has paused the key and the corrected
+// count is below the limit, the key is resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -188,11 +191,12 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	return act, true
 }
 
-// CountCrashes records the crashed runs that request r finds, in two cases: the crashes bring the failure count to the
-// --pause-after limit, or that limit has already paused the key. It reports whether the document must be written.
+// CountCrashes makes crashed runs count towards --pause-after, which pauses a key after a number of consecutive
+// failures. It reports whether the document changed.
 //
-// A crash is normally recorded by the write that takes over its slot, but here the pause refuses r, so there is no
-// takeover.
+// A crash is normally recorded when the next request, r, takes over the crashed run's slot. A paused key refuses r, so
+// no takeover happens. CountCrashes therefore records the crashes itself if they bring the failure count to the limit,
+// or if --pause-after has already paused the key.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()

@@ -22,8 +22,9 @@ const (
 	maxUnresolved    = 20 // run ids per key
 	maxUnresolvedAge = 30 * 24 * time.Hour
 
-	// Two entries are kept because a late report can show that the newest attempt ended normally, which makes the
-	// previous attempt relevant again.
+	// maxEntriesPerRunID is how many attempts of one run id Document.FinalAttempts keeps. One is not enough, because
+	// the newest attempt may appear to have crashed and then report a normal exit once its host can reach the store.
+	// Its entry is then removed, and the entry of the previous interrupted attempt is needed again.
 	maxEntriesPerRunID = 2
 )
 
@@ -57,8 +58,9 @@ func (a *FinalAttempt) hasSlot(l *Slot) bool {
 
 func (a *FinalAttempt) outcome() backends.Outcome { return cmp.Or(a.Outcome, backends.Crashed) }
 
-// voidedBy reports whether runState makes the entry obsolete: either the attempt is no longer counted, or an apparent
-// crash was actually an ordinary failure.
+// voidedBy reports whether runState, the current state of the run id, shows that this attempt should no longer be
+// listed as interrupted. That is so if the attempt count has dropped below a.Attempt, for example because the count was
+// reset. It is also so if the attempt appeared to have crashed, but has since reported an ordinary failure.
 func (a *FinalAttempt) voidedBy(runState RunState) bool {
 	failedUnseen := a.outcome() == backends.Crashed && runState.Failed == a.Attempt
 	return runState.Attempts < a.Attempt || failedUnseen
@@ -152,7 +154,9 @@ func (d *Document) removeFinalAttempts(l *Slot, o backends.Outcome) {
 	})
 }
 
-// finalAttemptRecord reconstructs the record of attempt n of a run id, if that was final and interrupted. Otherwise it returns nil.
+// finalAttemptRecord builds a run record for attempt n of a run id from its entry in d.FinalAttempts, or returns nil if
+// there is no entry. An attempt that has ended has an entry only if it was the last one that --attempts permitted and
+// it was interrupted.
 func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	for _, a := range slices.Backward(d.FinalAttempts) {
 		if a.RunID == id && a.Attempt == n {

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// maxWarned limits how many warnings about ended leases Document.Warned retains. A warning may be repeated once its
-// entry is dropped.
+// maxWarned limits the size of Document.Warned, which lists the warnings already issued about leases so that other runs
+// do not repeat them. The newest maxWarned entries are always kept, and an older entry is kept only while its lease is
+// still in the document. Once an entry is dropped, its warning may be issued again.
 const maxWarned = 4
 
 // WarnerOf returns the owner ID of the run that is responsible for warning about subject, or "".

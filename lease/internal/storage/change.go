@@ -125,8 +125,9 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.writeKey(ctx, v, d, at)
 	c.updateCache(d, is, err == nil)
 
-	// The checks below can repeat a successful write, so apply them only to acquisitions and renewals, which are
-	// idempotent. A repeated release, for example, would report that the lease does not exist.
+	// The checks below may return ErrConflict after a successful write, which makes the caller repeat the operation.
+	// That is safe only for acquisitions and renewals, which are idempotent, so skip the checks unless this process now
+	// holds a lease. A repeated release, for example, would report that the lease does not exist.
 	if err != nil || !c.hasLeaseIn(d) {
 		return is, err
 	}

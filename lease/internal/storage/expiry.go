@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// minLifetime is the minimum server-side retention required for completed run ids and indefinite pauses. A week is
-// enough for a daily job, because stores with limited retention extend the life of the documents that runs read by
-// rewriting them.
+// minLifetime applies to stores whose server deletes old documents, such as Kafka. It is how long the server must keep
+// a document for lockrun to rely on it to remember completed run ids and indefinite pauses. A week is enough for a
+// daily job, because these stores rewrite the documents that runs read, which restarts the retention period.
 const minLifetime = 7 * 24 * time.Hour
 
 // CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the

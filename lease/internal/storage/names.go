@@ -16,8 +16,9 @@ import (
 // Kind is a type of stored document. Its value is the directory that contains all documents of that type.
 type Kind string
 
-// The document kinds. Each comment shows the rest of the name, in which KEY is escaped. Names are at most 850 bytes,
-// within the 1024-byte limit of object stores.
+// The document kinds. A document's name is its kind, used as a prefix, followed by the pattern in the comment beside
+// that kind. For example, "h/backup/3" is history page 3 of the key "backup". KEY stands for the escaped key. Names are
+// at most 850 bytes, within the 1024-byte limit of object stores.
 const (
 	Keys            Kind = "k/" // KEY: the state of a key, see state.Document
 	Rosters         Kind = "a/" // KEY/hosts: the hosts that run a job; KEY/turn: see RosterTurnName
@@ -51,8 +52,9 @@ func KeyName(key string) string { return Keys.Prefix(key) }
 // RosterName returns the name of a key's roster, the summary of its runs per host.
 func RosterName(key string) string { return Rosters.Dir(key) + "hosts" }
 
-// RosterTurnName returns the name of the document that stores the last tick for which a refused host updated the key's
-// roster (its summary of runs per host). The document ensures that only one such host updates the roster per tick.
+// RosterTurnName returns the name of the document that limits updates of a key's roster (its summary of runs per host).
+// Many hosts may be refused the lease for the same tick. Each tries to write the tick to this document, and only the
+// first to succeed updates the roster.
 func RosterTurnName(key string) string { return Rosters.Dir(key) + "turn" }
 
 // StopName is the name of the request to stop the holder of a token.

@@ -48,7 +48,8 @@ func scopeOf(ctx context.Context) *scope {
 	return s
 }
 
-// find returns the zero value for a key that the run does not hold.
+// find returns the fencing token and other details of a key that this run holds. It returns the
+// zero value if the run does not hold key.
 func (s *scope) find(key string) heldKey {
 	if i := slices.IndexFunc(s.held, func(h heldKey) bool { return h.Name == key }); i >= 0 {
 		return s.held[i]

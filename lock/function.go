@@ -98,9 +98,10 @@ func (f *function) complete(result run.Result) run.Result {
 		result.Failed, result.Detail = true, "the function has failed"
 	}
 
-	// Treat a cancelled context as a shutdown of this host, so that a standby on another host takes
-	// over. Treat an exceeded deadline as a timeout, which is not taken over, because the standby
-	// would time out too.
+	// If the caller's context has ended, the reason determines whether another host that is waiting
+	// with the Standby option repeats a failed run. Cancellation is treated as a shutdown of this
+	// host, so the other host takes over. An exceeded deadline is recorded as a timeout, and the
+	// run is not repeated, because it would time out on the other host too.
 	contextEnded := f.shutdown.TellJob()
 	switch {
 	case contextEnded && errors.Is(f.shutdown.Context.Err(), context.Canceled):

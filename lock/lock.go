@@ -28,9 +28,9 @@ import (
 // whether the outer function itself was skipped.
 var (
 	// ErrHeld means that the function was not called, because a requested key is held by another
-	// run or is paused, or because the [Attempts] limit was reached. Use [errors.As] with a
-	// [*backends.HeldError] for the details, which are available unless an enclosing call of Run
-	// holds the key.
+	// run or is paused, or because the [Attempts] limit was reached. For the details, use
+	// [errors.As] with a [*backends.HeldError]. The error contains no HeldError if Run was called
+	// from inside another Run that holds the same key.
 	ErrHeld = errors.New("skipped")
 
 	// ErrDone means that the function was not called, because a run with the same scheduled time or

@@ -1,10 +1,13 @@
 // Package catchup implements --catch-up. It runs a job's owed ticks (scheduled times that were missed or interrupted), and
-// then the current tick.
+// then the current tick. The runs of one lockrun invocation are called a series.
 //
 // Each tick is a separate run with its own lease. Before each run, the series rereads the key and picks the oldest owed tick.
-// It moves past a tick only once that tick has finished on some host. Any other refusal ends the series, and leaves the
-// remaining ticks to the current holder or the next invocation. As a result, hosts that catch up concurrently run the ticks in
-// order, waiting processes do not accumulate, and memory use does not depend on the number of owed ticks.
+// The series moves on only once that tick has finished, on this host or another. If the store refuses the lease for an
+// unfinished tick, for example because another host is running it, the series ends. The remaining ticks are left to the key's
+// current holder or to the next invocation.
+//
+// As a result, hosts that catch up concurrently run the ticks in order, waiting processes do not accumulate, and memory use
+// does not depend on the number of owed ticks.
 //
 // The package does not deal with options, messages or processes, so that the simulator can run it.
 package catchup
@@ -18,8 +21,11 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Series tracks the runs of one invocation with --catch-up. Each run acquires its lease by calling Take with a
-// storeset.Acquisition whose Name field is set to [Series.Name].
+// Series tracks the progress of one invocation with --catch-up, which performs one run for each missed tick and a final run
+// for the current tick.
+//
+// To acquire the lease for a run, pass a storeset.Acquisition to [Series.Take]. First set the Acquisition's Name callback to
+// [Series.Name], which chooses the tick to run.
 type Series struct {
 	window time.Duration
 
@@ -38,9 +44,11 @@ type End struct {
 	Halt    bool  // a signal or a stop request was received
 }
 
-// Run invokes the callback for each missed or interrupted tick (scheduled time) within window, and then for the current
-// tick. It returns the first failure, or the last result if no run failed. After a success, it ignores the results of ticks
-// that needed no work from this host.
+// Run invokes the callback for each missed or interrupted tick (scheduled time) within window, and then for the current tick.
+//
+// Run returns the result of the first run that failed. If no run failed, it returns the last result, with one exception: a
+// tick that this host did not need to run never replaces an earlier success. For example, if this host catches up on one tick
+// and another host runs the next, Run returns this host's success instead of the skip.
 func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	s := &Series{window: window}
 
@@ -68,7 +76,8 @@ func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 // Behind reports whether the run in progress is catching up on an earlier tick, in which case another run would follow it.
 func (s *Series) Behind() bool { return !s.owed.IsZero() }
 
-// FirstBetweenTicks reports whether the key has never run before and this invocation started long after its scheduled time.
+// FirstBetweenTicks reports whether this is the key's first run and was started between two ticks instead of on schedule. An
+// example is a new job that is scheduled for 03:00 and first started at noon.
 func (s *Series) FirstBetweenTicks() bool { return s.unseen && s.current.BetweenTicks() }
 
 // Begun reports whether the series is past its first run.

@@ -49,8 +49,9 @@ func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	}
 }
 
-// passesOwedTick reports whether an older tick must be caught up before the run that has just acquired its lease. If the store
-// does not respond quickly, it returns false, which leaves any such tick to the next invocation.
+// passesOwedTick reports whether starting the run in c would overtake an older tick that still has to run. It is called just
+// after c has acquired its lease. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and
+// the next invocation catches up on any older tick.
 func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bool {
 	if c.Lease == nil || c.Outage != nil {
 		return false
@@ -71,7 +72,9 @@ func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bo
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
-// Name assigns the next tick of the series to a run, or returns a refusal. It is the callback for storeset.Acquisition.Name.
+// Name chooses the tick for the next run, and sets the run id in c.Request accordingly. It chooses the oldest missed or
+// interrupted tick, or the current tick if there is nothing to catch up on. It returns an error if the run must not start, for
+// example because the tick is too old. Name is the callback for storeset.Acquisition.Name.
 func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Duration) error {
 	b, err := s.read(ctx, c, ago)
 	if err != nil {
@@ -134,7 +137,8 @@ func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.T
 	return c.Probe(ctx, r)
 }
 
-// requestFor adapts r to catch up on tick. It sets Standby so that the store refuses to rerun a tick that has failed.
+// requestFor returns a copy of r that requests the lease for the given missed tick. Catching up must not rerun a tick that has
+// failed, so requestFor sets the Standby flag: the store refuses a request with that flag if the tick has already failed.
 func (s *Series) requestFor(tick time.Time, r backends.Request) backends.Request {
 	r.RunID, r.Zone = holder.Tick{At: tick}.RunID(), s.current.Zone
 	r.Standby, r.Rerun = true, false
@@ -164,8 +168,9 @@ func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.
 func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b ledger) error {
 	c.Tick, c.Request.RunID, c.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
-	// If the schedule has changed, the job may already have done this tick's work under the old schedule. A tick from before
-	// the store first saw the new schedule therefore runs only if lockrun was started on time for it.
+	// Avoid repeating work after a schedule change. Suppose that a daily job runs at 02:00, and at noon its schedule is
+	// changed to 03:00. Today's 03:00 tick now looks missed, although the day's work is done. A tick that is older than the
+	// store's first record of the new schedule is therefore skipped, unless lockrun was started on time for that tick.
 	beforeSchedule := s.current.BetweenTicks() && !s.unseen && b.predates(s.current.At)
 
 	switch {
@@ -182,8 +187,11 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b led
 	return nil
 }
 
-// decline records and returns a refusal of the run. If the tick has already succeeded, decline returns nil, so that the
-// request for the lease reports the tick as done.
+// decline skips the run without requesting a lease. It records the skip in the history with the message `why`, and returns an
+// error that wraps cause.
+//
+// If the tick has already succeeded, decline returns nil instead. The caller then requests the lease as usual, and the store
+// responds that the tick is done.
 func decline(ctx context.Context, c *storeset.Acquisition, cause error, why string) error {
 	answer := c.Probe(ctx, c.Request)
 
@@ -205,9 +213,11 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
 }
 
-// read loads the state of the job's ticks (scheduled times) from the main store, which is the only store that tracks all
-// missed ticks. The first call also takes the store's time from the response, so --catch-up costs no extra request if
-// nothing was missed.
+// read loads the state of the job's ticks (scheduled times). If the job uses several stores, read queries the main store,
+// because no other store tracks all missed ticks.
+//
+// The first call also determines the current tick, using the store's timestamp in the same response. This replaces the clock
+// query that a scheduled run would otherwise send, so --catch-up costs no extra request if no tick was missed.
 func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
@@ -235,8 +245,10 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	return b, nil
 }
 
-// hasFailed reports whether the current tick has ended without success. It probes the store, because the ledger omits ticks
-// from before the schedule's first run, and ticks that are being rerun.
+// hasFailed reports whether the current tick has ended without success.
+//
+// b lists only unfinished ticks, so a failed tick is absent from b. However, a tick is also absent if it is being rerun or is
+// older than the schedule's first run. hasFailed queries the store to distinguish these cases.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false

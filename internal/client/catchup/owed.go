@@ -53,15 +53,16 @@ func (b ledger) owedBetween(after, before time.Time) time.Time {
 	return time.Time{}
 }
 
-// runsOnTime reports whether tick is running and started before the following tick was due. If the key has multiple slots,
-// later ticks need not wait for such a run.
+// runsOnTime reports whether tick is running now, in a run that started before the following tick was due. Such a run is an
+// ordinary scheduled run, not a catch-up run, so later ticks need not wait for it if the key allows concurrent runs (--slots).
 func (b ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(b.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(b.cron.After(tick))
 	})
 }
 
-// fateOf returns the state of tick in the ledger, or "" if the tick has finished or is unknown to the store.
+// fateOf returns the state that the store reports for an unfinished tick, such as backends.TickRunning. It returns "" if the
+// tick has finished or is unknown to the store.
 func (b ledger) fateOf(tick time.Time) backends.Fate {
 	if i := slices.IndexFunc(b.stretches, func(s backends.Stretch) bool { return s.Has(tick) }); i >= 0 {
 		return b.stretches[i].Fate
@@ -96,15 +97,18 @@ func (b ledger) predates(tick time.Time) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, b.expr, b.zone)
 	}
 	ranBefore := func(r backends.Record) bool {
-		// Check the run records too, because release 1.0.0 removes a superseded schedule from Schedules.
+		// A run that used this schedule before tick also proves that the schedule existed by then. b.key.Schedules alone is
+		// not enough, because lockrun 1.0.0 removes a schedule from that list when another schedule replaces it.
 		return r.Schedule != "" && r.StartedAt.Before(tick) && schedule.SameTicks(r.Schedule, cmp.Or(r.Zone, b.zone), b.expr, b.zone)
 	}
 
 	return !slices.ContainsFunc(b.key.Schedules, seen) && !slices.ContainsFunc(b.key.Recent, ranBefore)
 }
 
-// excused reports whether tick need not run, because it fell within a pause that ended before this invocation started (at
-// `start`). If the pause was still in effect then, the run may wait for the pause to end, like any other run.
+// excused reports whether tick should be skipped because the key was paused when the tick was due.
+//
+// This applies only if the pause had ended by `start`, the time at which this invocation began. An invocation that began
+// during the pause is treated like any other run: it may wait for the pause to end and then run the tick.
 func (b ledger) excused(tick, start time.Time) bool {
 	if b.fateOf(tick) != backends.TickPaused || health.PauseOf(b.key) != nil {
 		return false

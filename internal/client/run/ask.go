@@ -32,7 +32,8 @@ type NestedError struct {
 func (e *NestedError) Error() string { return e.Refusal.Error() }
 func (e *NestedError) Unwrap() error { return e.Refusal }
 
-// Preparer is the part of a [Job] that Ask needs.
+// Preparer is the subset of [Job] that [Run.Ask] calls while it acquires the lease, so that the job can do its startup work in
+// advance.
 type Preparer interface {
 	Expect()
 	Prepare()
@@ -120,8 +121,11 @@ func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition
 	return asking
 }
 
-// completeRequest fills in the request fields that depend on the store. It returns the name of a key whose slots are all held
-// by enclosing runs, or "" if there is none.
+// completeRequest fills in the request fields that require an open store: the automatic TTL and the list of enclosing runs. (A
+// run encloses this run if its job started this run.)
+//
+// If enclosing runs hold every slot of a requested key, waiting for that key would deadlock. completeRequest then disables
+// waiting and returns the key's name. Otherwise it returns "".
 func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition) (blocked string) {
 	if r.Spec.AutoTTL != nil {
 		asking.Request.TTL = r.Spec.AutoTTL(ctx, asking.Store)
@@ -139,8 +143,9 @@ func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition)
 		return ""
 	}
 
-	// Waiting for an enclosing run would deadlock. Still send one request, because the enclosing run may be
-	// using a different store.
+	// The key is held by the run whose job started this run, so waiting for the key would deadlock. Try once without waiting
+	// instead of failing here, because the outer run may hold the key in a different store, in which case there is no
+	// conflict.
 	asking.Options.Wait, asking.Options.Standby = 0, 0
 	asking.Request.Replace = false
 	return keys[i].Name

@@ -27,8 +27,8 @@ type Ending struct {
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun is the suffix of messages about a run id that has already succeeded. It is deliberately not phrased as advice,
-// because --rerun would do the work twice.
+// OnlyRerun ends the messages that report that a run id has already succeeded. It mentions --rerun without recommending it,
+// because rerunning a successful job would do the work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
 // CutShort reports whether a signal, a stop, the timeout or a lost lease has made the job fail.
@@ -44,7 +44,8 @@ func (e Ending) Taken() bool {
 	return e.Outcome == backends.Done
 }
 
-// IsRun reports whether there is a run to record. It is false if a signal or an invalid option ended the run beforehand.
+// IsRun reports whether the invocation counts as a run and should be recorded. It returns false if a signal or an invalid
+// option ended the invocation before the job could start.
 func (e Ending) IsRun() bool { return e.Exit != Interrupted && e.Exit != Usage }
 
 func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
@@ -52,11 +53,11 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 	return e
 }
 
-// classify stops the renewals, and determines the run's outcome from the job's result.
+// classify stops renewing the lease, and determines the run's outcome from the job's result.
 //
-// A job that was stopped because of a lost lease has the outcome Lost, even if it exited with 0. Any other job keeps its
-// result even if the lease has expired meanwhile, because discarding the result would make the job run again. A job that never
-// started does not use up an attempt.
+// If lockrun stopped the job because the lease was lost, the outcome is Lost, even if the job exited with 0. If the lease
+// expired but that was not why the job ended, the job's result is kept, because discarding it would make the job run again. If
+// the job never started, the outcome is NotStarted, which does not count towards --attempts.
 func (r *Run) classify(job Result) Ending {
 	if job.RanOn {
 		job.Cause, job.Detail = NotStopped, ""

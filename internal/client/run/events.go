@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Event names something that can trigger a hook. Every outcome except not-started and unlocked is also an
-// event of the same name.
+// Event is the name of an occurrence during a run, such as "started", to which a user can attach a command with --hook. A
+// run's outcome, such as "succeeded", is also emitted as an event. The exceptions are the outcomes "not-started" and
+// "unlocked", which have no events of their own.
 type Event string
 
 // These values are the event names that --hook accepts.
@@ -35,8 +36,9 @@ type Observer interface {
 	// Crash reports that this run has detected the crash of another run. It may be called from any goroutine.
 	Crash(backends.Record)
 
-	// Outcome reports the end of the run and the resulting events. If recording the result in the store is delayed, Outcome is
-	// called twice: when the delay begins and when it ends. The second call omits the events of the first.
+	// Outcome reports the end of the run, with the events that the outcome triggers. It is normally called once. If writing
+	// the result to the store has to be retried, Outcome is called both before and after the retries. No event is passed
+	// twice.
 	Outcome(Ending, backends.Record, []Event)
 }
 
@@ -53,8 +55,8 @@ func (r *Run) emitOutage() {
 	}
 }
 
-// emitCrash notifies the observer that this run has detected another run's crash. Each of the job's stores records the crash
-// separately, so only the main store's record is forwarded.
+// emitCrash notifies the observer that this run has detected another run's crash. If the job uses several stores, each store
+// reports the same crash. To avoid duplicate notifications, emitCrash forwards only the report from the main store.
 func (r *Run) emitCrash(crash backends.Record) {
 	if crash.Backend == r.Stores.Name() {
 		r.foundCrash.Store(true)

@@ -43,8 +43,9 @@ func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
 	return entries[0], nil
 }
 
-// recovered reports whether to emit EventRecovered, that is, whether this run's success has made a failing job healthy. A
-// successful backfill of an old tick does not necessarily do so.
+// recovered reports whether this run's success has made a failing job healthy, in which case the caller emits EventRecovered.
+// Success alone is not enough: after a successful run of an old tick, for example, the job may still count as failing because
+// of a newer tick.
 func (r *Run) recovered(e Ending) bool {
 	if e.Outcome != backends.Succeeded || r.wasFailed == nil {
 		return false
@@ -57,8 +58,11 @@ func (r *Run) recovered(e Ending) bool {
 	return err != nil || health.Judge(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
 }
 
-// followsBadRun reports whether any run since the last success had a bad outcome. The job's health alone does not show this:
-// if a failure is followed by a run that an operator stops, the job counts as healthy, but the failure's alert is still open.
+// followsBadRun reports whether any run between the previous success and this run went wrong (see Outcome.Bad).
+//
+// It reads the history, because the job's health status can hide an earlier failure. Suppose that one run fails and triggers
+// an alert, and an operator stops the next run. The job then counts as healthy, but no EventRecovered has been emitted to
+// close the alert.
 func (r *Run) followsBadRun() bool {
 	if r.Lease.Failures == 0 {
 		return false
@@ -74,8 +78,10 @@ func (r *Run) followsBadRun() bool {
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })
 }
 
-// pausedItself returns the reason why --pause-after has paused the key, or "". Only the run that failed or detected the crash
-// gets a reason, so that the runs skipped afterwards do not repeat the warning.
+// pausedItself checks whether this run has triggered --pause-after, which pauses a key after repeated failures. A run can
+// trigger the pause either by failing or by detecting that an earlier run crashed. If so, pausedItself returns the reason for
+// the pause, for use in a warning. It returns "" for all other runs, so that runs skipped during the pause do not repeat the
+// warning.
 func (r *Run) pausedItself(e Ending) (why string) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)

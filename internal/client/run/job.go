@@ -12,8 +12,11 @@ type Job interface {
 	// Check is called before the lease is acquired. It returns an error if it is already clear that the job cannot start.
 	Check() error
 
-	// Expect is called when the run reaches the front of the queue. Prepare is called just before or after the write that
-	// acquires the lease. Both are only hints: they may be called repeatedly, do not guarantee a lease, and must not block.
+	// Expect and Prepare notify the job that it will probably start soon, so that it can do startup work in advance, such as
+	// starting helper processes. Expect is called when the run is next in line for the key. Prepare is called just before or
+	// after the store write that acquires the lease.
+	//
+	// Both methods may be called repeatedly, and must not block. The run may still fail to acquire the lease afterwards.
 	Expect()
 	Prepare()
 
@@ -50,9 +53,9 @@ type Result struct {
 	Panicked bool
 	Cause    Cause
 
-	// Signal names the shutdown request that this process received while the job ran, such as "TERM". Only this field, not
-	// Signalled, marks the job as interrupted. If an interrupted job fails, the failure is attributed to this host, so a
-	// standby on another host takes over.
+	// Signal names the shutdown request that this process received while the job ran, such as "TERM". If Signal is set and the
+	// job fails, the failure is attributed to this host's shutdown instead of to the job, so another host that is waiting with
+	// --standby runs the job again. The Signalled field below does not have this effect.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal

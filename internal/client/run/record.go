@@ -83,7 +83,8 @@ func (r *Run) Record(e Ending) backends.Record {
 
 	rec.Failures = backends.FailuresAfter(r.Lease.Failures, rec.Outcome)
 
-	// Without a release time, estimate the end. Include the delay between the grant and the job's start, which can be
+	// The run ends when its lease is released. If the store has not confirmed a release, estimate the end from the job's
+	// duration. rec.StartedAt is when the lease was granted, so also add the time that the job took to start, which can be
 	// long on a busy host.
 	rec.EndedAt = cmp.Or(e.ReleasedAt, rec.StartedAt.Add(started-r.Lease.AskedAt+job.Duration))
 
@@ -95,12 +96,13 @@ func (r *Run) Record(e Ending) backends.Record {
 	return rec
 }
 
-// FellBack reports whether the job runs under the lease of the fallback alone.
+// FellBack reports whether the job's regular store was unavailable, so that the run holds a lease only in the fallback store.
 func (r *Run) FellBack() bool {
 	return r.Outage != nil && r.Lease != nil && r.Stores.One(storeset.Fallback) != nil
 }
 
-// withOutage appends an explanation to why if an outage made the job run without a backend's lease.
+// withOutage returns the message `why`, with a note appended if the job ran despite an unavailable store. The note states how
+// the job ran (for example, "without a lease") and gives the store's error.
 func (r *Run) withOutage(why string) string {
 	if r.Outage == nil {
 		return why
@@ -127,8 +129,9 @@ func (r *Run) writeRecord(e Ending) {
 	}
 }
 
-// copiesRecord reports whether the run's record must be copied to the record store. No copy is needed if that store is also
-// the fallback and has already recorded the run in that role.
+// copiesRecord reports whether the run's record must be copied to the record store, an optional store that keeps a copy of the
+// history. The same store can also be configured as the fallback for outages. If the run has requested a lease from it for
+// that purpose, the store already has the record, and no copy is needed.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
 	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {

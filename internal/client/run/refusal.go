@@ -39,8 +39,10 @@ func (r *Run) refused(err error) Ending {
 	return e
 }
 
-// howToRunAgain returns advice for a run that was refused because of earlier attempts of its run id. It never recommends
-// --rerun, because another attempt may succeed before the user follows the advice.
+// howToRunAgain returns advice on how to retry a run id that the store has refused because of earlier unsuccessful attempts.
+//
+// The advice never recommends --rerun, which runs the job even after a success. If another attempt succeeded before the user
+// followed that advice, the work would be done twice.
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
 	case spent:

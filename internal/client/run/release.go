@@ -47,9 +47,12 @@ func (r *Run) release(e Ending) Ending {
 	return e
 }
 
-// onLateReport returns the callback for failed attempts to record the job's result. Because the retries can last for hours,
-// the first call notifies the observer of the outcome immediately. It also copies the record to the record store, where a
-// recorded success prevents other hosts from repeating the job.
+// onLateReport returns the function that the lease calls whenever writing the job's result to the store fails and has to be
+// retried. The function passes each error to the listener.
+//
+// Because the retries can last for hours, the first call also performs two steps that normally follow the write. It notifies
+// the observer of the outcome, and it copies the result to the record store (an optional store with a copy of the history). A
+// success recorded there prevents other hosts from repeating the job.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
 		r.emitOutcome(e)
@@ -64,7 +67,9 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks synchronises the completed ticks between the job's stores. If it fails, the next run tries again.
+// shareTicks applies to a job that uses several stores, for example during a migration. If one store considers a tick missed
+// but another store shows that the tick has ended, shareTicks marks the tick as finished in the first store, so that
+// --catch-up does not repeat it later. If the update fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

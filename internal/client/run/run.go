@@ -76,8 +76,9 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// Check the deadline before r.hold starts renewing the lease. If the lease was granted too late, r.hold causes the job
-	// to be cancelled, so the job must not start even if a quick renewal then extends the deadline.
+	// The lease may already be about to expire, for example after a slow response from the store. In that case r.hold will
+	// cancel the job, so the job must not start. Check before calling r.hold, because r.hold also starts the renewals, and a
+	// quick renewal would make the lease look valid although the job has been cancelled.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)

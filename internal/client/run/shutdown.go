@@ -15,8 +15,8 @@ type Shutdown interface {
 	// describes the shutdown request, or is nil if there was none. The second result is the function's error.
 	Interrupt(ask func(context.Context) error) (request, err error)
 
-	// Hurry runs a cleanup step after the job has ended. A shutdown request that arrives after the job's end cancels the
-	// step's context, with a delay of ShutdownGrace.
+	// Hurry runs step, a cleanup operation that follows the job, such as releasing the lease. If a shutdown is requested after
+	// the job has ended, step has ShutdownGrace to finish before its context is cancelled.
 	Hurry(step func(context.Context) error) error
 
 	// Requested reports whether a shutdown has been requested.
@@ -30,8 +30,10 @@ type ContextShutdown struct {
 	jobKnew bool
 }
 
-// TellJob reports whether a shutdown was requested while the job ran. Call it when the job has ended. Such a request counts
-// as handled by the job, so it does not cancel the cleanup steps that s.Hurry runs later.
+// TellJob reports whether s.Context was cancelled while the job ran. Call it when the job has ended.
+//
+// If the result is true, the cancellation is treated as having applied only to the job. Later calls of s.Hurry ignore it, so
+// that cleanup such as releasing the lease is not cut short.
 func (s *ContextShutdown) TellJob() bool {
 	s.jobKnew = s.Requested()
 	return s.jobKnew

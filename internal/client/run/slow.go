@@ -11,10 +11,12 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// notifySlowHolder fires EventSlow if the run was skipped because of a holder that is slow or has missed a heartbeat.
+// notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a lease
+// renewal.
 //
-// The event is deduplicated separately from the printed warning. Otherwise a run without the hook, such as one that was
-// started by hand, would suppress the alert for all hosts.
+// Only the first run to notice emits the event, and it leaves a marker in the store to prevent duplicates. The warning that
+// lockrun prints about a slow holder uses a different marker. With a shared marker, a run that has no hook for the event (a
+// manual run, for example) could set the marker first, and no host would send the alert.
 func (r *Run) notifySlowHolder(e Ending) {
 	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
 	if !isHeld || e.Exit != Skipped || !r.Observer.Hears(EventSlow) {

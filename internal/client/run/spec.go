@@ -37,8 +37,9 @@ type Spec struct {
 	OnUnavailable  OnUnavailable
 	ContinueIfLost bool // --on-lost continue
 
-	// Script means that the job runs in another process, which may renew and release the lease by its token. AutoRenewed means
-	// that this process also renews that lease.
+	// Script is true if the lease is acquired on behalf of another process, typically a shell script. That process does the
+	// work, and can renew or release the lease by passing its fencing token to lockrun. AutoRenewed is true if the current
+	// process also keeps renewing the script's lease.
 	Script, AutoRenewed bool
 
 	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
@@ -58,8 +59,8 @@ type Spec struct {
 	Enclosure Enclosure
 }
 
-// OnUnavailable selects what a run does if a store is unavailable. There is no value for fallback, which is enabled by adding
-// a fallback store to the run's stores.
+// OnUnavailable selects what a run does if a store is unavailable, like the --on-unavailable option. The option's value
+// "fallback" has no constant here: to get that behaviour, add a fallback store to Run.Stores.
 type OnUnavailable string
 
 // These are values of --on-unavailable. The empty string means Fail.
@@ -71,8 +72,8 @@ const (
 
 // Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.
 type Enclosure interface {
-	// Runs returns the enclosing runs that still hold their leases, or nil. A pause that covers one of them does not
-	// block the nested run.
+	// Runs returns the enclosing runs that still hold their leases, or nil. The store uses the list to let a job that is
+	// already running finish: if an operator's pause applies to an enclosing run, the nested run is exempt from that pause.
 	Runs(ctx context.Context, store full.Backend) *backends.EnclosingRun
 
 	// Blocks reports whether the enclosing runs hold every slot of key, in which case waiting for key would deadlock.

@@ -28,10 +28,11 @@ const maxCrashOrders = 128 << 10
 // blocking.
 func (o CrashOrders) Fits() bool { return len(o.encode()) <= maxCrashOrders }
 
-// SetCrashOrders sends o to the guard, replacing any earlier CrashOrders. Call it before Assign.
+// SetCrashOrders sends the guard (watchdog) process its instructions for releasing the lease if
+// lockrun dies. They replace any earlier instructions. Call SetCrashOrders before Assign.
 //
-// Before starting a job under a different guard, the caller must kill this guard. Otherwise this
-// guard could release the lease while that job is still running.
+// If the caller later starts a job with a new guard, it must kill the old guard first. The old
+// guard does not track the new job, so it could release the lease while that job is still running.
 func (s Socket) SetCrashOrders(o CrashOrders) error {
 	return s.sendOrders(crashOrders, o.encode(), nil)
 }

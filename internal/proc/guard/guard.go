@@ -153,11 +153,13 @@ func (w *watcher) guardJob() {
 	syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0)
 }
 
-// proveJobGone reports whether all of the job's processes are confirmed dead. If the guard has no
-// lease to release, it skips the check and returns false.
+// proveJobGone waits until all of the job's processes are confirmed dead, and reports whether that
+// was confirmed in time. The result is needed only to release the lease safely, so a guard with no
+// lease to release returns false immediately.
 //
-// The check normally gives up after proofTimeout. If the guard holds files from Assignment.Keep,
-// the check continues until the lease expires, because closing those files releases a SQLite lease.
+// The wait is normally limited to proofTimeout. With the SQLite store, however, the guard keeps the
+// lease held by keeping the files in w.job.Keep open. Giving up would close those files and release
+// the lease, so in that case the wait can last until the lease expires.
 func (w *watcher) proveJobGone() bool {
 	keepsFiles := len(w.job.Keep) > 0
 	needed := keepsFiles || w.crashOrders != nil

@@ -124,8 +124,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// A live process that started before the last complete scan cannot belong to the job, because
-	// the guard has since killed every job process that the scan found.
+	// p.Surveyed is the time of the last complete scan for the job's processes. The guard has since
+	// killed every process that the scan found, so an older process that is still alive cannot
+	// belong to the job. proctable.Tick allows for rounding in the start time.
 	old := other.Start+proctable.Tick < p.Surveyed
 
 	// The job has its own process group, so a process in lockrun's group belongs to lockrun's

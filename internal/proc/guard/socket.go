@@ -64,7 +64,9 @@ func (s Socket) sendOrders(kind Kind, body []byte, files []int) error {
 	return s.write(slices.Concat(header, body), files)
 }
 
-// receiveOrders waits for a message with a body.
+// receiveOrders waits for a variable-length message from lockrun: a Command, an Assignment or
+// CrashOrders. It returns the message's kind, its encoded body, and any file descriptors that were
+// sent with it.
 func (s Socket) receiveOrders() (Kind, decoder, []int, error) {
 	header, files, err := s.read(messageSize)
 	if err != nil {

@@ -58,8 +58,9 @@ func (b *buffer) add(from stream, text []byte) {
 	}
 }
 
-// addFile adds text that was read back from a file. The order in which the streams were printed is unknown, so stdout goes
-// first and stderr last.
+// addFile adds output that the command wrote directly to a file, and that lockrun has read from
+// that file. lockrun cannot know how this text was interleaved with the other stream, so it inserts
+// stdout text at the start of the buffer and appends stderr text at the end.
 func (b *buffer) addFile(from stream, text []byte) {
 	if from == stderrStream {
 		b.add(from, text)

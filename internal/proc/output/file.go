@@ -98,9 +98,11 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// f.follower stops reading once the log is truncated. If the command has written through
-		// its inherited descriptors, the code below then locates the output by their file offset,
-		// so that output written after the truncation is still captured.
+		// Normally, return the text that f.follower has collected. However, f.follower stops
+		// reading if the log is truncated, for example by logrotate, and so misses later output.
+		// That output can still be located by file offset, provided that the command wrote through
+		// its inherited descriptors instead of reopening the log. The code after this block handles
+		// that case.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}

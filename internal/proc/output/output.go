@@ -33,9 +33,10 @@ type Tail struct {
 	// data appended to that file is captured, regardless of which descriptor wrote it.
 	Follow bool
 
-	// Log is the path of a log file that the command opens itself, or "". If lockrun's own stdout
-	// or stderr is the same file, lockrun captures only the output written through that stream,
-	// unless Follow is true.
+	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "".
+	// Log matters only if lockrun's own stdout or stderr is redirected to the same file. lockrun
+	// then captures what the command writes to the inherited stream. To capture the command's
+	// direct writes to the log as well, set Follow.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -132,8 +133,10 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 		return nil, nil
 	}
 
-	// If the command redirects its own stderr to the log, only the shell writes to this stream.
-	// A pipe captures the shell's errors without reading the rest of the log.
+	// Handle a command such as `job 2>>job.log` when lockrun's own stderr is also job.log. The job
+	// writes to the log directly, so only the shell's own errors arrive on the inherited stderr.
+	// Capture those errors through a pipe, because reading them back from the file could pick up
+	// other lines of the log.
 	reopened := t.isLog(to[0])
 	if reopened && !t.Follow && s == stderrStream {
 		return t.captureThroughPipe(place, s, u)
@@ -142,8 +145,9 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	if f := openForReadBack(place, s, to); f != nil {
 		f.reopened = reopened
 
-		// If t.Log names the command's log file, follow only that file. Data appended to any other
-		// file may come from unrelated programs.
+		// With t.Follow, capture everything that is appended to f, whichever process writes it. Do
+		// not do so if t.Log shows that the command logs to a different file, because the data
+		// appended to f may then come from unrelated programs.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower = newFollower(f.reader, f.size)
 		}

@@ -98,10 +98,12 @@ func (s *Script) add(p proctable.Process) {
 	}
 }
 
-// addOrphans adds processes whose parent died before Working could discover them. It selects
-// recently started processes that are in one of groups but whose current parent is in a different
-// process group. The parent check excludes later commands started by the script's caller, which can
-// share the script's group.
+// addOrphans finds descendants of the script that were missed because their parent died between two
+// polls, and adds them to s.members.
+//
+// A process is taken to be such an orphan if it started after `since`, is in one of the given
+// process groups, and now has a parent outside its own group. The last condition is needed because
+// the shell that started the script can run unrelated commands in the same group.
 func (s *Script) addOrphans(groups []int, since time.Duration) {
 	for _, p := range proctable.Living() {
 		if !slices.Contains(groups, p.Group) || p.Start+proctable.Tick < since {

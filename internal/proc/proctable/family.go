@@ -59,9 +59,10 @@ type descent struct {
 // visit adds the process pid and its descendants to d.members, if accept returns true for the
 // process.
 //
-// It returns true if the caller must list the parent's children again. That is necessary after the
-// first visit to a process that has exited or that started before d.began, because such a process
-// may have left orphans that were reparented to an ancestor during the walk.
+// reread is true if the caller must list the children of pid's parent again. When a process exits
+// during the walk, its children move to an ancestor, and the caller's list may be out of date.
+// visit therefore returns true when it first finds that pid has exited, and also after walking
+// pid's subtree, in which any process may have exited meanwhile.
 func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	if d.seen[pid] {
 		return false

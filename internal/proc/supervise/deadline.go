@@ -31,8 +31,10 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
 	d.send()
-	// Read the clock only after d.send. If this process was descheduled before sending, the guard
-	// may have enforced the old deadline.
+	// If the old deadline has already passed, keep it, because the guard (watchdog) process may
+	// have killed the job before receiving the new deadline. This check must follow d.send: after
+	// an earlier check, lockrun could be descheduled and send the new deadline too late without
+	// noticing.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}

@@ -80,8 +80,10 @@ func (t *Tree) countWithoutProc() int {
 		return 1
 	}
 
-	// Without /proc, the guard can only kill the command's process group, which is now empty. Kill
-	// and reap the guard, so that any remaining child of lockrun must belong to the job.
+	// The command's process group is empty, but job processes that left the group may survive as
+	// children of lockrun. hasAdopted detects any child, including the guard (watchdog) process, so
+	// kill and reap the guard first. No protection is lost, because without /proc the guard can
+	// kill only that empty group.
 	t.dismissGuard()
 	t.Close()
 	if hasAdopted() {

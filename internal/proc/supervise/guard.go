@@ -47,9 +47,10 @@ func (t *Tree) notifyGuard(kind guard.Kind) {
 	}
 }
 
-// reportLingering notifies the guard that some of the job's processes have outlived the command. If
-// the command's process group ID could now be reused, it sends CommandEnded, so that the guard
-// stops signalling that ID.
+// reportLingering notifies the guard (watchdog) process that the command has exited but has left
+// background processes running. If the kernel could now reuse the command's process group ID, the
+// message is CommandEnded. That message makes the guard stop signalling that ID, so that it cannot
+// kill unrelated processes.
 func (t *Tree) reportLingering() {
 	switch {
 	case !t.groupIDReusable && !t.signalsWholeGroup():

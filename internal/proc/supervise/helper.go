@@ -77,9 +77,12 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 	return helper{pid: pid, Socket: guard.Socket(ours)}, nil
 }
 
-// socketPair creates a connected pair of sockets: `ours` for lockrun and `theirs` for the child.
-// The descriptor number of `theirs` is greater than `other`. ForkLock is held until both sockets
-// are close-on-exec, so that a concurrent fork cannot leak them.
+// socketPair creates a connected pair of sockets: `ours` for lockrun and `theirs` for a child
+// process. `other` is the other descriptor that the caller will pass to the child. `theirs` gets a
+// higher number than `other`, for the reason given at the loop below.
+//
+// ForkLock is held until both sockets are close-on-exec, so that a concurrent fork cannot leak
+// them.
 func socketPair(other int) (ours, theirs int, err error) {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -15,8 +15,9 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 )
 
-// ErrTooLate is wrapped in a StartError if the kill deadline passed before the command could start.
-// A lease renewal may have extended the deadline since then.
+// ErrTooLate means that the command was not started because the deadline for killing it had already
+// passed. It is wrapped in a StartError. Test for this error instead of checking the deadline
+// again, because a lease renewal may have extended the deadline in the meantime.
 var ErrTooLate = errors.New("its deadline has passed")
 
 // Start starts a job with a new Starter, for callers that do not start the helper processes in

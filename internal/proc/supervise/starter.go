@@ -31,12 +31,13 @@ func (s *Starter) Prepare() {
 	}
 }
 
-// SetCrashOrders sets the instructions that the guard process follows if lockrun dies. They apply
-// before, during and between jobs, until Discard is called.
+// SetCrashOrders gives the guard (watchdog) process instructions to follow if lockrun dies, such as
+// which lease to release. They remain in effect until Discard is called, even while no job is
+// running.
 //
-// After lockrun dies, the guard verifies that all of the job's processes are dead, and then runs
-// main, which obtains text from [guard.Orders]. SetCrashOrders does nothing on systems where that
-// verification is impossible.
+// If lockrun dies, the guard first verifies that all of the job's processes are dead. The guard
+// then runs the program's main function, which retrieves `text` by calling [guard.Orders] and acts
+// on it. SetCrashOrders does nothing on systems where the verification is impossible.
 func (s *Starter) SetCrashOrders(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,8 +106,9 @@ func (s *Starter) currentCrashOrders() *guard.CrashOrders {
 	return s.orders
 }
 
-// retire records that the job has finished, and keeps the job's guard g until the next Start or
-// Discard. g may be the zero value.
+// retire records that the job has finished, and takes ownership of the job's guard (watchdog)
+// process g. The guard stays alive so that it can still release the lease if lockrun dies. The next
+// Start or Discard kills it. g is the zero value if there is no guard to keep.
 func (s *Starter) retire(g helper) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -162,9 +162,12 @@ func (t *Tree) suspend(sig syscall.Signal) {
 	unix.Kill(0, sig)
 }
 
-// resumeOrphan resumes the command if lockrun's attempt to suspend itself had no effect, as happens
-// in an orphaned process group. If resumeDeadline is long past, lockrun probably was suspended and
-// has just woken up, so the deadline is extended to let SIGCONT arrive.
+// resumeOrphan resumes the stopped command if lockrun tried to suspend itself (after Ctrl-Z, for
+// example) but the kernel discarded the stop signal, as it does in an orphaned process group.
+// lockrun assumes that this has happened if no SIGCONT arrives by resumeDeadline.
+//
+// If `now` is well past that deadline, however, lockrun probably was suspended and has only just
+// been resumed. resumeOrphan then extends the deadline to give SIGCONT time to arrive.
 func (t *Tree) resumeOrphan(now time.Duration) {
 	switch late := now - t.tty.resumeDeadline; {
 	case !t.tty.suspended || late < 0:

@@ -169,10 +169,10 @@ func (t *Tree) nextRoundAt() time.Duration {
 
 // finish ends supervision and returns the job's result.
 //
-// If some processes could not be killed, the guard (watchdog process) outlives lockrun and holds
-// the files in Job.Keep open until those processes are dead. In that case lockrun reports that the
-// lease stays held until it expires. finish therefore revokes the guard's CrashOrders, which would
-// otherwise make the guard release the lease after lockrun exits.
+// If some processes could not be killed, lockrun reports to the user that the lease stays held
+// until it expires. The guard (watchdog process) would normally release the lease after lockrun
+// exits, so finish revokes that instruction (see guard.CrashOrders). The guard itself keeps
+// running, and holds the files in Job.Keep open until the remaining processes are dead.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
 		t.recordCause(CauseDeadline)

@@ -9,9 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// file is a seekable input of the command. lockrun never rewinds the inherited descriptor, because
-// its offset is shared with the parent process. To replay the input for a retry, lockrun instead
-// replaces its own descriptors with private ones, which the retried command inherits.
+// file is a seekable input of the command, such as a stdin that is redirected from a regular file.
+//
+// A retried command must read the same input again. lockrun cannot simply rewind the inherited
+// descriptor, because that would also move the parent process's offset. Instead, lockrun reopens
+// the file (or copies it into a pipe) and installs the result under the same descriptor numbers,
+// which the retried command inherits.
 type file struct {
 	fds   []int // descriptors that share one open file description, as after 3<&0
 	start int64 // offset before the first try

@@ -85,7 +85,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		unwant []string
 	}{
 		{"nothing known", jobStore(t), nil, "", "--ttl 45m", 0,
-			[]string{"ok job ttl 45m; there are no finished runs", "ok job heartbeat every 15m", "ok job grace 10s from SIGTERM to SIGKILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
+			[]string{"ok job ttl 45m; the job has no finished runs", "ok job heartbeat every 15m", "ok job grace 10s from SIGTERM to SIGKILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
 		{"a lease long enough", jobStore(t, 20*time.Minute, 30*time.Minute, 9*time.Hour), nil, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; the longest recent run took 30m", "advice job grace 10s ", "1 of 1 stopped runs had to be killed"}, nil},
 		{"a lease under 1.5 times the longest run", jobStore(t, 20*time.Minute, 31*time.Minute, time.Minute), nil, "", "--ttl 45m", 0,
@@ -94,7 +94,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"one run", jobStore(t, 20*time.Minute), nil, "", "--ttl 20s", 0, []string{"advice job ttl 20s; the longest recent run took 20m; ", "--ttl 30m", "ok job grace 3.33s "}, nil},
 		{"a store too slow for the lease", jobStore(t), faults{"status": dawdles}, "", "--ttl 150ms", 1, []string{"FAILED job heartbeat every 50ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
 		{"an unreadable history", jobStore(t), faults{"history": fails(os.ErrPermission)}, "", "", 1,
-			[]string{`cannot read the history of "k": permission denied; fix the store first`}, nil},
+			[]string{`cannot read the history of "k": permission denied; fix the problem with the store first`}, nil},
 		{"conflicting settings", jobStore(t), nil, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings exits 64"}, []string{"job ttl"}},
 		{"a timeout with room", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest recent run"}, nil},
 		{"a timeout without", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
@@ -105,8 +105,8 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"three stores", jobStore(t), nil, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,
 			[]string{"record open the store is reachable", "fallback open the store is reachable", "the lock is acquired in the fallback store if the primary store is down; hosts"}, nil},
 		{"a pod", jobStore(t), nil, pod, "--ttl 45m", 0, []string{"ok job terminationGracePeriodSeconds if the pod is deleted, lockrun needs up to 12s"}, nil},
-		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set it to 47 or more"}, nil},
-		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set it to 72 or more"}, nil},
+		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set the pod's grace period to 47 or more"}, nil},
+		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to 72 or more"}, nil},
 	} {
 		open := func(*config.Config) (full.Backend, error) {
 			return faulty{Backend: c.store.Open(), faults: c.faults}, nil

@@ -96,7 +96,7 @@ func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 
 	text, err := secret.ReadFile(file)
 	if err != nil {
-		return roots.Current, u.wrong("ca cannot be read: "+fileCause(err), "check the path and its permissions")
+		return roots.Current, u.wrong("the CA certificate file cannot be read: "+fileCause(err), "check the path and its permissions")
 	}
 	c.RootCAs, _ = roots.Take(text) // a connection reports the error
 
@@ -136,7 +136,7 @@ func (u *URL) setCertificate(c *tls.Config) error {
 	case key == "":
 		return nil
 	case cert == "":
-		return u.wrong("key is set without cert", "set both parameters")
+		return u.wrong("the key parameter is set without the cert parameter", "set both parameters")
 	}
 
 	const remedy = "cert and key must be a matching pair of readable PEM files"

@@ -14,8 +14,8 @@ func TestTLSParameters(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ query, why string }{
-		{"?ca=/nowhere.pem", "ca cannot be read: open /nowhere.pem: no such file"},
-		{"?tls=true&key=" + noPEM, "key is set without cert"},
+		{"?ca=/nowhere.pem", "the CA certificate file cannot be read: open /nowhere.pem: no such file"},
+		{"?tls=true&key=" + noPEM, "the key parameter is set without the cert parameter"},
 		{"?tls=yes", "tls has an invalid value"},
 		{"?server_name=x", "server_name is set, but TLS is off"},
 		{"?tls=true&cert=/nowhere.pem", "cert and key cannot be used"},

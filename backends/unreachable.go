@@ -31,7 +31,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 	why, remedy, permanent := whyUnreachable(err)
 	if proxy, ok := errors.AsType[*proxyError](err); ok {
 		why = "proxy " + proxy.addr + ": " + why
-		remedy = "check the proxy, and HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url"
+		remedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"
 	}
 
 	return &Error{Err: InWords(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
@@ -71,7 +71,7 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 
 var timeoutRemedies = map[dial.Step]string{
 	dial.Lookup:    "check this host's name servers",
-	dial.Connect:   "check the address, firewalls, and that the server's host is up",
+	dial.Connect:   "check the address and any firewalls, and make sure that the server's host is up",
 	dial.Handshake: "check that the server is responsive, and has TLS on this port",
 	dial.Login:     "check the port, and that the server is responsive",
 }
@@ -98,7 +98,7 @@ func whyTLSFailed(err error) (why, remedy string) {
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "the server does not speak TLS", "disable TLS in the URL, or correct the port"
 	case refusesTLS(err):
-		return "the server rejected the TLS connection: " + withoutOperation(err), "check cert and key in the URL"
+		return "the server rejected the TLS connection: " + withoutOperation(err), "check the cert and key parameters in the URL"
 	}
 
 	return "", ""

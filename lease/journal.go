@@ -16,7 +16,7 @@ var _ backends.Journal = journal{}
 // RecordAct implements backends.Journal.
 func (j journal) RecordAct(ctx context.Context, r backends.Record) error {
 	if !slices.Contains(backends.Acts, r.Outcome) {
-		return &backends.UsageError{What: "the outcome " + string(r.Outcome), Why: "it is not an operator action"}
+		return &backends.UsageError{What: "the outcome " + string(r.Outcome), Why: "only operator actions can be written to the audit log"}
 	}
 
 	return j.client.Explain("write the history", j.client.AddAuditEntry(ctx, r))

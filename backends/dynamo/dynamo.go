@@ -44,7 +44,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 	account := u.Param("account")
 	if u.Query["account"] != nil && (len(account) != 12 || strings.Trim(account, "0123456789") != "") {
-		return nil, u.Wrong("account must have twelve digits", "account=123456789012")
+		return nil, u.Wrong("the account parameter must have twelve digits", "account=123456789012")
 	}
 
 	service, err := awsauth.AWS(u, "dynamodb")
@@ -80,7 +80,7 @@ func (s *Store) help(_ int, code string) string {
 	}
 
 	return map[string]string{
-		"ExpiredTokenException":       "log in again; session keys in the environment must outlast --wait and the job",
+		"ExpiredTokenException":       "log in again; temporary credentials in the environment must stay valid for --wait plus the job's run time",
 		"ValidationException":         notOurs,
 		"AccessDeniedException":       "allow dynamodb:BatchGetItem, PutItem, DeleteItem and Query on this table",
 		"UnrecognizedClientException": "check the credentials",

@@ -61,7 +61,7 @@ func TestErrors(t *testing.T) {
 	err := backendtest.Try(t.Context(), at(secure.Addr()), "k")
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // some versions answer, others hang up
 	backendtest.Refuses(t, at(plain.Addr()+files), backendtest.Temporary, "whether the port .* TLS")
-	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check cert and key")
+	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check the cert and key")
 	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check the user name and password")
 	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()), backendtest.Permanent, "check the user name and password")
 	backendtest.Refuses(t, reader, backendtest.Permanent, "grant-permission")

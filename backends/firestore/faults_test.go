@@ -73,7 +73,7 @@ func TestWrongURLs(t *testing.T) {
 		"firestore://user@project/a":              "firestore://project/collection",
 		"firestore://project/a?endpoint=ftp://x":  "endpoint=https://HOST",
 		"firestore://p/a?endpoint=x&emulator=y:1": "only one of them",
-		"firestore://p/a?emulator=":               "emulator is empty",
+		"firestore://p/a?emulator=":               "the emulator parameter is empty",
 		"firestore://p/a?quota_project=My+Name":   "not a valid project ID",
 		"firestore://project/a?collection=b":      "supported parameters: database",
 		"firestore://example.com:project/a/b/c":   "",

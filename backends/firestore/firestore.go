@@ -101,7 +101,7 @@ func server(u *backends.URL) (endpoint string, emulator bool, err error) {
 	case given && endpoint != "":
 		return "", false, u.Wrong("emulator and endpoint are mutually exclusive", "only one of them")
 	case given && u.Param("emulator") == "": // most likely an unset variable, and Google was not meant
-		return "", false, u.Wrong("emulator is empty", "emulator=127.0.0.1:8080")
+		return "", false, u.Wrong("the emulator parameter is empty", "emulator=127.0.0.1:8080")
 	case endpoint == "" && host != "":
 		endpoint, emulator = "http://"+strings.TrimPrefix(host, "http://"), true
 	case !strings.Contains(endpoint, "://"):
@@ -287,7 +287,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.Remove(ctx, "k/~", never) // no key has this name
 	if errors.Is(err, errors.ErrUnsupported) {
 		err = backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
-			"use Google's service, or Google's own emulator")
+			"use Google Cloud Firestore or the official Firestore emulator")
 	}
 
 	writes := backends.Checked(s, "write", "leases can be acquired", err)

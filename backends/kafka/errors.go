@@ -45,7 +45,7 @@ var advice = map[code]struct {
 	7:          {"the replicas did not respond in time", "", false},
 	tooLarge:   {"the record is larger than the topic allows", "raise max.message.bytes of the topic", false},
 	17:         {"the topic name is invalid", "use letters, digits, '.', '_' and '-'", true},
-	19:         {"fewer replicas are in sync than min.insync.replicas of the topic", "start the brokers that are down", false},
+	19:         {"fewer replicas are in sync than the topic's min.insync.replicas requires", "start the brokers that are down", false},
 	noRight:    {"the user is not authorised to use this topic", "grant the user Read, Write and Describe on the topic", true},
 	31: {"the user is not authorised to create the topic",
 		"grant the user Create on the topic, or have an administrator run the output of lockrun init --print", true},
@@ -61,7 +61,7 @@ var advice = map[code]struct {
 	badRecord:   {"the broker rejected the record", "set cleanup.policy=delete on the topic, and disable schema validation", false},
 	errNotKafka: {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the response is incomplete", "", false},
-	errOwnTimes: {"the topic uses the producers' timestamps", "set message.timestamp.type=LogAppendTime on the topic", true},
+	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", "set message.timestamp.type=LogAppendTime on the topic", true},
 	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "use another topic that is dedicated to lockrun", true},
 	errImpostor: {"the server does not know the user's password, so it may be an impostor", "check host and port", true},
 }

@@ -102,7 +102,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 		return at(server.Config("https://"+addr, testserver.AdminUser), "default")
 	})
 	backendtest.Refuses(t, at(server.Config("http://"+server.Addr(), testserver.AdminUser), "default"), backendtest.Permanent, "HTTP request to an HTTPS server; use TLS")
-	backendtest.Refuses(t, at(stranger, "default"), backendtest.Permanent, "correct server or certificate-authority in .*-stranger")
+	backendtest.Refuses(t, at(stranger, "default"), backendtest.Permanent, "correct the server or certificate-authority field in .*-stranger")
 	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "old"}`), "default"), backendtest.Permanent, "get a new token")
 	backendtest.Refuses(t, at(server.Admin(), "nowhere"), backendtest.Permanent, "kubectl create namespace nowhere")
 	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "nobody"}`), "other"), backendtest.Permanent, `cannot get resource "leases".*create role lockrun -n other`)

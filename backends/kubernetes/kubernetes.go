@@ -56,7 +56,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("the URL must name exactly one namespace", "kubernetes://namespace")
 	}
 	if u.Query["context"] != nil && u.Param("context") == "" {
-		return nil, u.Wrong("context is empty", "context=NAME, with a name from kubectl config get-contexts")
+		return nil, u.Wrong("the context parameter is empty", "context=NAME, with a name from kubectl config get-contexts")
 	}
 
 	s := &Store{name: u.String(), namespace: u.Hosts[0], address: u, timeout: o.WithDefaults().Timeout}
@@ -251,7 +251,7 @@ func (s *Store) ask(ctx context.Context, method, path string, body, into any, ex
 	known, ok := errors.AsType[*backends.Error](err)
 	switch {
 	case ok && errors.As(err, new(*tls.CertificateVerificationError)):
-		known.Remedy = "correct server or certificate-authority in " + s.cluster.From
+		known.Remedy = "correct the server or certificate-authority field in " + s.cluster.From
 	case ok && strings.Contains(known.Err.Error(), "exceeded quota"): // only its text tells it from a missing right
 		known.Remedy = makeRoom
 	case ok && strings.Contains(known.Err.Error(), "system:anonymous"):

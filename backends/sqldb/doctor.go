@@ -60,7 +60,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err = s.checkTable(ctx)
 	found := []backends.Check{backends.Checked(s, "table", s.shownTable(), err)}
 	if err != nil {
-		return append(found, backends.Check{Backend: s.name, Check: "schema", Cause: "not checked", Remedy: "correct the table first"})
+		return append(found, backends.Check{Backend: s.name, Check: "schema", Cause: "not checked", Remedy: "fix the problem with the table first"})
 	}
 
 	found = append(found, s.checkSchema(ctx))

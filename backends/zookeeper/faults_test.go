@@ -28,7 +28,7 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()), backendtest.Temporary, "tls=true")
 	backendtest.Refuses(t, at(strings.Replace(secure.URL("/x"), secure.Addr(), plain.Addr(), 1)), backendtest.Temporary, "not use TLS on this port")
 	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+testserver.NewCerts(t).File), backendtest.Permanent, "ca=FILE")
-	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+certs.File), backendtest.Permanent, "check cert")
+	backendtest.Refuses(t, at("zookeeper://"+secure.Addr()+"/x?ca="+certs.File), backendtest.Permanent, "check the cert")
 	backendtest.Refuses(t, at(plain.URL("/nobody/made/this")), backendtest.Permanent, "run lockrun init")
 	backendtest.Refuses(t, at(plain.URL("/closed")), backendtest.Permanent, "without authentication")
 	backendtest.Refuses(t, at(withLogin(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check the user name and password")

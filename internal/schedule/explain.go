@@ -71,9 +71,9 @@ func forInterval(text string) string {
 
 	switch {
 	case divides(day, time.Hour):
-		return fmt.Sprintf("write '0 */%d * * *' here and in the scheduler", d/time.Hour)
+		return fmt.Sprintf("write '0 */%d * * *' in both lockrun and your scheduler", d/time.Hour)
 	case divides(time.Hour, time.Minute):
-		return fmt.Sprintf("write '*/%d * * * *' here and in the scheduler", d/time.Minute)
+		return fmt.Sprintf("write '*/%d * * * *' in both lockrun and your scheduler", d/time.Minute)
 	}
 	return "use */N, or --hold-at-least instead of a schedule"
 }

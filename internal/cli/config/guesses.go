@@ -17,7 +17,7 @@ type Translation struct {
 
 // Translations are for people who come from another tool. docs/comparison.md has the same table.
 var Translations = []Translation{
-	{"flock", "-n --nonblock --nb", "omit the option, because lockrun waits only with `--wait`"},
+	{"flock", "-n --nonblock --nb", "omit the option, because lockrun does not wait unless you pass `--wait`"},
 	{"flock", "-w", "use `--wait` with a unit, like `--wait 10s`"},
 	{"flock", "-E --conflict-exit-code", "use `--exit-code skipped=N`"},
 	{"flock", "-x -e --exclusive", "omit the option, because a lock is exclusive by default"},

@@ -134,7 +134,7 @@ func (s *resolver) validateAttempts() {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
 		s.conflict("%s requires a tick or run id; add --schedule or --run-id", []string{"attempts"}, from)
 	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
-		s.conflict("%s cannot count runs started by --on-unavailable %s; use --on-unavailable fail, and --wait to wait for the store",
+		s.conflict("%s cannot count runs started by --on-unavailable %s; use --on-unavailable fail, and add --wait to tolerate a store outage",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)
 	case c.Attempts == 1 && c.Retries > 0:
 		s.conflict("%s 1 means at most once, but --retries %d would run the command again; use --retries 0, or allow more attempts",

@@ -72,7 +72,7 @@ func (f *filter) checkJobLine(line int, text string) {
 	case wrong != "" && times[0] == '@':
 		f.refuse(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
 	case wrong != "" && h.Cron == BusyBox && busyBoxStarts().MatchString(times):
-		f.doubt(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
+		f.doubt(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and use 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
 	case wrong != "":
 		f.refuse(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:

@@ -139,7 +139,7 @@ func tendsLog(s script) bool {
 
 // picksHost finds a job that asks where it runs. Any host may get the tick, and the others then leave it alone.
 func picksHost(p *plan, _ *others) string {
-	const effect = "but with a lock it would run on only one, arbitrary host; "
+	const effect = "but with a lock only one host, chosen arbitrarily, would run it; "
 	s := p.script
 
 	switch {

@@ -76,7 +76,8 @@ func markHidesJob(p *plan, _ *others) string {
 	if !p.manager.split {
 		return ""
 	}
-	return `Ansible expects the job directly below "#Ansible:" and would duplicate it; move the "# lockrun:" comment to the end of the task's "job:" value`
+	return `Ansible expects the job directly below "#Ansible:" and would otherwise add the job a second time; ` +
+		`move the "# lockrun:" comment to the end of the task's "job:" value`
 }
 
 // disagreeingMarks finds a mark that has lost its job, and so has passed to the next one.

@@ -22,7 +22,7 @@ func frameworkScheduler(p *plan, _ *others) string {
 		remedy = "--slots 60"
 	}
 	return "this scheduler starts different tasks each minute, " +
-		"so tasks are lost whenever lockrun skips a run because the previous run is still in progress; " +
+		"so a minute's tasks are lost if the previous run still holds the lock; " +
 		"let runs overlap with " + remedy
 }
 

@@ -96,7 +96,7 @@ func addUp(flags, earlier config.Flags) (config.Flags, error) {
 	all := flags.Over(earlier)
 	if len(all["with"])+len(all["with-slot"]) > holder.MaxKeys {
 		return flags, fmt.Errorf(`the "# lockrun:" comments specify more than %d additional keys in total; `+
-			`use one key for several resources`, holder.MaxKeys)
+			`reduce the number of keys by letting one key cover several resources`, holder.MaxKeys)
 	}
 	return all, nil
 }

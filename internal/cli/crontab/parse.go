@@ -261,13 +261,13 @@ func (f *filter) checkColumns(j *job) error {
 	case first == "":
 		return errors.New("the line has no command; add one after the time fields")
 	case j.user == "" && surelyUser:
-		return fmt.Errorf("%s looks like a user; add --system for a crontab with a user column", first)
+		return fmt.Errorf("%s looks like a user name; add --system for a crontab with a user column", first)
 	case strings.Trim(first, "*?0123456789,-/") == "":
 		return errors.New("the line has more than five time fields; remove the seconds or the year")
 	case first[0] == '-':
 		return errors.New("the command starts with an option that only some cron implementations support; remove it")
 	case strings.Contains(j.times, "#") && f.Host.Cron != Supercronic:
-		return errors.New("cron ignores the # in the day of the week, and starts the job each week; remove it")
+		return errors.New("cron ignores the # in the day of the week, and starts the job each week; remove the # and the number after it")
 	}
 	return nil
 }

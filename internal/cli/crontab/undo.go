@@ -31,7 +31,7 @@ func Undo(text string, o Options) (string, []Finding) {
 	// Undoing and converting again is the way to change options. It must not change a key unnoticed.
 	for j, key := range keysOf(jobs) {
 		if old := had[j]; old != "" && !strings.HasSuffix(old, key) {
-			f.doubt(j.line, fmt.Sprintf(`converting this job again would change its key; to keep it, write "# lockrun: --key %s" above it`,
+			f.doubt(j.line, fmt.Sprintf(`converting this job again would change its key; to keep the key, write "# lockrun: --key %s" above the job`,
 				ui.ShellWord(old)))
 		}
 	}

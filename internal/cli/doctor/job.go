@@ -52,7 +52,7 @@ func (e *Exam) runs(outcomes ...backends.Outcome) []backends.Record {
 func (e *Exam) longestRun() (longest time.Duration, phrase string) {
 	runs := e.runs(backends.Succeeded, backends.Failed)
 	if len(runs) == 0 {
-		return 0, "; there are no finished runs for comparison"
+		return 0, "; the job has no finished runs to compare this setting with"
 	}
 	for _, r := range runs {
 		if r.Duration != nil {
@@ -66,12 +66,12 @@ func (e *Exam) checkTTL(longest time.Duration, comparison string) {
 	ttl, advised := ui.Duration(e.Cfg.TTL), roundUp(longest*3/2)
 	switch {
 	case e.historyErr != nil:
-		e.fail("job", "ttl", fmt.Sprintf("cannot read the history of %s: %v", ui.Quoted(e.Cfg.Key), e.historyErr), "fix the store first")
+		e.fail("job", "ttl", fmt.Sprintf("cannot read the history of %s: %v", ui.Quoted(e.Cfg.Key), e.historyErr), "fix the problem with the store first")
 	case e.Cfg.AutoTTL:
 		e.pass("job", "ttl", ttl+", based on past runs"+comparison, "")
 	default:
 		e.pass("job", "ttl", ttl+comparison, when(e.Cfg.TTL < advised,
-			"with --ttl "+ui.Duration(advised)+" a run could outlast a store outage, but a crashed host would block the job that long"))
+			"with --ttl "+ui.Duration(advised)+" a run could outlast a store outage, but a crashed host would block the job for the whole TTL"))
 	}
 }
 
@@ -116,7 +116,7 @@ func (e *Exam) checkPod(grace time.Duration) {
 		need += e.Cfg.HookTimeout
 	}
 	e.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" after the command has ended",
-		when(need >= 30*time.Second, fmt.Sprintf("the default of 30 seconds is too short; set it to %d or more", int(need.Seconds())+10)))
+		when(need >= 30*time.Second, fmt.Sprintf("the default of 30 seconds is too short; set the pod's grace period to %d or more", int(need.Seconds())+10)))
 }
 
 // checkRisks points out options that give up a guarantee.

@@ -89,7 +89,7 @@ func (n *Narrator) announceTick() {
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
-		n.UI.Alarm("tick %s of %q and later ticks may have been missed, but will not be reported as missed or caught up, "+
+		n.UI.Alarm("tick %s of %q and later ticks may have been missed, but will not be reported as missed or run by --catch-up, "+
 			"because the key ran without the schedule %q in the meantime; give each job its own key",
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
@@ -236,6 +236,6 @@ func (n *Narrator) Missed(step run.Step, err error) {
 	case run.SaveSnapshot:
 		n.UI.Info("--live-output: %v", err)
 	case run.ShareTicks:
-		n.UI.Info("cannot record in every store which ticks have run: %v", err)
+		n.UI.Info("cannot update the list of completed ticks in every store: %v", err)
 	}
 }

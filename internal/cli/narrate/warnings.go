@@ -30,7 +30,8 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && errors.As(err, new(*run.NestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the enclosing job; use a different key for the nested lockrun", held.Key)
 	case isHeld && cause.Of(held).Kind == cause.Remembered:
-		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; wait longer than its TTL", held.Holder, held.Key)
+		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
+			"use a --wait longer than that job's TTL", held.Holder, held.Key)
 	case n.run.Behind(): // another host was quicker
 		return ""
 	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
@@ -40,7 +41,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
-		return fmt.Sprintf("nothing ran: %q was not released within --wait %s, and its holder may yet stop as requested; with --replace, "+
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s, although its holder may still act on the stop request; with --replace, "+
 			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
 	case isHeld && scheduled && n.droppedByHold(held):
 		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because the --hold-at-least of an earlier run keeps the lock for another %s; "+

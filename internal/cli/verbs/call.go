@@ -34,7 +34,7 @@ type Verdict string
 
 // The verdicts. The program has an exit code for each.
 const (
-	No         Verdict = "the command failed or its result is negative"
+	No         Verdict = "the command failed, or the condition that it checks is false"
 	Misused    Verdict = "invalid input"
 	Unfinished Verdict = "blocked by a running job"
 )

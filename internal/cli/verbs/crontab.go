@@ -223,7 +223,7 @@ func crontabOptions(c *Call) (crontab.Options, error) {
 		return o, errors.New("an option contains a line break, which is not allowed in a crontab; set the option in the config file")
 	}
 	if len(o.Prefix) > crontab.MaxPrefix {
-		return o, fmt.Errorf("--prefix leaves no room for the keys; use at most %d bytes", crontab.MaxPrefix)
+		return o, fmt.Errorf("--prefix is too long; use at most %d bytes", crontab.MaxPrefix)
 	}
 
 	if err := checkURLs(c, c.Cfg.Backends); err != nil {

@@ -69,7 +69,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
-		c.UI.Alarm("no job has run with the key %q on %s; the run is marked as done only for exactly this key, run id and store", key, set.Name())
+		c.UI.Alarm("no job has run with the key %q on %s; marking the run as done affects only a job with exactly this key, run id and store", key, set.Name())
 	} else if marked.NeverStarted {
 		c.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
 			show.Then("; if the run id is mistyped, undo the mark", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
@@ -89,7 +89,7 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 
 	switch {
 	case marked.Schedule != "" && marked.Ahead:
-		c.UI.Alarm("tick %s of %q is not due yet, and now will not run at its scheduled time%s", marked.RunID, key,
+		c.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
 			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
 		c.UI.Alarm("the store has no schedule for %q, so the run id is used literally; if you meant a scheduled tick, mark %s too", key, asTick)

@@ -17,7 +17,7 @@ var pruneRow = &config.Verb{
 	Name: "prune",
 	Help: "delete data that is older than its retention period",
 	Long: "prune never removes a lease, a pause or a queue entry. " +
-		"It keeps the completion record and attempt count of each tick or run id for done_days days.",
+		"The done_days setting determines how long the completion record and attempt count of each tick or run id are kept.",
 
 	Access:  config.Writes,
 	Options: "prefix idle print",

@@ -15,7 +15,7 @@ import (
 
 var statusRow = &config.Verb{
 	Name: "status", Args: "[KEY...]", MaxArgs: config.Unlimited,
-	Help: "show which host holds each lock, and when its lease expires",
+	Help: "show each lock's holder, start time and expiry",
 	Long: "Without KEY, status shows all keys. With KEY, it exits 0 if all of the given keys are held, and 1 otherwise.",
 
 	Access: config.Reads, Since: config.FirstRelease,

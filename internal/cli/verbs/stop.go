@@ -84,9 +84,9 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 	case storeset.Unstoppable:
 		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job))
 	case storeset.Unlocked:
-		c.UI.Err("the lease of %q was %s in the meantime, so the job may still be running; check on %s", job.Key, s.Reason, job.Holder)
+		c.UI.Err("the lease of %q was %s in the meantime, so the job may still be running; check the processes on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
-		c.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check on %s", job.Key, job.Holder)
+		c.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check the processes on %s", job.Key, job.Holder)
 	default:
 		c.UI.Err("%q on %s has not stopped within %s, and the stop request remains in effect%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
 			show.AdviserFor(c.Cfg).ThenUnlock("if that host is gone", job))

@@ -67,7 +67,7 @@ func Do(c *Call) error {
 			return result
 		}
 	}
-	panic("no function for the command " + c.Cfg.Verb)
+	panic("no handler is registered for the command " + c.Cfg.Verb)
 }
 
 // Explain prints the help of the command that was called with --help.

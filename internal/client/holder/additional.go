@@ -27,7 +27,7 @@ type Key struct {
 func CheckKeys(own string, additional []Key) error {
 	if len(additional) > MaxKeys {
 		return &backends.UsageError{What: fmt.Sprintf("%d additional keys", len(additional)), Why: fmt.Sprintf("a run can hold up to %d", MaxKeys),
-			Remedy: "use one key for several resources"}
+			Remedy: "reduce the number of keys by letting one key cover several resources"}
 	}
 
 	for i, key := range additional {

@@ -130,7 +130,7 @@ func unhealthy(e *backends.Entry, v health.Verdict) string {
 	case v.Health == health.Failed:
 		return "has failed: " + howAndWhere(v.Last) + ", " + ago(v.Last.EndedAt, e.At)
 	case v.Health == health.Late && v.NeverFinishes():
-		return fmt.Sprintf("is late: each of its last %d runs was replaced before it finished, starting %s", v.Replaced, ago(v.Since, e.At))
+		return fmt.Sprintf("is late: each of its last %d runs was replaced by the next before it finished; this began %s", v.Replaced, ago(v.Since, e.At))
 	case v.Health == health.Late:
 		return "is late: it should have started " + ago(v.Since, e.At)
 	case v.Health == health.Slow && v.Overdue != nil:

@@ -38,7 +38,7 @@ func describeHost(m *roster.Member, now time.Time) (absence, detail string) {
 
 	switch m.State {
 	case roster.Silent:
-		absence = "No longer attempting " + some(m.SilentIn)
+		absence = "No longer trying to run " + some(m.SilentIn)
 	case roster.Drained:
 		absence = "Drained by " + m.Drain.By
 		if !m.Drain.Until.IsZero() {

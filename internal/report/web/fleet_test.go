@@ -42,7 +42,7 @@ func TestHostsThatAreGoneAreShown(t *testing.T) {
 		ticks(4, "web-1")
 
 		wants(t, "the overview", text(body("/")), "k is healthy, 1 host is silent Silent: web-2. Drained: web-3.")
-		wants(t, "the hosts", text(body("/?by=host")), "web-2 No longer attempting k Last seen at 00:03", "web-3 Drained by maria Since 00:03: new disks")
+		wants(t, "the hosts", text(body("/?by=host")), "web-2 No longer trying to run k Last seen at 00:03", "web-3 Drained by maria Since 00:03: new disks")
 		wants(t, "the job", text(body("/job?key=k")), "Hosts: web-1, web-2 (silent), web-3 (drained).")
 
 		var once strings.Builder

@@ -122,7 +122,7 @@ func (j *Job) Remarks(w Window) (all []string) {
 		all = append(all, j.unresolvedRemark(w.Now))
 	}
 	if j.Unreliable() && j.State != "failing" {
-		all = append(all, fmt.Sprintf("%d of its last %d runs failed", j.Bad, j.Of))
+		all = append(all, fmt.Sprintf("%d of its last %d runs did not succeed", j.Bad, j.Of))
 	}
 
 	if gaps := j.missed(w.From); len(gaps) > 0 {

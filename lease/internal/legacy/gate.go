@@ -255,5 +255,5 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 // 0.1.0 job may hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
-	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "then run lockrun migrate", Permanent: true}
+	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}
 }

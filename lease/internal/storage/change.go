@@ -16,7 +16,7 @@ import (
 var ErrUnchanged = errors.New("nothing to write")
 
 // errReadAgain means that the data read so far may be stale, so the store must be read again.
-var errReadAgain = errors.New("the store has to be read again")
+var errReadAgain = errors.New("the document must be read from the store again")
 
 // Decision modifies a key's document in memory, or returns an error to prevent the write.
 type Decision func(d *state.Document, at state.Moment) error

@@ -112,7 +112,7 @@ func (s *Store) help(status int, code string) string {
 	case strings.Contains(code, "Redirect") || strings.Contains(code, "AuthorizationHeaderMalformed"):
 		return "set region in the URL to the bucket's region"
 	case code == "ExpiredToken":
-		return "log in again; session keys in the environment must outlast --wait and the job"
+		return "log in again; temporary credentials in the environment must stay valid for --wait plus the job's run time"
 	case status == 401 || status == 403:
 		return "check the credentials, and that they have permission to " + s.rights
 	case status == 404:
@@ -120,7 +120,7 @@ func (s *Store) help(status int, code string) string {
 	case status == 409 || status == 412:
 		return "use a bucket that has no immutability policy or other rule against creating and replacing objects"
 	case status == 429:
-		return "use fewer --slots, a longer --heartbeat, or --splay"
+		return "reduce the request rate: use fewer --slots, a longer --heartbeat, or --splay"
 	case status == 501:
 		return needConditions
 	}

@@ -34,7 +34,7 @@ func openS3(s *Store, u *backends.URL, logins Logins) error {
 	case !slices.Contains([]string{"", "AES256", "aws:kms", "aws:kms:dsse"}, s.encryption):
 		return u.Wrong("sse is not a valid encryption type", "sse=AES256, sse=aws:kms or sse=aws:kms:dsse")
 	case s.kmsKey != "" && !strings.HasPrefix(s.encryption, "aws:kms"):
-		return u.Wrong("sse_kms_key_id needs encryption with KMS", "sse=aws:kms as well")
+		return u.Wrong("sse_kms_key_id requires KMS encryption", "sse=aws:kms as well")
 	}
 
 	service, err := logins.AWS(u, "s3")

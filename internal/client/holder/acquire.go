@@ -19,8 +19,8 @@ const (
 	// AbandonTime is the timeout for cleaning up after a cancelled lease request.
 	AbandonTime = time.Second
 
-	// quickAbandon is the shorter cleanup timeout after a failed request. It ensures that the run ends no more than a second
-	// after the backend timeout.
+	// quickAbandon is the timeout for cleaning up after a failed lease request. It is short so that a run that gives up on
+	// an unavailable store exits within a second after --backend-timeout has elapsed.
 	quickAbandon = 600 * time.Millisecond
 )
 
@@ -30,9 +30,11 @@ type Answer struct {
 	Waited time.Duration // set even if Acquire returns an error
 }
 
-// Acquire requests a lease, waiting for the key and the store as package waiting decides. An error is either a definite
-// refusal or a failure that leaves the result unknown. After a failure, or if ctx is cancelled, Acquire returns no lease and
-// tries to release any that its requests may have created.
+// Acquire requests a lease from store. If the key is busy or the store is unavailable, Acquire waits for as long as o
+// allows.
+//
+// An error means either that the store refused the lease, or that the request failed. A failed or cancelled request may
+// still have created a lease, so Acquire tries to release that lease before it returns the error.
 func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Options) (Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return Answer{}, err
@@ -103,8 +105,8 @@ func (a *acquirer) try(ctx context.Context) error {
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
 
-	// The lease's TTL is measured from sentAt, so after a slow DNS lookup there may be too little time left to start the
-	// job. Repeat the request, now that the connection is open, to restart the TTL.
+	// If DNS lookups took more than a third of the TTL, send the request again. The TTL counts from sentAt, so the lease may
+	// have too little time left to start the job. The second request uses the open connection, and restarts the TTL.
 	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
 		sentAt = a.Now()
 		lease, err = a.store.Acquire(ctx, a.request(a.req))
@@ -146,9 +148,10 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	return answer
 }
 
-// enterReserve is called before each sleep of a reserve standby, which polls the key occasionally instead of joining
-// the queue. An outage could go unnoticed during the sleep, so the run stops assuming that the store has been
-// continuously available.
+// enterReserve prepares a reserve standby for a long sleep. A standby is a run that waits to take over if another host
+// fails, and a reserve standby does so by polling the key occasionally instead of joining its queue.
+//
+// The run would not notice an outage while it sleeps, so enterReserve resets its measurement of the store's uptime.
 func (a *acquirer) enterReserve() {
 	a.contact.update((*waiting.Contact).StopObserving)
 	a.inReserve.Store(true)

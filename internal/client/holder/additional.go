@@ -75,9 +75,11 @@ type additionalKey struct {
 	key Key
 }
 
-// request converts a request for the run's own key into a request for the additional key. It omits the fields that describe
-// the job, such as the tick, attempts, minimum hold and description. It also omits Caution, and never sets Last, because an
-// additional key records no refusals.
+// request converts r, a request for the run's own key, into a request for the additional key f.key.
+//
+// An additional key is only a lock, so the fields that describe the job (tick, attempts, minimum hold and description) are
+// not copied. Neither is r.Caution, which delays a run after an outage. r.Last is dropped because it would make the store
+// record a refusal, and an additional key has no history.
 func (f additionalKey) request(r backends.Request) backends.Request {
 	return backends.Request{
 		Key: f.key.Name, Slots: f.key.Slots, Owner: AdditionalOwner(r.Owner, f.key.Name), Job: r.Key,
@@ -95,8 +97,11 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 	return r
 }
 
-// refusalFor marks a refusal as temporary if the key is only reserved for a queued run, and r has a run id. The queued run
-// may be dead, so this run must retry instead of skipping the job. The same rule applies to the run's main key.
+// refusalFor adjusts err, the store's response to a request for an additional key, so that a run with a run id is not
+// skipped needlessly.
+//
+// The store refuses a free key if another run is ahead in the queue, but that other run may be dead. refusalFor marks such a
+// refusal as transient, which makes the caller retry. The run's own key is treated in the same way.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
 		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
@@ -157,9 +162,11 @@ func nameLoss(key string, err error) error {
 	return err
 }
 
-// Release releases the lease on an additional key, and ignores ErrLost. Such a key has no history, so a lost lease is
-// indistinguishable from one that an earlier try has released. The caller, leases.Release, detects a loss by renewing the
-// lease first.
+// Release releases the lease on an additional key.
+//
+// ErrLost is ignored because it is ambiguous here. An additional key has no history, so the store returns ErrLost both if
+// the lease was really lost and if this call repeats a release that already succeeded. To detect a real loss, the caller
+// (leases.Release) renews the lease before releasing it.
 func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	end.Output, end.At = "", nil
 
@@ -169,9 +176,11 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-// Report releases the lease, and names the key in the error if an operator has broken the lease. The receipt is always
-// empty, because a lost lease looks the same as one that an earlier try has released. leases.Report detects a loss by
-// renewing the lease first.
+// Report releases the lease on an additional key when the job has ended. If an operator has forcibly unlocked the key,
+// Report returns an error that names the key.
+//
+// The store's receipt is discarded, because it would also show the lease as missing when this call merely repeats a release
+// that already succeeded. To detect a real loss, the caller (leases.Report) renews the lease before releasing it.
 func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	end.Output, end.At = "", nil
 

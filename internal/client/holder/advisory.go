@@ -14,11 +14,13 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Advisory wraps store so that it can still refuse a run, but its failures are ignored. Use [Combine] to join it to
-// the required stores.
+// Advisory makes a store optional: the store can still refuse a run, for example because the key is held, but if it is
+// unavailable the run continues without it. Use [Combine] to join the result to the required stores.
 //
-// A fallback store is advisory while the main store is available. Holding its lease ensures mutual exclusion with runs that
-// have fallen back. note is added to the reason of each record, and onFailure is called for the first failure.
+// A fallback store is wrapped in this way while the main store is available. Acquiring the fallback's lease keeps the job
+// from overlapping with a run that could not reach the main store, and so holds only the fallback's lease.
+//
+// note is prepended to the reason in each run record. onFailure is called the first time that the store fails.
 func Advisory(store full.Backend, note string, onFailure func(error)) full.Backend {
 	return &advisory{Backend: store, note: note, onFailure: onFailure}
 }
@@ -30,9 +32,11 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the minimum time allowed for two steps, which get about half each: acquiring the fallback store's lease, and
-// confirming the other leases. Without this minimum, a slow main store could use up the timeout, and the job could overlap
-// with a run that holds only the fallback's lease.
+// advisoryTime is the minimum time allowed for the last two steps of acquiring a lease when the job has an optional fallback
+// store. About half is for the request to the fallback, and half for renewing the other stores' leases to their full TTL.
+//
+// Without this minimum, a slow main store could use up the whole timeout. The job would then start without the fallback's
+// lease, and could overlap with a run that holds only that lease.
 const advisoryTime = 2500 * time.Millisecond
 
 func isAdvisory(store full.Backend) bool {
@@ -104,7 +108,8 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	return advisoryLease{Lease: full.LeaseOf(granted), store: a}, nil
 }
 
-// Probe and LastSeen never report a blocker. An advisory store can refuse a run only in Acquire.
+// Probe and LastSeen always return nil, as if the key were free. An optional (advisory) store can refuse a run only when the
+// run actually requests the lease with Acquire.
 func (a *advisory) Probe(context.Context, full.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 

@@ -34,8 +34,9 @@ type Options struct {
 	Heartbeat time.Duration
 	Grace     time.Duration // how long the job has to stop before it is killed
 
-	// CatchUp is the --catch-up window, within which a later invocation would repeat this run if its result were missing.
-	// [Lease.Release] uses it to decide how long to retry.
+	// CatchUp is the value of --catch-up: how far back a later run looks for ticks that did not complete. If this run's
+	// result never reaches the store, the job could be repeated during that period, so [Lease.Release] takes CatchUp into
+	// account when it decides how long to retry.
 	CatchUp time.Duration
 
 	// Timeout limits one request, including its retries. An explicit Timeout also limits the total time for retrying a
@@ -58,9 +59,11 @@ type Options struct {
 	OnFront, OnFree func()
 	OnCrash         func(backends.Record)
 
-	// Continues means that the caller runs the job even if the store is unavailable. An outage then ends the wait as soon as
-	// the lease or pause that blocked the run has expired. If the wait time runs out first, Acquire returns
-	// waiting.ErrLastSeen.
+	// Continues is true if the caller will start the job even when the store is unavailable (--on-unavailable run or
+	// fallback).
+	//
+	// If the store fails while this run is blocked by a lease or a pause, Acquire still waits until that lease or pause is
+	// due to expire. If the run may not wait that long, Acquire returns waiting.ErrLastSeen, and the job must not start.
 	Continues bool
 
 	// Others lists the job's stores except the first. [Veto] checks them before every lease request.

@@ -15,7 +15,8 @@ func (l *Lease) AwaitIdle(ctx context.Context) (timeout time.Duration, ok bool) 
 	shortestUseful := min(l.options.timeout(), heartbeat/2)
 
 	for ctx.Err() == nil && l.State() < Lost {
-		// lastSent only advances with a successful renewal, so untilDue is negative while one is in flight or being retried.
+		// untilDue is the time until the next renewal is due. It is negative while a renewal is in flight or being retried,
+		// because lastSent changes only when a renewal succeeds.
 		untilDue := l.lastSent() + heartbeat - l.options.Now()
 		if untilDue >= shortestUseful {
 			return min(untilDue, l.options.timeout()), true

@@ -14,14 +14,16 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// A run may hold additional keys. Only its own key stores the tick, the attempts and the history.
+// This file lets a run lock additional keys, such as a key for a shared database, together with the job's own key. The tick,
+// the attempt count and the history are stored only under the job's own key.
 //
-// All keys are requested concurrently, so their order does not matter, and an additional key adds no round trip. A
-// refused run waits in the queue of one key and holds no lease meanwhile, so runs cannot deadlock, and free keys
-// remain available to others.
+// All keys are requested concurrently, so their order does not matter, and an additional key adds no round trip. If one key
+// is busy, the run releases the others and waits in the busy key's queue. A waiting run therefore holds no lease, which
+// prevents deadlocks and leaves the free keys available to other runs.
 //
-// Runs that need the same keys start in FIFO order. Each run has one ticket, which determines its position in any queue. When
-// it moves to another key's queue, it creates the new entry before removing the old one, so a later run cannot overtake it.
+// Runs that need the same keys start in FIFO order. A run receives a sequence number (its ticket) when it first waits, and
+// that number determines its position in every key's queue. When the run moves from one queue to another, it joins the new
+// queue before leaving the old one, so that a later run cannot overtake it.
 
 // keys is a backend that acquires all keys of one run. Its first part is the run's own key, and the rest are
 // the additional keys.
@@ -82,10 +84,12 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst checks all keys with read-only probes. If a key appears to be blocked, probeFirst sends a real lease request
-// for that key alone, because only a real request refreshes the run's queue entry and records a final refusal. It returns
-// the index of that key (or of a failed probe) and the results for all keys. If the result at that index is nil, the caller
-// may acquire all keys.
+// probeFirst uses read-only probes to check whether all keys are free, before the caller tries to acquire them. It returns
+// an index and a slice with one result per key. The result at that index is the error that blocks the run, or nil if the
+// caller may proceed.
+//
+// If a key appears to be busy, probeFirst also sends a real lease request for that key alone. Unlike a probe, a real request
+// keeps the run's queue entry alive, and lets the store record the refusal if the run is about to give up.
 func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
@@ -104,8 +108,11 @@ func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 func obstacle(r backends.Request, answers []error) (int, error) {
 	markLeaving(r, answers)
 
-	// A refusal of the run's own key takes precedence, because only that key shows whether the tick is done or running. The
-	// exception is --replace, which must not stop the holder while an additional key would still block this run.
+	// If the run's own key (index 0) was refused, return that refusal, because only that key shows whether the tick is
+	// already done or running.
+	//
+	// With --replace, look at the additional keys first. Such a run stops the job that holds its own key, which it must not
+	// do while an additional key would still prevent it from starting.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -124,9 +131,11 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 	return i, answers[i]
 }
 
-// markLeaving marks the refusal of an additional key as transient if its holder is about to release it. That is the
-// case if the holder is an earlier run of the same job, and has either released the job's own key already or is being
-// replaced by this run.
+// markLeaving finds additional keys that are about to be released, and marks their refusals in answers as transient so that
+// the run retries. answers[0] is the result for the job's own key.
+//
+// A key is about to be released if it is held by an earlier run of the same job, and that run is ending: either it has
+// already released the job's own key, or this run is stopping it with --replace.
 func markLeaving(r backends.Request, answers []error) {
 	ownKeyReleased := answers[0] == nil && r.Slots == 1
 	if !ownKeyReleased && !r.Replace {
@@ -178,7 +187,8 @@ func (k *keys) probe(ctx context.Context, r full.Request) []error {
 	return concurrently(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 
-// Attach finds a script's lease by its token. The result includes the leases of the script's additional keys.
+// Attach looks up an existing lease by key and fencing token, so that this process can renew or release a lease that a shell
+// script acquired with an earlier lockrun command. The returned lease also covers any additional keys acquired with it.
 func Attach(ctx context.Context, store full.Backend, key string, token int64) (full.Lease, error) {
 	attached, err := store.Attach(ctx, key, token)
 	if err != nil {

@@ -22,8 +22,9 @@ type leases struct {
 	concurrent bool  // the parts may be contacted concurrently, in any order
 	gone       error // set if a part of a script's lease was already lost when Attach looked for it
 
-	// checked is set after the first try to release the lease has tested each part with a renewal. Retries must skip that
-	// test, because a part that is already released would appear to be lost.
+	// Before the leases in `all` are released, they may be renewed once to find out whether any has been lost. checked
+	// records that this test has been done. A retried release must not repeat the test, because a lease that the first try
+	// released would appear to be lost.
 	checked   atomic.Bool
 	goneParts atomic.Pointer[[]int] // the indexes of the lost parts, cached by findGone
 }
@@ -34,8 +35,10 @@ type heldIn struct {
 	store string // the store's name; "" if all parts are in the same stores
 }
 
-// attach adds one part to a script's lease. err is the result of looking up that part. ErrLost is saved instead of returned,
-// because a release must still free the remaining parts.
+// attach adds part, an existing lease in one store or on one key, to l. err is the error from looking up that lease.
+//
+// If the lease no longer exists (ErrLost), attach saves the error in l.gone and returns nil, because the caller must still
+// be able to release the run's other leases.
 func (l *leases) attach(part heldIn, err error) error {
 	switch {
 	case err == nil:
@@ -112,10 +115,11 @@ func lossOrFailure(answers []error) error {
 	return cmp.Or(answers...)
 }
 
-// Release releases all parts of a script's lease. Unlike Report, it records the run as lost if any part is lost.
+// Release releases every lease in l.all, on behalf of a shell script that acquired them with an earlier lockrun command.
+// Unlike Report, it records the run as lost if any of the leases has been lost.
 //
-// In two cases, Release first renews all parts to detect a loss: before marking a run id as done, which cannot be undone, and
-// if there are additional keys, whose release does not report a loss.
+// If the release would mark a run id as done, Release first checks for a loss by renewing the leases, because the mark
+// cannot be undone. It does the same if the run has additional keys, because releasing such a key does not reveal a loss.
 func (l *leases) Release(ctx context.Context, end backends.End) error {
 	var lost error
 	noteLoss := func(err error) {
@@ -144,11 +148,12 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 	return cmp.Or(lost, lossOrFailure(answers))
 }
 
-// Report records the job's result in all parts of the lease, and releases them.
+// Report records the job's result and releases every lease in l.all (one per store or per key).
 //
-// A recorded success cannot be undone. Report therefore first checks whether an operator has forcibly unlocked any part, in
-// which case the other parts record the run as lost. The first part is normally released last, which also ensures that its
-// next holder finds the other parts free.
+// If an operator has forcibly unlocked one of the leases, the run must be recorded as lost for the others. Report checks for
+// this first, because a success cannot be undone once it is recorded.
+//
+// l.all[0] is normally released last, so that the next run to acquire it finds the other leases free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
 	began := boottime.Now()
 	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
@@ -211,8 +216,9 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify returns the indexes of the leases in l.all that must be tested with a renewal before they are released. For
-// these leases, the release itself would detect a loss too late or not at all.
+// partsToVerify selects the leases that must be checked for a loss before they are released, and returns their indexes in
+// l.all. The caller checks a lease by renewing it. The check is needed where the release itself would not report the loss,
+// or would report it only after another store had recorded a success.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
@@ -226,9 +232,11 @@ func (l *leases) partsToVerify(end backends.End) []int {
 	return nil
 }
 
-// reportSteps groups the indexes of l.all into batches, in the order of release. The leases in one batch are released
-// concurrently. With multiple stores, the lost leases (listed in `gone`) come first, because only those can have been
-// forcibly unlocked by an operator.
+// reportSteps returns the order in which to release the leases, as batches of indexes into l.all. The leases in one batch
+// are released concurrently.
+//
+// `gone` lists the leases that are known to be lost. With multiple stores these go first, because an operator may have
+// forcibly unlocked them, which changes the result that the remaining stores must record.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
 	if l.concurrent {

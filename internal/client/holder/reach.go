@@ -9,11 +9,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// AwaitingStore returns a copy of o that also waits for a store that is unavailable from the start, if o allows waiting at
-// all. The wait time counts from this call. onDown is called for each request that fails during the wait.
+// AwaitingStore returns a copy of o with which a run waits for the store even if its very first request fails. It returns o
+// unchanged unless Wait, Standby or CatchUp is set. The wait time counts from this call, and onDown is called for each
+// request that fails during the wait.
 //
-// For a scheduled run, expr is the schedule and ago is the time since the run started. The wait ends at the next tick
-// according to the host's clock, because that clock starts the next run.
+// A scheduled run stops waiting at its next tick. That tick is computed from expr (the schedule) and ago (the time since the
+// run started). The host's clock is used, because it determines when the scheduler starts the next run.
 func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error)) Options {
 	if max(o.Wait, o.Standby, o.CatchUp) == 0 {
 		return o

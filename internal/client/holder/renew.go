@@ -48,8 +48,9 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 	l.listener.Stop(reason)
 
-	// A run with --replace relies on the lease's Stoppable field, which lockrun 0.2.0 drops whenever it writes the key. Renew
-	// the lease to restore the field.
+	// Renew the lease once more, for compatibility with lockrun 0.2.0. That version erases the lease's Stoppable field
+	// whenever it writes the key, and a renewal restores the field. A run with --replace needs the field to know that this
+	// job will stop on request.
 	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
 		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
 		defer cancel()
@@ -97,8 +98,9 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	}
 }
 
-// withDeadlines adds the lease's Stop and Expiry deadlines to ctx, so that the backoff schedules a retry before each. Expiry
-// matters for a job that continues after the Stop deadline.
+// withDeadlines attaches two times to ctx: when the job must be stopped, and when the lease expires. They do not cancel ctx.
+// The backoff shortens its delays so that a failed renewal is retried before each of these times. The expiry is included
+// because a job may still be running after the stop time.
 func (l *Lease) withDeadlines(ctx context.Context) context.Context {
 	deadlines, now := l.Deadlines(), l.options.Now()
 
@@ -133,7 +135,9 @@ func (l *Lease) renew(ctx context.Context) error {
 		l.failures.Add(1)
 	}
 
-	// Renewals near the deadline have shortened timeouts. Such a timeout must not replace an earlier, more informative error.
+	// cutShort is true if the renewal timed out with a shorter timeout than usual, as happens when the lease is close to
+	// expiry. In that case keep the previous renewal's error, if any, because it says more about what is wrong with the
+	// store.
 	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
 
 	switch {

@@ -12,12 +12,14 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// A job with a tick or run id must not run again merely because the store was unavailable when it finished. Without a recorded
-// result, a waiter or a later catch-up would assume that the job had crashed. The holder therefore retries its report for as
-// long as such a run could start, even after the lease has expired. Those runs in turn wait a few seconds after the store
+// This file sends a finished job's result to the store, and retries if the store is unavailable.
+//
+// Retrying matters for a job with a tick or run id. If its result is missing, a waiting run or a later run with --catch-up
+// assumes that the job crashed, and runs it again. The retries therefore continue for as long as such a run could start,
+// even after the lease has expired. To let the result arrive first, the other runs wait a few seconds after the store
 // recovers; see package waiting.
 //
-// The report is also retried with --pause-after, because an assumed crash could pause the key.
+// Retrying also matters with --pause-after, because a run that is wrongly counted as a crash could pause the key.
 
 const (
 	shortestReport = 2 * time.Minute
@@ -70,8 +72,9 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	return result.at, result.err
 }
 
-// repeat retries the report in two concurrent loops, one with the full timeout and one with a short timeout. The
-// first response wins.
+// repeat keeps sending the job's result after the first try has failed, and returns the first response from the store. It
+// runs two retry loops concurrently. One uses the normal timeout, which a slow store needs. The other uses a short timeout,
+// so that a hanging request does not delay the result once the store has recovered.
 func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -133,8 +136,9 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	return result
 }
 
-// withDeadlines adds two deadlines to ctx, so that the backoff schedules a retry before each: the lease's expiry, and the end
-// of the retry period. limit is the timeout of the current try.
+// withDeadlines attaches two times to ctx: when the lease expires, and when lockrun will give up sending the job's result.
+// They do not cancel ctx. The backoff shortens its delays so that a failed request is retried before each of these times.
+// limit is the timeout of the current try.
 func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
 	if r.decidesRepeat() {
 		limit = max(limit, r.timeLeft())
@@ -163,7 +167,8 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 
 // decidesRepeat reports whether another host could repeat the job only because this report is missing.
 func (r *report) decidesRepeat() bool {
-	// If the job failed after a shutdown signal, a standby repeats it whether or not the report arrives.
+	// If the job failed after lockrun received a shutdown signal, a standby host will rerun the job even if the result is
+	// recorded. There is then no rerun to prevent.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
 	return r.mayBeLate() && !shutDown
 }

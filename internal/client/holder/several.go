@@ -15,14 +15,15 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// several acquires a composite lease, which has one part per store (stores.go) or per key (keys.go). It acquires
-// either all parts or none.
+// several holds the logic for a run that needs more than one lease: one in each store (stores.go), or one on each key
+// (keys.go). Each store or key is called a part. The run acquires the leases of all parts, or of none.
 //
-// Each part is provisional until all parts are granted, because the job might not start. A provisional lease expires quickly
-// if this host dies, and makes competing runs retry instead of skipping the job. Once all parts are granted, a renewal
-// confirms them. If one part is refused, the others are released, so a run never holds one part while waiting for another.
+// Until all parts have granted their leases, the job might not start, so the leases are marked as provisional. A provisional
+// lease has a short TTL in case this host dies, and a competing run that finds one retries instead of skipping the job. When
+// all leases have been granted, a renewal turns them into normal leases. If one is refused, the others are released, so a
+// run never holds one lease while it waits for another.
 //
-// The token, status and history come from the first part. Only one run may use a value of this type at a time.
+// The fencing token, status and history come from parts[0]. Only one run may use a value of this type at a time.
 type several struct {
 	full.Backend // the first part
 	parts        []full.Backend
@@ -62,8 +63,9 @@ func concurrently(n int, do func(i int) error) []error {
 	return errs
 }
 
-// releaseEach calls do for each of the n parts of a lease, and returns the errors by index. Unless concurrent is set, it works
-// in reverse order, so that the next holder of the first part finds the other parts free.
+// releaseEach releases a run's n leases by calling `do` with each index, and returns the errors by index. If concurrent is
+// false, it goes from the last lease to the first. Runs acquire the leases in the opposite order, so the next run to acquire
+// the first lease finds the others already free.
 func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx context.Context, i int) error) []error {
 	if concurrent {
 		return concurrently(n, func(i int) error { return do(ctx, i) })
@@ -115,8 +117,9 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 	return held, nil
 }
 
-// refused releases the run's other leases after the store or key at index i has refused the run. The run may then wait in
-// the queue of that store or key. If the refusal ends the run, it is recorded in the history of s.parts[0].
+// refused cleans up after s.parts[i], one of the run's stores or keys, has refused the lease. It releases the run's other
+// leases, and remembers i so that a later call to Wait uses the right queue. If the run gives up instead of waiting, the
+// refusal is recorded in the job's history, which s.parts[0] keeps.
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 

@@ -13,8 +13,9 @@ import (
 	"github.com/lockrun/lockrun/internal/jitter"
 )
 
-// stores is a backend that combines the stores of one run. Every store must grant the lease with the same slot number, and any
-// store can refuse a run id that has already succeeded.
+// stores is a backend that acquires a run's lease in several stores. All of them must grant the lease, so a run id is
+// refused if any one store shows that it has already succeeded. If the key has several slots (it allows concurrent runs),
+// the run must get the same slot number in every store.
 type stores struct{ several }
 
 // Combine returns a backend whose leases are held on all the stores. It serves one run at a time.
@@ -74,9 +75,10 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 	return s.confirm(ctx, r.Request, granted, last)
 }
 
-// acquireInTime requests the lease from one store, and reserves a tenth of the remaining time for later requests.
-// Otherwise a slow store could respond at the last moment and make the next store time out, and --on-unavailable would
-// exclude the wrong store.
+// acquireInTime requests the lease from one store, with a timeout of 90% of the time remaining in ctx.
+//
+// The other 10% is kept for the stores that follow. Without it, a slow store could respond at the last moment, and the
+// request to the next store would time out. --on-unavailable would then drop that healthy store instead of the slow one.
 func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (backends.Lease, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -86,8 +88,9 @@ func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (bac
 	return store.Acquire(ctx, r)
 }
 
-// acquireFrom releases the leases granted so far, and restarts the acquisition from slot. It is used when the stores have
-// granted different slots.
+// acquireFrom starts over after two stores have granted different slot numbers, because a run must hold the same slot in
+// every store. It releases the leases in the `asked` stores, and requests them again with `slot` as the lowest acceptable
+// slot number.
 func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, asked []full.Backend) (backends.Lease, error) {
 	if err := Combine(asked...).Abandon(ctx, r.Request); err != nil {
 		return nil, err
@@ -97,9 +100,13 @@ func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, aske
 	return s.Acquire(ctx, r)
 }
 
-// Wait waits in the queue of the store that refused the run, and then adds jitter where needed. Without jitter, two runs that
-// list the stores in different orders could retry in lockstep and block each other indefinitely. A run would also busy-loop if
-// each store had a different slot free.
+// Wait waits in the queue of the store that refused the run. In two cases it then sleeps for a short random time.
+//
+// If the refusal did not come from the first store, a competing run may list the stores in a different order. Without the
+// sleep, the two runs could retry in lockstep and block each other indefinitely.
+//
+// If the key has several slots, each store may have a different slot free. The wait then returns immediately although no
+// slot is free in all stores, so the sleep prevents a busy loop.
 func (s *stores) Wait(ctx context.Context, r full.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
@@ -129,7 +136,8 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 	return s.attachEach(ctx, states[i])
 }
 
-// attachEach searches all stores for the remaining leases of the run that `like` describes.
+// attachEach looks up a run's lease in each store, and combines the leases that still exist into one. The run is identified
+// by the key, owner and process in `like`.
 func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {

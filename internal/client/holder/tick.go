@@ -20,7 +20,8 @@ type Tick struct {
 // RunID returns the tick's run id, which is its time in UTC.
 func (t Tick) RunID() string { return t.At.UTC().Format(time.RFC3339) }
 
-// BetweenTicks reports whether the run started too long after its tick to have been triggered by a scheduler for that tick.
+// BetweenTicks reports whether the run started so long after its tick that a scheduler such as cron is unlikely to have
+// started it. The threshold is 15 minutes, or half of the interval between ticks if that is shorter.
 func (t Tick) BetweenTicks() bool {
 	return t.Started.Sub(t.At) > min(15*time.Minute, t.Next.Sub(t.At).Abs()/2)
 }

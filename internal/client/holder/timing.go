@@ -38,8 +38,8 @@ type Timing struct {
 	Grace     time.Duration
 }
 
-// NewTiming computes the timing of a lease. It shortens the grace period if the TTL would otherwise leave no
-// room for clock drift.
+// NewTiming computes the timing of a granted lease. One heartbeat interval, the grace period for stopping the job and the
+// allowance for clock drift must together fit into the TTL. If they do not, NewTiming shortens the grace period.
 func NewTiming(g backends.Grant, o Options) Timing {
 	o = o.ForTTL(g.TTL)
 
@@ -60,8 +60,11 @@ func (t Timing) Deadlines(sentAt time.Duration) Deadlines {
 	return Deadlines{Stop: kill - t.Grace, Kill: kill, Expiry: expiry}
 }
 
-// margin returns the gap between killing the job and the lease's expiry, which is needed because killed processes take time to
-// exit on a busy host. It is TTL/20, between 20 ms and a second, or less if an explicit grace period leaves no room.
+// margin returns how long before the lease expires the job must be killed. A margin is needed because killed processes take
+// time to exit on a busy host.
+//
+// The margin is normally TTL/20, clamped to between 20 ms and one second. It is smaller if the user has set a grace period
+// that takes up most of the TTL.
 func (t Timing) margin() time.Duration {
 	usual := min(max(t.TTL/20, 20*time.Millisecond), time.Second)
 	room := (t.TTL - t.Drift - t.Grace - t.Heartbeat) / 2

@@ -15,7 +15,8 @@ import (
 // Veto probes all stores concurrently, and returns a refusal if any of them shows that the host is drained, the run id is done
 // or the key is paused. It acquires no lease. A store that does not respond within half of the timeout is ignored.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
-	// The run can continue without these stores, so wait for DNS only long enough to fail over to a second name server.
+	// Limit the extra time allowed for slow DNS lookups, because the run can continue without a response from these stores.
+	// The limit still lets the resolver fail over to a second name server.
 	ctx, cancel := dial.WithTimeout(dial.LimitAllowance(ctx, o.timeout()/2), o.timeout()/2)
 	defer cancel()
 
@@ -50,8 +51,9 @@ func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Op
 	return cmp.Or(otherVersion, paused)
 }
 
-// pauseProbe adapts req so that a probe reports a pause even if the key is also held. It sets Replace, because for any other
-// request the store reports the holder rather than the pause.
+// pauseProbe returns a copy of req for checking whether the key is paused. If a key is both held and paused, the store
+// normally reports only that it is held. It reports the pause to a request that has Replace set, so pauseProbe sets that
+// field.
 func pauseProbe(req backends.Request) backends.Request {
 	req.Standby, req.Attempts, req.Replace = false, 0, true
 	return req
@@ -63,9 +65,12 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 	return refusal
 }
 
-// consult checks whether the job's additional stores block the run, for example with a pause. If the main store also refuses
-// the run, its refusal is returned instead, because that store has the queue and may show that the run id has already
-// succeeded. onlyOthers is true if only an additional store has paused the key.
+// consult checks whether one of the job's other stores (a.Others) blocks the run, for example because the key is paused
+// there. It returns the refusal, or nil.
+//
+// After finding a pause, consult also probes the main store, and prefers the main store's refusal: the run can wait in the
+// queue there, or may learn that its run id has already succeeded. onlyOthers is true if consult returns a pause from
+// a.Others.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil

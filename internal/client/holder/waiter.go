@@ -31,7 +31,7 @@ type operation interface {
 	// keyBusy is called for each refusal after which the run waits.
 	keyBusy(context.Context, *backends.HeldError)
 
-	// lastSeen returns the value for waiting.Answer.LastSeen.
+	// lastSeen returns the lease or pause that the store most recently reported as blocking the run, or nil.
 	lastSeen() *backends.HeldError
 
 	// These three methods release anything that the requests have acquired. leave is called before a retry, giveUp when the

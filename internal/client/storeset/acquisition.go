@@ -24,9 +24,12 @@ type Acquisition struct {
 	Anyway  bool          // set by --on-unavailable run; not needed if Set has a fallback
 	Delay   time.Duration // the time between the start of the run and the call to Take
 
-	// Name is an optional callback that chooses the tick (scheduled time) of a run. It must either set c.Tick and the run
-	// id, or return a refusal. It may also change c.Request and c.Options. It is called when c.Store is open, and again
-	// after an outage. `ago` is the time since the run started.
+	// Name, if not nil, replaces the default way of choosing which tick a scheduled run executes. The callback must either
+	// set c.Tick and c.Request.RunID, or return an error that says why the job should not run. It may also make other
+	// changes to c.Request and c.Options.
+	//
+	// Name is called once c.Store is open, and is called again if it failed because of an outage. `ago` is the time since
+	// the run started.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
 	// Prepare, if not nil, is called once Store is open and the tick is resolved. It may query the store, and change
@@ -52,9 +55,11 @@ type Acquisition struct {
 	asked          []*Member // the stores from which the lease is requested
 }
 
-// IsOutage reports whether --on-unavailable applies to err. It does not apply if the job may be running elsewhere: when
-// the store holds data of an incompatible lockrun version, a lease or pause seen earlier may still be in effect, or only
-// this host is misconfigured.
+// IsOutage reports whether err means that the store is unavailable, so that the --on-unavailable policy applies.
+//
+// The policy may start the job without the store's lease, so IsOutage returns false for three errors after which the job
+// could be running on another host. ErrVersion means that an incompatible lockrun version uses the store. ErrLastSeen means
+// that a lease or pause seen before the outage may still be in effect. ErrLocal means that only this host is misconfigured.
 func IsOutage(err error) bool {
 	unanswered := err != nil && !backends.Positive(err) && !panics.Is(err)
 	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, waiting.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
@@ -94,8 +99,9 @@ func (c *Acquisition) Take(ctx context.Context) error {
 		c.asked = slices.DeleteFunc(c.asked, func(m *Member) bool { return m == down })
 	}
 
-	// Every store that grants leases is unavailable, so the job would run without a lock. A pause or a recorded success in the
-	// record store can still prevent that.
+	// No store that grants leases is available, so the job is about to run without a lock. First check the record store,
+	// which keeps a copy of the history: the job must not run if the key is paused there, or if the run id has already
+	// succeeded.
 	return holder.Veto(ctx, c.others(ctx), c.Request, c.Options)
 }
 
@@ -137,8 +143,9 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	return c.blame(err), err
 }
 
-// prepare calls c.Prepare. If the run does not wait for an unavailable store, all its requests share one timeout, so Prepare
-// gets only half of the remaining time and leaves the rest for acquiring the lease.
+// prepare calls the c.Prepare callback, with a time limit if necessary. A run that is not configured to wait for an
+// unavailable store has a single timeout for all of its requests. In that case the callback gets half of the remaining time,
+// so that the other half is left for acquiring the lease.
 func (c *Acquisition) prepare(ctx context.Context) {
 	if c.Options.AwaitsStore() {
 		c.Prepare(ctx)
@@ -167,8 +174,9 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// The c.Prepare callback does not wait for an unavailable store, so first check that the store responds. The check is
-	// unnecessary if nameRun has just read the store's clock.
+	// Read the store's clock merely to test that the store is available. An error here makes the caller wait and retry,
+	// which would not happen if c.Prepare, called next, were the first to encounter the outage. Skip the test if nameRun has
+	// just read the clock to find the tick.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
@@ -191,10 +199,11 @@ func (c *Acquisition) storeDown(err error) {
 	}
 }
 
-// open opens the stores in c.asked, and combines them into c.Store.
+// open opens the stores in c.asked, and combines them into c.Store. On error, it also returns the store that failed.
 //
-// The run acquires the fallback's lease even while the backends are available, to ensure mutual exclusion with runs that have
-// fallen back. Failures of the fallback are ignored until a backend fails.
+// The fallback store is included even when there is no outage, so that this run cannot overlap with a run that holds only
+// the fallback's lease. As long as all regular stores are available, the fallback is optional, and its failures do not stop
+// the run.
 func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	var stores []full.Backend
 
@@ -231,8 +240,9 @@ func (c *Acquisition) fallbackDown(err error) {
 	}
 }
 
-// others returns the additional stores to check for a pause or an earlier success: the record store, and every store in
-// c.asked except the first.
+// others returns the secondary stores to check before the job starts, in case one of them shows that the key is paused or
+// that the run id has already succeeded. The result consists of c.asked[1:] and the record store, which keeps a copy of the
+// history.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)

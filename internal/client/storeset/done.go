@@ -33,11 +33,13 @@ type Marked struct {
 	Already      *backends.DoneError // set if the run id was already done in every store, so nothing changed
 }
 
-// MarkDone marks a run id as succeeded in all stores. It returns a *backends.HeldError while that run holds the key, and a
-// *backends.UsageError if the job's schedule has no such tick. All backends must be available.
+// MarkDone marks a run id as succeeded in all stores. It returns a *backends.HeldError if a run with that id currently holds
+// the key, and a *backends.UsageError if the job's schedule has no such tick. All stores with the Backend role must be
+// available.
 //
-// MarkDone checks all stores before writing, and writes to the main store first. From then on the run id cannot start, so the
-// other stores cannot refuse the mark, unless a run bypasses the main store with --on-unavailable.
+// To avoid marking only some of the stores, MarkDone checks them all before it writes, and writes to the main store first.
+// Once the main store has the mark, no run with that id can start and make a later write fail. The only exception is a run
+// that cannot reach the main store, and starts anyway because of --on-unavailable.
 func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	v := s.Visit(Backend)
 

@@ -51,7 +51,9 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	return runName{id: id}, nil
 }
 
-// namesIn returns the run ids of the current leases and recent runs, followed by the schedules that the key has had.
+// namesIn collects the run ids and schedules against which an operator's input can be matched. For each entry, it returns
+// the run ids of the current leases and recent runs. It then adds one runName with an empty id for each schedule that the
+// key has had.
 func namesIn(entries []*backends.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -67,8 +69,8 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory searches the key's history for a run id that does not match the job's current schedule. If no run has that
-// id, it returns the error passed as `refusal`.
+// nameInHistory searches the key's full history in the main store for a run with the given id. It is the last resort for an
+// id that is not a tick of the job's current schedule. If there is no such run, it returns the error passed as `refusal`.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 

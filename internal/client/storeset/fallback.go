@@ -11,8 +11,10 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// fallback is a view of a fallback store that contains only the keys of one main store; see fallback_keys.go. It deliberately
-// does not embed the store, so that no method can forward a key without mapping it.
+// fallback wraps a fallback store, which jobs use when their main store is unavailable. Jobs with different main stores can
+// share one fallback store, so the wrapper translates key names to keep those jobs apart; see fallback_keys.go.
+//
+// The store is deliberately not embedded, because a promoted method would pass on a key without translating it.
 type fallback struct {
 	store full.Backend
 	keys  keyMap
@@ -52,7 +54,8 @@ func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store
 func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
 func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
 
-// Claim and Claims are unsupported, because one main store's view of a fallback cannot be subdivided further.
+// Claim and Claims are unsupported. They serve to divide a shared store's keys among several main stores, and f already
+// contains the keys of only one main store.
 func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
 	return backends.Claim{}, errors.ErrUnsupported
 }
@@ -83,7 +86,8 @@ func (f *fallback) with(ctx context.Context, key string, do func(name string) er
 	return refusedAs(key, do(name))
 }
 
-// repeated maps r.Key to the name that an earlier request by the same owner used. found is false if there was no such request.
+// repeated translates r.Key to its name in the fallback store without contacting the store. It uses the name that was cached
+// when the same run (r.Owner) first requested the key. If no name is cached, found is false and r.Key is unchanged.
 func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool) {
 	r.Main = f.keys.main
 
@@ -233,8 +237,8 @@ func (f *fallback) Retire(ctx context.Context, key, holder string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Retire(ctx, name, holder) })
 }
 
-// Prune prunes only the main store's keys. In particular, it skips jobs that use the fallback as their only store, because
-// their retention periods may differ.
+// Prune deletes old data from the fallback store, but only for jobs whose main store is f.main. Other jobs may use the same
+// store, even as their only store, and are left alone because they may have different retention periods.
 func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
 	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
 	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, ours)

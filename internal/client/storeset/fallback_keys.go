@@ -11,11 +11,15 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Several main stores can share one fallback store, and do so by default. Their keys must be kept separate in the fallback.
+// Jobs with different main stores can share one fallback store, and do so by default. Two unrelated jobs might both use the
+// key "backup", so this file gives their keys different names in the fallback.
 //
-// The first main store to write a key claims the plain name, together with any existing data. Data from earlier releases
-// therefore remains valid, and a job that uses the fallback directly with -b shares the key. Every other main store gets an
-// alias. An alias stays in use once it exists, even if the plain key is later removed.
+// The first job to write the key reserves (claims) the name "backup" for its main store, and inherits any data under that
+// name. Keeping the plain name means that data from earlier lockrun versions remains valid, and that a job that selects the
+// fallback store directly with -b uses the same lock.
+//
+// For every other main store, the key is stored under an alias of the form "backup~<hash>". Once an alias exists it stays in
+// use, even if "backup" is later removed.
 
 // keyMap maps the keys of one main store to their names in a fallback store.
 type keyMap struct {
@@ -104,8 +108,10 @@ func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
 	return k.alias(key), err
 }
 
-// list returns a map from names in the fallback to the original keys, for keys that begin with sel.Prefix. It includes the
-// keys claimed by this main store, and the unclaimed keys for which adopt returns true.
+// list finds this main store's keys in the fallback store, limited to those that begin with sel.Prefix. The result maps the
+// name under which each key is stored to the key as the job knows it.
+//
+// A key that no main store has reserved is included only if adopt returns true for it.
 func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*backends.Entry) bool) (map[string]string, error) {
 	keys := map[string]string{}
 	for e, err := range k.store.Survey(ctx, backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped}) {
@@ -131,7 +137,8 @@ func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*ba
 
 func anyEntry(*backends.Entry) bool { return true }
 
-// These phrases are stored in a record's reason to explain why the run held the fallback's lease.
+// A run that held a lease in the fallback store has one of these phrases in the Reason field of its record. BesideNote means
+// that the run held the main store's lease as well. FellBackNote means that the run relied on the fallback during an outage.
 const (
 	BesideNote   = "beside the lease of "             // followed by the name of the main store, which was available
 	FellBackNote = "under the lease of the fallback " // followed by the name of the fallback
@@ -143,9 +150,11 @@ func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
 	return m.Roles != Fallback || usesFallback(e, s.Name())
 }
 
-// usesFallback reports whether the fallback's entry e belongs to a job of the given main store, rather than to a job
-// that uses the fallback as its only store. Earlier releases did not claim keys, so their jobs are recognised by the
-// reasons in their records.
+// usesFallback reports whether e, a key in the fallback store, belongs to a job whose main store is `main`. The key could
+// instead belong to a job that uses the fallback store directly, as its only store.
+//
+// A job that has a main store normally sets e.Claim. Earlier lockrun versions did not, so usesFallback also looks for the
+// phrases that they wrote into the Reason field of their run records.
 func usesFallback(e *backends.Entry, main string) bool {
 	noted := func(r backends.Record) bool {
 		return strings.Contains(r.Reason, FellBackNote) || strings.Contains(r.Reason+";", BesideNote+main+";")

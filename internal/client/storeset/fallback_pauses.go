@@ -24,8 +24,9 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob prevents a bulk pause from affecting an unrelated job that has the same key and uses the fallback as its
-// only store. If such a job exists, the main store's key is given a different name (an alias) in the fallback.
+// spareLocalJob protects an unrelated job when an operator pauses many keys with one command. Such a pause is also written
+// to the fallback store, where the same key may belong to a job that uses that store directly. If so, spareLocalJob gives
+// the main store's key a different name (an alias) in the fallback, so that the pause is written under the alias.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
 		if err != nil {
@@ -40,9 +41,11 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	return nil
 }
 
-// heldInMainToo reports whether the same run holds the key e.Key in both the fallback and the main store. During a job's
-// first run under an older lockrun version, this is the only evidence that the key belongs to the main store: those versions
-// do not mark their keys, and no run record exists yet.
+// heldInMainToo reports whether a run that holds e.Key in the fallback store also holds it in the main store. If so, the
+// fallback's key belongs to a job of that main store.
+//
+// This check is needed while an older lockrun version is running a job for the first time. Older versions do not tag a key
+// with its main store, and the job has no run record yet that would show the connection.
 func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
 	main, err := f.main.Open()
 	if err != nil || len(e.Running()) == 0 {
@@ -71,8 +74,8 @@ func (f *fallback) CopyPauseRules(ctx context.Context, key string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CopyPauseRules(ctx, name) })
 }
 
-// PauseRules returns the fallback store's pause rules. It omits rules that drain (pause) a host on behalf of a different
-// main store.
+// PauseRules returns the fallback store's pause rules that apply to the jobs of f.main. Several main stores can share the
+// fallback, so a rule that pauses a whole host is omitted if it was set for another main store.
 func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error) {
 	rules, err := f.store.PauseRules(ctx)
 	return f.ownRules(rules), err

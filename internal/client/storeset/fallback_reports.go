@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// Several main stores can share a fallback store, where each reserves (claims) the keys that it uses. The methods in this
-// file also report unclaimed keys, because the next run would claim such a key and inherit its data.
+// This file implements status and history queries on a fallback store. Several main stores can share a fallback, so each key
+// there is normally tagged with the main store that it belongs to. The queries return the keys of f.main, and also untagged
+// keys, because the next run would take over an untagged key together with its data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
 	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}) {

@@ -11,9 +11,11 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key's gaps (ranges of missed ticks) come only from the main store, because an additional store may see just this
-// host's runs. However, a tick that ran during an outage of the main store does not count as missed if another store
-// recorded its start.
+// This file works out which ticks a job with several stores has missed. A range of missed ticks is called a gap.
+//
+// Gaps are read only from the main store. Another store may see only this host's runs, and would count the ticks that other
+// hosts ran as missed. The other stores are used only to shrink the gaps: if one of them shows that a tick started while the
+// main store was unavailable, that tick was not missed.
 
 // fillGaps corrects the missed ticks (scheduled times) in e, by removing every tick for which the additional store m has
 // recorded a start.
@@ -63,8 +65,10 @@ func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch
 	return left
 }
 
-// recordsAndGaps is like allRecords, but computes missed ticks from the merged view of all stores. It excludes each store's
-// own records of missed ticks, so that they do not count towards q.Limit.
+// recordsAndGaps returns the records that match q from all stores, including records for ranges of missed ticks.
+//
+// One store may consider a tick missed although another store saw it run, so missed ticks are computed from the merged data
+// of all stores. They are left out of the query to each individual store, where they would use up part of q.Limit.
 func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
 	if !q.AsksFor(backends.Missed) {
 		return r.allRecords(ctx, q, sel)

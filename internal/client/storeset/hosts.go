@@ -10,14 +10,16 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// withRosters selects all keys, together with the data that shows which hosts request each key.
+// withRosters selects all keys, and loads the data for each key's roster: the list of hosts that have requested the key.
 var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
 
-// PauseHost drains a host in every available store, so that no new run with this holder name starts. It fails if a backend is
-// unavailable. seen reports whether any store has recently seen the holder.
+// PauseHost drains a host: it writes a rule to every available store that prevents new runs from starting on the host named
+// by holder. seen reports whether that host has recently used any key. PauseHost fails if a store with the Backend role is
+// unavailable.
 //
-// After writing the rule, PauseHost rewrites every key, as Pause does. This wakes the host's waiters, and makes acquisitions
-// already in progress fail their compare-and-swap, so that AwaitHost cannot miss a job.
+// After writing the rule, PauseHost rewrites every key, as Pause does. This wakes the host's waiting runs. It also makes a
+// lease request that is already in progress fail its compare-and-swap. Otherwise that request could start a job after
+// AwaitHost had found the host idle.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
 	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
@@ -48,7 +50,8 @@ func hasAsked(e *backends.Entry, holder string) bool {
 	return r != nil && slices.ContainsFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 }
 
-// AwaitHost is like Await, but waits for the jobs of one holder.
+// AwaitHost waits until no job is running on the host named by holder, or until limit has elapsed. Like [Set.Await], it
+// returns the keys that are still running.
 func (s *Set) AwaitHost(ctx context.Context, holder string, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, Keys{}, func(e *backends.Entry) bool { return runsOn(e, holder) }, limit, waiting)
 }

@@ -95,7 +95,8 @@ func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	return e
 }
 
-// mergeStates shows a key as held or paused if it is held or paused in any store, because one store is enough to block a run.
+// mergeStates combines two views of one key: `own` is the state known so far, and `other` is the state in the store m. The
+// result shows the key as held or paused if either view does, because one store is enough to block a run.
 func mergeStates(own []backends.State, m *Member, other []backends.State) []backends.State {
 	pause := pauseIn(own)
 	if pause == nil && pauseIn(other) != nil {
@@ -125,7 +126,9 @@ func mergeStates(own []backends.State, m *Member, other []backends.State) []back
 	return own
 }
 
-// pauseIn returns the pause of a key, or nil.
+// pauseIn returns the pause that is in effect on a key, or nil if the key is not paused. `states` describes that key: it has
+// one element per lease, or a single element if the key is not held. Checking the first element is enough, because it either
+// is the pause itself or, for a held key, carries the pause in its Pause field.
 func pauseIn(states []backends.State) *backends.State {
 	if states[0].State == backends.Paused {
 		return &states[0]

@@ -90,7 +90,8 @@ type Resumed struct {
 	Scopes []backends.PauseScope // the scopes of the remaining pause rules that overlap the selection
 }
 
-// Resume ends only the pauses that Pause has set for the same selection of keys. It fails if a backend is unavailable.
+// Resume undoes a call to Pause that had the same `keys` argument. Other pauses remain in effect: for example, resuming a
+// prefix does not resume a key that was also paused by name. Resume fails if a store with the Backend role is unavailable.
 func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	v := s.Visit(Backend)
 

@@ -14,8 +14,9 @@ import (
 type Report struct {
 	*Set
 
-	// StandIn allows partial results from the record store and the fallback when the main store is unavailable. Do not set it
-	// for health checks, because those stores cannot prove that a job is healthy.
+	// StandIn lets a query return partial results instead of an error when the main store is unavailable. The results then
+	// come from the stores with the Record or Fallback role. Do not set StandIn for health checks, because partial results
+	// cannot prove that a job is healthy.
 	StandIn bool
 }
 
@@ -74,11 +75,12 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 	}
 }
 
-// surveyWithoutMain produces the result of Survey when the main store has failed with the error `down`. If r.StandIn is set,
-// it yields the keys that are held in the fallback store.
+// surveyWithoutMain completes a Survey after the main store has failed with the error `down`. `named` is the number of keys
+// that the caller requested by name.
 //
-// Only the main store can show that a key is free. The error is therefore yielded instead if the fallback has no held keys,
-// or if any key requested by name is not held there.
+// If r.StandIn is set, it yields the keys that are currently held in the fallback store. The state of any other key is
+// unknown, because only the main store can show that a key is free. It therefore yields `down` instead if it finds no held
+// key, or if one of the named keys is not held.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
 	if r.StandIn {

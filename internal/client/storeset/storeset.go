@@ -20,7 +20,8 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Role is what a store does for a job. Roles can be combined with |.
+// Role is a bit mask that says how a job uses a store: to acquire leases (Backend), to keep a copy of its run history
+// (Record), or to acquire a lease when a backend is unavailable (Fallback). One store can have several roles.
 type Role uint8
 
 // Each role corresponds to the option that configures the store.
@@ -148,7 +149,8 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add appends a member. A fallback is restricted to the keys of the main store, unless it is also the record store.
+// Add adds the store m to the set. If its only role is Fallback, m may be shared with jobs that have a different main store,
+// so Add wraps it to hide the keys of those jobs.
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {

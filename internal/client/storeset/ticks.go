@@ -10,11 +10,12 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// ShareTicks marks a backend's incomplete ticks as finished if another store shows that they have ended. Call it
-// after a scheduled run.
+// ShareTicks copies information about finished ticks from one of a job's stores to another. If a backend lists a tick as
+// missed or unfinished, but another store shows that the tick has ended, ShareTicks marks it as finished in that backend.
+// Call it after a scheduled run.
 //
-// While a job is being migrated between stores, some hosts use only the old store, so the new store considers their ticks
-// missed. Without ShareTicks, --catch-up would run those ticks again once the old store is removed.
+// This matters while a job is being migrated between stores. Some hosts still use only the old store, so the new store
+// considers their ticks missed. Without ShareTicks, --catch-up would run those ticks again once the old store is removed.
 func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	if len(s.Members) == 1 {
 		return nil

@@ -61,8 +61,8 @@ func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason 
 	}
 }
 
-// recordUnlock writes the record of an unlocked run to the record store, because the run's holder may be dead
-// and unable to do so.
+// recordUnlock adds a forcibly unlocked run to the record store, which keeps a copy of the job's history. A run normally
+// writes that copy itself, but the process of an unlocked run may be dead.
 func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string) {
 	l := ended[0]
 	if l.Ended || l.Job != "" || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// These constants bound how long after the end of a run each kind of data may still be written to the store.
+// Data about a run can reach the store some time after the run has ended. These constants are the longest delays that a Feed
+// allows for: for a run's record, for the record of a refused run, for the job's output, and for a corrected outcome.
 const (
 	lateRun        = 10 * time.Minute
 	lateRefusal    = 30 * time.Second
@@ -38,8 +39,9 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only recent records. Later polls reread that period, and would otherwise
-// report its existing records as new.
+// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip those
+// minutes: later polls look back that far for records that were written late, and would mistake the existing records for new
+// ones.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -151,15 +153,18 @@ func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether to read the key's stored host roster. After the first read, the feed updates the roster from the
-// records, and rereads it only to detect retired hosts.
+// needsRoster reports whether this poll must read the key's roster (the list of hosts that request the key) from the store.
+// The feed reads the roster once, and then keeps its copy up to date from new run records. It reads the roster again only to
+// find out whether an operator has removed a host.
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
 }
 
-// depth returns how far back to read a key's history. It adds a margin for clock skew, so that a record and its copy in
-// another store are read together and can be deduplicated.
+// depth returns how far back this poll must read a key's history.
+//
+// Two stores may have recorded the same run with slightly different times because of clock skew. depth goes back an extra
+// ClocksApart, so that the poll reads both records and can merge them.
 func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 	p, known := f.keys[e.Key]
 	if !known {
@@ -201,8 +206,11 @@ func (f *Feed) news(e *backends.Entry) (all []News) {
 	return all
 }
 
-// lastOfEachRun keeps only the latest record of each run. A run has two records if its first lease expired before the response
-// arrived, and it then acquired another. Keeping both would produce a spurious correction at every poll.
+// lastOfEachRun keeps only the latest record of each run.
+//
+// A run can have two records: if the store grants a lease so slowly that it has expired when the response arrives, the run
+// acquires a second lease, and each lease leaves a record. With both records, every poll would report that the run's outcome
+// had changed.
 func lastOfEachRun(records []backends.Record) (last []*backends.Record) {
 	places := make(map[uint64]int, len(records))
 	for i := range records {
@@ -247,10 +255,12 @@ func (f *Feed) advance(e *backends.Entry) {
 // fewestRecent is the minimum number of runs in Entry.Recent, provided that the store has that many.
 const fewestRecent = 5
 
-// noteForgetting detects that the key was removed by `lockrun forget` and recreated since the last poll.
+// noteForgetting checks whether the key was deleted with `lockrun forget` and recreated since the last poll. If so, it saves
+// that fact, so that [Feed.Gone] reports the key's earlier records as deleted.
 //
-// This normally shows as a change of Entry.Began. Older releases may drop that field, in which case the key counts as
-// recreated if all of its runs have higher tokens than those seen before.
+// A recreated key normally has a later e.Began, but older lockrun versions may erase that field. Without it, the key counts
+// as recreated if its earlier runs have vanished, that is, if all runs in its history have higher fencing tokens than any
+// seen before.
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }

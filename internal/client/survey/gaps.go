@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Gaps deduplicates gaps (ranges of missed ticks) for append-only output. A gap is reported when it first appears, and again
-// when it ends if it has grown in the meantime.
+// Gaps remembers which ranges of missed ticks (gaps) have been reported, so that a log does not repeat them at every poll. A
+// gap is reported when it first appears. If more ticks are missed after that, the gap is reported once more when it has
+// stopped growing.
 type Gaps struct {
 	told map[string]time.Time // the last missed tick that was reported, by key
 }

@@ -2,6 +2,6 @@ package waiting
 
 import "time"
 
-// ExtendTimeout adds d, which was spent on DNS lookups, to the timeout that the run's current requests share. It does not change
-// how long the run waits for its key or for its store.
+// ExtendTimeout extends the current request timeout by d, the time spent on DNS lookups, so that slow DNS does not count
+// against the store. The timeout is measured from s.wokeAt. Limits on waiting, such as --wait, are not affected.
 func (s *Seen) ExtendTimeout(d time.Duration) { s.wokeAt += d }

@@ -87,9 +87,11 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 // noteOutage records that the run has had to wait for an unavailable store.
 func (c *Contact) noteOutage() { c.worst = max(c.worst, failed) }
 
-// refused clears the error state after the store has responded that the key is held or paused. Do not call it for a Settling
-// result (a free key withheld after a possible outage): that result involves no write, so the run might still lack write
-// permission.
+// refused records that the store has responded that the key is held or paused. Any earlier error, such as a missing
+// permission, is then considered resolved.
+//
+// Do not call refused when the store only delays granting a free key after a possible outage (a Settling result). The store
+// writes nothing for that response, so the run might still lack write permission.
 func (c *Contact) refused() { c.inError = false }
 
 // answeredFor returns how long the store has been responding without a failure.

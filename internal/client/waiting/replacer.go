@@ -7,12 +7,14 @@ import (
 )
 
 const (
-	// replacerRecheck is how often a run with --replace checks that it is still waiting for a holder to stop, rather than
-	// for a pause to end.
+	// replacerRecheck is how often a run with --replace repeats its lease request while it waits for the running job to
+	// stop. An operator may have paused the key in the meantime, and without --wait the run must not wait for a pause to
+	// end.
 	replacerRecheck = 5 * time.Second
 
-	// stopNotice is how long a run with --replace waits for the holder to confirm that it honours stop requests. It is long
-	// enough for the stores with the longest polling interval.
+	// stopNotice is how long a run with --replace waits for the current lease holder to confirm that it will stop its job.
+	// With some stores the holder finds the stop request only by polling, so stopNotice must cover the longest polling
+	// interval.
 	stopNotice = 25 * time.Second
 )
 

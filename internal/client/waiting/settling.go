@@ -7,21 +7,24 @@ import (
 	"github.com/lockrun/lockrun/internal/backoff"
 )
 
-// A store that has responded for only a few seconds may just have recovered from an outage. During this settling period, a run
-// sends a backends.Caution with its requests, which allows the store to refuse the run even though the key is free. That gives
-// other runs time to report their results and to rejoin the queue.
+// This file delays a run briefly when the store may just have recovered from an outage. Other runs need that time to record
+// the results of jobs that ended during the outage, and to rejoin the queue.
 //
-// Such a refusal must never cause a skip, because no other run holds the key. Nor does it prove that the store is healthy: it
-// needs only a read, which succeeds even on a full disk. The run therefore waits until the store has responded for long
-// enough. A failed request restarts the settling period, and is subject to the usual time limits for store failures.
+// The delay is called the settling period, and lasts until the run has seen the store respond for a few seconds without a
+// failure. During that period, lease requests carry a backends.Caution, which allows the store to refuse a key that is free.
+//
+// A run that is refused in this way must wait rather than skip its job, because no other run holds the key. The refusal does
+// not prove that the store is healthy, because it needs only a read, which succeeds even on a full disk. If a request fails,
+// the settling period starts again, and the usual time limits for store failures apply.
 
 const (
 	// ReportTime is how long the store must have been responding before a run repeats an attempt whose result is unknown. If
 	// that attempt finished during an outage, its host can report the result in this time.
 	ReportTime = 4 * time.Second
 
-	// requeueTime is how long waiters allow each other to rejoin the queue after an outage. It includes the time that a
-	// hanging request needs to time out. If the store refused connections, no request hangs, and ReportTime is used instead.
+	// requeueTime is how long a run holds back after an outage, so that other waiting runs can rejoin the queue in their
+	// original order. It is long enough for another run's hanging request to time out. If the store refused connections
+	// during the outage, requests did not hang, and the shorter ReportTime is used instead.
 	requeueTime = lateReleaseTime + time.Second
 )
 
@@ -73,9 +76,11 @@ func (m *moment) waitDeadline() time.Duration {
 	return max(m.keyDeadline(), m.storeDeadline())
 }
 
-// cautionForQueue returns the post-outage restrictions (see [Caution]) to use while waiting in the queue, and the time at
-// which to request the lease again. Restrictions are returned only if they currently block the run, because they soon
-// expire, whereas the wait may last much longer.
+// cautionForQueue is the variant of caution for a run that is about to wait in the key's queue. It returns the restrictions
+// that keep the run from acquiring a free key just after an outage, and the time at which to request the lease again.
+//
+// If the run is waiting only because the key is busy, no restrictions are returned. They are meant to last a few seconds,
+// but would apply to the whole wait, which may be much longer.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 

@@ -71,7 +71,8 @@ type Answer struct {
 	Vetoed  bool             // only an additional store refused the request
 	Reserve bool             // the run polled the key occasionally instead of watching it from the queue
 
-	// LastSeen is the lease or pause that the store reported most recently. It is needed only with the Continues policy.
+	// LastSeen is the lease or pause that the store most recently reported as blocking the run. It is needed only if the job
+	// may start during an outage (the Continues policy), because the run must first wait for that lease or pause to expire.
 	LastSeen *backends.HeldError
 }
 

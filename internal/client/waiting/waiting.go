@@ -98,8 +98,9 @@ const (
 // ResolvingTick returns the initial state of a run that is about to read the store's clock.
 func ResolvingTick() Seen { return Seen{phase: resolvingTick} }
 
-// Acquiring returns the initial state of a run that is about to request its lease. waited is the time already spent waiting
-// for the store, and askedAt is the time from which the request timeout counts.
+// Acquiring returns the initial state of a run that is about to request its lease. `waited` is how long the run has already
+// waited for an unavailable store. The request timeout is measured from askedAt, which is in the past if earlier requests
+// have used part of the timeout.
 func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
@@ -151,9 +152,12 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// Restart the --wait period after a store outage. A run may wait for the store for the whole --standby period, so the
-	// outage may have used up the shorter --wait, which applies when a different run holds the key. That run may have
-	// finished during the outage, and its host needs time to release the lease.
+	// A different run holds the key, so --wait applies. If the store has just recovered from an outage, start that period
+	// again.
+	//
+	// For example, with --wait 30s and --standby 2h, the run may have waited an hour for the store, so the 30 seconds are
+	// long over. Giving up now would be premature, because the other job may have finished during the outage, and its host
+	// needs time to release the lease.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
 		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
@@ -169,10 +173,12 @@ func (m *moment) storeDeadline() time.Duration {
 	return min(later(m.StoreWaitStart, max(m.Wait, m.Standby)), m.NextTick)
 }
 
-// outageDeadline is like storeDeadline, but lets a run that is already waiting for its key continue until keyDeadline.
+// outageDeadline returns the time at which the run gives up during a store outage. This is normally storeDeadline. A run
+// that was already waiting for a busy key when the store failed may wait until keyDeadline, if that is later.
 func (m *moment) outageDeadline() time.Duration {
-	// A standby keeps waiting regardless of --on-unavailable, because it knows that another host is running the
-	// same tick or run id.
+	// standsBy is true if this run is waiting to take over from another host that is running the same tick or run id. Such a
+	// run keeps waiting during an outage even if --on-unavailable would let it start, because it would duplicate that host's
+	// work.
 	standsBy := m.StandsBy && m.blockedBySameRun()
 	waitsForKey := m.phase > acquiring && !m.waitsOnlyForStop()
 
@@ -220,8 +226,8 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// With --standby or --replace, the time limit depends on who holds the key. The holder may have changed during the wait,
-	// so reaching the current limit does not make this the last request.
+	// Mark the request as the run's last if the wait time is over and cannot be extended. With --standby or --replace it can
+	// be extended: the limit depends on which run holds the key, and the response may reveal a new holder.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -260,8 +266,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// Do not send a final request until the --standby period is over. If a final request is refused, the store records the
-	// run as skipped, even if the key now has a holder that --standby should wait for.
+	// mayStandBy is true while the --standby period lasts. In that period, avoid sending a request marked as Last, because
+	// the store records the run as skipped if it refuses such a request. That would be wrong if another host had just
+	// started the same tick, since this run should then wait in case that host fails.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -279,8 +286,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// A temporary refusal does not move the run to the queued phase, because no job may be running. With multiple stores,
-	// the key may merely be reserved by another run that is waiting for an unavailable store.
+	// Stay in the acquiring phase after a transient refusal, because it does not prove that a job is running. For example, a
+	// run with two stores may have reserved the key in the first store, and still be waiting for the second to respond.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -311,8 +318,9 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// With --on-unavailable run or fallback, the key's last observed state decides whether the job may start during an
-	// outage. Such a run must therefore watch the key continuously instead of polling it occasionally.
+	// mayContinue is true if the job may start during an outage (--on-unavailable run or fallback). Whether that is safe
+	// depends on the state of the key just before the store failed. To keep that knowledge current, such a run must watch
+	// the key continuously instead of polling it occasionally.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -323,8 +331,8 @@ func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
 	m.hasQueued = m.hasQueued || m.answer.Reserve // a standby that only polls has no queue position to restore after an outage
 
-	// Treat a failure to join the queue as a store outage. After an outage, waiting runs give each other time to rejoin the
-	// queue, which restores their original order.
+	// If the run could not create its queue entry, proceed as after a store outage. Other waiting runs may have had the same
+	// problem, and after an outage all runs hold back briefly, so that they can rejoin the queue in their original order.
 	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -338,7 +346,8 @@ func (m *moment) afterQueue() Step {
 		return m.ask()
 	}
 
-	// A failed wait counts as an outage, because the same failure may have prevented the holder from releasing its lease.
+	// If the store returned an error while this run was waiting in the queue, count that as an outage, which may extend the
+	// wait (see limitFor). The same failure may have prevented the current holder from releasing its lease.
 	m.failedSince = m.failedSince || hasFailed
 
 	// If the pause is in another store, waiting in this store's queue may return immediately. Sleep to avoid a busy loop.
@@ -349,8 +358,9 @@ func (m *moment) afterQueue() Step {
 	return m.ask()
 }
 
-// extendWait returns the next step after a transient refusal when the wait time is over. The run retries briefly, because the
-// key may become free, or pass to a holder for which a longer limit applies.
+// extendWait lets a run keep retrying for up to longestTransient after its wait time is over. It is used when the key is
+// blocked only temporarily, for example by the queue entry of a dead process. The key may soon become free, or be acquired
+// by a run for which this run is allowed to wait longer, as with --standby.
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -389,8 +399,9 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// If a retry hung until the deadline, the store may have recovered meanwhile, so allow one more short request. Cancelling
-	// the retry earlier instead would give a slow store less time to respond.
+	// hungUntilLimit is true if the latest retry hung for the rest of the time that the run may wait. The store may have
+	// recovered while that request was hanging, so the run sends one more short request before giving up. The alternative, a
+	// shorter timeout for retries, would leave a slow store less time to respond.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 

@@ -54,7 +54,7 @@ func (r *Repeat) Attempts() int {
 func (r *Repeat) Caution() string {
 	switch {
 	case r.NoAttemptLeft:
-		return "the run has no attempt left and may be incomplete; check its work before allowing another attempt"
+		return "the run has no attempt left and may be incomplete; check its work before you retry it"
 	case health.Interrupted(r.Run):
 		return "the run was interrupted and may be incomplete; check its work before running it again"
 	}

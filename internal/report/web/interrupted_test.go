@@ -44,7 +44,7 @@ func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
 	j := assessed(run)
 	j.addRecords(refusal)
 
-	wants(t, "the advice", offered(j), "check its work before allowing another attempt", "--attempts 2")
+	wants(t, "the advice", offered(j), "check its work before you retry it", "--attempts 2")
 }
 
 func TestNoAdviceWhileATickRunsAgain(t *testing.T) {

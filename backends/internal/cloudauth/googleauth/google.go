@@ -176,7 +176,7 @@ func machineToken(ctx context.Context) (*oauth2.Token, error) {
 	case err != nil:
 		return nil, errors.New("cannot parse the response from Google's metadata server")
 	case token.AccessToken == "":
-		return nil, errors.New("the Google's metadata server has no service account for this machine")
+		return nil, errors.New("the Google metadata server has no service account for this machine")
 	}
 
 	token.Expiry = time.Now().Add(time.Duration(token.ExpiresIn) * time.Second)

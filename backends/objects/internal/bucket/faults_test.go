@@ -66,7 +66,7 @@ func TestRefusals(t *testing.T) {
 		body, want string
 	}{
 		{"s3", 301, "<Code>PermanentRedirect</Code>", "set region"},
-		{"s3", 403, "<Code>AccessDenied</Code>", "may get, put, delete and list"},
+		{"s3", 403, "<Code>AccessDenied</Code>", "permission to get, put, delete and list"},
 		{"gs", 401, `{"error": {"message": "Invalid Credentials"}}`, "check the credentials.*roles/storage.objectUser.*scope"},
 		{"gs", 404, "The specified bucket does not exist.", "lockrun init"},
 	} {

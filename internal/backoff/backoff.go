@@ -17,7 +17,7 @@ const minDelay = 50 * time.Millisecond
 
 type deadlinesKey struct{}
 
-// WithDeadline adds a deadline that is left from now. The deadlines that ctx already has remain in effect.
+// WithDeadline adds a deadline at time.Now().Add(left). The deadlines that ctx already has remain in effect.
 func WithDeadline(ctx context.Context, left time.Duration) context.Context {
 	if left <= 0 {
 		return ctx

@@ -14,7 +14,7 @@ import (
 // StopRequest says which jobs to stop.
 type StopRequest struct {
 	Key    string
-	Token  int64 // 0: all runs of the key
+	Token  int64 // the fencing token of the run to stop, or 0 for all runs of the key
 	Reason string
 	Wait   time.Duration
 	Asked  func(job backends.State) // if not nil, called for each job that was sent a stop request
@@ -43,8 +43,8 @@ type Stopped struct {
 // Stop sends a stop request to the holders of a key, and waits for their jobs to end. It identifies the holders in all stores
 // first, so that it cannot stop a run that acquires the key later.
 //
-// Stop returns ErrNotHeld if no job is running, and an error if a backend is unavailable. Even on error, it returns the jobs
-// that were sent a request.
+// Stop returns the jobs that were sent a request, even if it also returns an error because a required store is
+// unavailable. If no job is running, it returns ErrNotHeld.
 func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	v := s.Visit(Backend)
 
@@ -120,7 +120,8 @@ func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	}
 }
 
-// fateOf returns the job's state according to the first store that has its lease or its record.
+// fateOf determines whether the job that held the leases h is still running, and if not, how it ended. It queries the
+// stores in order until it finds the job's lease or history record.
 func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 	job := Stopped{Job: h[0].State, Fate: Running}
 
@@ -153,8 +154,9 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	// If l.Job is set, l is the lease on one of a run's additional keys. Such keys have no history, so search the history of
-	// the run's main key, l.Job.
+	// isRun reports whether r is the record of the run that held lease l. A run can lock additional keys (--with), but is
+	// recorded only under its main key. For a lease on an additional key, l.Job names that main key, and the record is
+	// matched by owner instead of by token.
 	isRun := func(r backends.Record) bool {
 		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
 	}

@@ -1,11 +1,12 @@
-// Package storeset groups the stores of one job: its backends, its record store and its fallback. All commands access the
-// stores through a [Set].
+// Package storeset groups the stores that one job uses; see [Role] for their purposes. All commands access the stores
+// through a [Set].
 //
-// The package also implements the operator commands, so that they treat the stores consistently. Each command reads all stores
-// before it stops or removes anything. visit.go handles unavailable stores, and identity.go matches a run across stores.
+// The package also implements operator commands such as stop and unlock, so that they treat the stores consistently. Each
+// command reads all stores before it stops or removes anything. visit.go handles unavailable stores, and identity.go
+// matches a run across stores.
 //
-// The package does not deal with options, messages or drivers, and contacts one store at a time, so that the
-// simulator can run it.
+// So that simulation tests can run this package, it contacts one store at a time, and does not parse options, print
+// messages or load drivers.
 package storeset
 
 import (
@@ -24,11 +25,11 @@ import (
 // (Record), or to acquire a lease when a backend is unavailable (Fallback). One store can have several roles.
 type Role uint8
 
-// Each role corresponds to the option that configures the store.
+// The roles that a store can have. Each role is configured by a separate option.
 const (
 	Backend  Role = 1 << iota // a run must acquire a lease from this store
 	Record                    // the store receives a copy of each record
-	Fallback                  // a run also acquires this store's lease, which is sufficient if a backend is unavailable
+	Fallback                  // a run also acquires a lease here, and relies on it if a Backend store is unavailable
 
 	Leases = Backend | Fallback
 	Any    = Backend | Record | Fallback
@@ -61,7 +62,8 @@ func Opened(roles Role, b full.Backend) *Member {
 // Is reports whether the member has one of these roles.
 func (m *Member) Is(roles Role) bool { return m.Roles&roles != 0 }
 
-// Open returns the store. After a failure, the next call tries again. [Set.Close] closes it.
+// Open returns the store's client, creating it on first use. If that fails, the next call tries again. The client stays
+// open until [Set.Close].
 func (m *Member) Open() (full.Backend, error) {
 	if b := m.opened(); b != nil {
 		return b, nil
@@ -94,8 +96,8 @@ func (m *Member) closeForNow() {
 	}
 }
 
-// standInFor wraps the fallback store m so that it exposes only the keys of the given main store. Several main stores can
-// share one fallback.
+// standInFor makes m the fallback store for main, to be used when main is unavailable. Several main stores can share one
+// fallback, so m is wrapped to expose only the keys that belong to main.
 func (m *Member) standInFor(main *Member) {
 	if m.backend != nil {
 		m.backend = fallbackOf(main, m.backend)
@@ -130,16 +132,18 @@ func (m *Member) Name() string {
 // Set holds the stores of a job.
 type Set struct {
 	Members []*Member     // the backends in their order, then the record store, then the fallback
-	Timeout time.Duration // limits one request
+	Timeout time.Duration // the timeout of each request
 
 	// LeftOut, if not nil, is called when an operation continues without an unavailable store.
 	LeftOut func(m *Member, why error)
 
-	// Skipped, if not nil, is called for each key that a listing omits because a newer release wrote it.
+	// Skipped, if not nil, is called when a listing omits a key because the key's data requires a newer version of
+	// lockrun.
 	Skipped func(key string, why error)
 }
 
-// New returns a Set of the given stores, with the default timeout. The first store must have the Backend role.
+// New returns a Set of the given stores, with the default timeout. The first member becomes the main store, so its Roles
+// must include Backend.
 func New(members ...*Member) *Set {
 	s := &Set{Timeout: backends.DefaultTimeout}
 	for _, m := range members {
@@ -149,8 +153,8 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add adds the store m to the set. If its only role is Fallback, m may be shared with jobs that have a different main store,
-// so Add wraps it to hide the keys of those jobs.
+// Add adds the store m to the set. A fallback store can be shared by several main stores, so if m is only a fallback, Add
+// restricts it to the keys of this set's main store.
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {
@@ -177,8 +181,8 @@ func (s *Set) One(role Role) *Member {
 // Name returns the name of the main store.
 func (s *Set) Name() string { return s.Main().Name() }
 
-// Check opens all members, which does not use the network, and returns the first error caused by an invalid URL. A member that
-// cannot be opened for another reason is treated as unavailable when it is used.
+// Check validates the URL of each store by opening it, which does not use the network. Check ignores errors other than an
+// invalid URL, because they are reported when the store is used.
 func (s *Set) Check() error {
 	for _, m := range s.Members {
 		_, err := m.Open()
@@ -190,7 +194,7 @@ func (s *Set) Check() error {
 	return nil
 }
 
-// closeTime is how long Close waits for a client library that hangs.
+// closeTime is the timeout of Close, in case a store's client library hangs.
 const closeTime = time.Second
 
 // Close closes the members that are open. It releases no lease.

@@ -41,8 +41,8 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
-// endedElsewhere returns the ticks (scheduled times) that are incomplete in e, but have ended according to another store.
-// `own` is the store from which e was read.
+// endedElsewhere returns the ticks that the store `own` lists as missed or unfinished, but that another store lists as
+// ended. e is the key's entry in `own`.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
 	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
 		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning

@@ -9,10 +9,11 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Unlock breaks the leases of the run with the given token in every available store. A token of 0 selects all holders of key.
+// Unlock forcibly releases a run's leases in every available store. token is the run's fencing token, or 0 to unlock all
+// holders of key.
 //
-// Unlock returns ErrNotHeld if there is no such run, and an error if a backend is unavailable. Even on error, it returns one
-// lease for each run that it unlocked.
+// Unlock returns one lease for each run that it unlocked, even if it also returns an error because a required store is
+// unavailable. If no run matches, it returns ErrNotHeld.
 func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string) (broken []backends.State, _ error) {
 	v := s.Visit(Backend)
 
@@ -49,8 +50,8 @@ func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (en
 	return ended
 }
 
-// breakAdditional breaks a run's leases on its additional keys. If the run's host is dead, they would otherwise stay
-// held until they expire.
+// breakAdditional forcibly releases the additional keys that a run has locked with --with. If the run's host is dead,
+// those keys would otherwise stay held until their leases expire.
 func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason string) {
 	for _, key := range run.With {
 		for _, h := range v.holders(ctx, key, 0) {
@@ -61,8 +62,8 @@ func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason 
 	}
 }
 
-// recordUnlock adds a forcibly unlocked run to the record store, which keeps a copy of the job's history. A run normally
-// writes that copy itself, but the process of an unlocked run may be dead.
+// recordUnlock records that a run was forcibly unlocked. It writes to the record store, an optional store that keeps a
+// copy of the job's history. A run normally writes there itself, but this run's process may be dead.
 func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string) {
 	l := ended[0]
 	if l.Ended || l.Job != "" || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {

@@ -12,12 +12,12 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// Data about a run can reach the store some time after the run has ended. These constants are the longest delays that a Feed
-// allows for: for a run's record, for the record of a refused run, for the job's output, and for a corrected outcome.
+// Data can reach the store some time after a run has ended. These constants are the longest delays that a Feed allows for,
+// by kind of data.
 const (
-	lateRun        = 10 * time.Minute
-	lateRefusal    = 30 * time.Second
-	lateOutput     = 5 * time.Second
+	lateRun        = 10 * time.Minute   // the record of a finished run
+	lateRefusal    = 30 * time.Second   // the record of a run that was refused the lease
+	lateOutput     = 5 * time.Second    // the job's output
 	lateCorrection = 7 * 24 * time.Hour // the actual result of a run that was recorded as crashed
 )
 
@@ -31,7 +31,7 @@ type Feed struct {
 
 	polls int
 	keys  map[string]progress
-	seen  map[uint64]sighting // by ID
+	seen  map[uint64]sighting // records already delivered, keyed by ID(record)
 }
 
 // Everything is a value for Feed.First that reads all records.
@@ -39,9 +39,8 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip those
-// minutes: later polls look back that far for records that were written late, and would mistake the existing records for new
-// ones.
+// Lately is a value for Feed.First that reads only the last few minutes of a key's history. This is the minimum for a
+// first poll, because later polls reread those minutes and would report any unseen record as new.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -56,7 +55,7 @@ type progress struct {
 
 	began, forgotten int64 // Entry.Began and the time of the last `lockrun forget`, in Unix microseconds
 	roster           *backends.Roster
-	silent           bool // one of the key's hosts is in the state roster.Silent
+	silent           bool // one of the key's hosts has stopped requesting ticks (roster.Silent)
 }
 
 type sighting struct {
@@ -139,7 +138,8 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	return nil
 }
 
-// since returns the earliest possible end time of a record that has not been read yet.
+// since returns the time from which the next poll must read records. It is somewhat earlier than the previous read,
+// because records can be written late. If refusal is true, the result applies to the records of refused runs.
 func (p progress) since(refusal bool) time.Time {
 	if refusal {
 		return time.Unix(p.refusals, 0).Add(-lateRefusal)
@@ -147,15 +147,14 @@ func (p progress) since(refusal bool) time.Time {
 	return time.Unix(p.runs, 0).Add(-lateRun)
 }
 
-// rescan reports whether to read the key's refusal records again. They must be polled periodically, because recording a
-// refusal does not change the key's revision.
+// rescan reports whether it is time to reread the records of runs that were refused the key. Writing such a record does
+// not change the key's revision, so they are reread every f.Rescan even if the revision is the same.
 func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether this poll must read the key's roster (the list of hosts that request the key) from the store.
-// The feed reads the roster once, and then keeps its copy up to date from new run records. It reads the roster again only to
-// find out whether an operator has removed a host.
+// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. The feed
+// caches the roster, and rereads it only to detect that an operator has removed a host.
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
@@ -252,15 +251,15 @@ func (f *Feed) advance(e *backends.Entry) {
 	f.keys[e.Key] = p
 }
 
-// fewestRecent is the minimum number of runs in Entry.Recent, provided that the store has that many.
+// Every store returns at least the last fewestRecent runs in Entry.Recent. A shorter list is therefore the key's entire
+// history.
 const fewestRecent = 5
 
-// noteForgetting checks whether the key was deleted with `lockrun forget` and recreated since the last poll. If so, it saves
-// that fact, so that [Feed.Gone] reports the key's earlier records as deleted.
+// noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the last poll, so that
+// [Feed.Gone] can report the old records as deleted.
 //
-// A recreated key normally has a later e.Began, but older lockrun versions may erase that field. Without it, the key counts
-// as recreated if its earlier runs have vanished, that is, if all runs in its history have higher fencing tokens than any
-// seen before.
+// The usual evidence is that e.Began, the key's creation time, has increased. Older lockrun versions may erase that field.
+// In that case, the evidence is that all previously seen runs have disappeared from the key's history.
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }

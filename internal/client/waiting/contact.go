@@ -23,7 +23,7 @@ type Contact struct {
 	passwordRejected bool // the store has rejected the password at least once
 
 	downSince  time.Duration // when the current series of failed requests began
-	inError    bool          // the latest failure was an error other than an outage; reset by refused
+	inError    bool          // the latest failure was an error other than an outage, such as a rejected password
 	errorSince time.Duration // when inError became true
 }
 
@@ -84,14 +84,14 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	c.noteOutage()
 }
 
-// noteOutage records that the run has had to wait for an unavailable store.
+// noteOutage records a store outage by raising c.worst, the most severe failure seen so far, to at least `failed`.
 func (c *Contact) noteOutage() { c.worst = max(c.worst, failed) }
 
-// refused records that the store has responded that the key is held or paused. Any earlier error, such as a missing
-// permission, is then considered resolved.
+// refused clears the error state after the store has refused a lease because the key is held or paused. That is a normal
+// response, so any earlier error, such as a missing permission, is considered resolved.
 //
-// Do not call refused when the store only delays granting a free key after a possible outage (a Settling result). The store
-// writes nothing for that response, so the run might still lack write permission.
+// Do not call it for a refusal of kind [Settling]. That response involves no write, so the run might still lack write
+// permission.
 func (c *Contact) refused() { c.inError = false }
 
 // answeredFor returns how long the store has been responding without a failure.

@@ -8,8 +8,7 @@ import (
 
 const (
 	// replacerRecheck is how often a run with --replace repeats its lease request while it waits for the running job to
-	// stop. An operator may have paused the key in the meantime, and without --wait the run must not wait for a pause to
-	// end.
+	// stop. Repeating the request lets the run give up promptly if an operator pauses the key.
 	replacerRecheck = 5 * time.Second
 
 	// stopNotice is how long a run with --replace waits for the current lease holder to confirm that it will stop its job.
@@ -26,8 +25,8 @@ type replacer struct {
 	unconfirmedAfter time.Duration // how long the run had waited when it first saw the unconfirmed holder
 }
 
-// limitFor returns the total time to wait for holder. There is no limit if the holder honours stop requests, because it will
-// either stop or lose its lease.
+// limitFor returns how long, in total, a run with --replace waits for the current lease holder to stop. If the holder
+// supports stop requests, the wait is unlimited, because the holder will either stop or lose its lease.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {
 	willStop := !holder.Unstoppable || holder.Token == r.stoppable
 

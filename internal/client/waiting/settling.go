@@ -18,13 +18,13 @@ import (
 // the settling period starts again, and the usual time limits for store failures apply.
 
 const (
-	// ReportTime is how long the store must have been responding before a run repeats an attempt whose result is unknown. If
-	// that attempt finished during an outage, its host can report the result in this time.
+	// ReportTime is how long a run waits, once the store is responding, before it reruns a tick or run id that has no
+	// recorded result. The original job may have finished during an outage, and its host needs this time to record the
+	// result.
 	ReportTime = 4 * time.Second
 
-	// requeueTime is how long a run holds back after an outage, so that other waiting runs can rejoin the queue in their
-	// original order. It is long enough for another run's hanging request to time out. If the store refused connections
-	// during the outage, requests did not hang, and the shorter ReportTime is used instead.
+	// requeueTime is how long a run waits after an outage before it acquires a free key, so that other waiting runs can
+	// rejoin the queue in their original order. It allows time for their hung requests to time out.
 	requeueTime = lateReleaseTime + time.Second
 )
 
@@ -36,14 +36,16 @@ func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	return caution
 }
 
-// caution returns the restrictions that apply to a lease request because the store may just have recovered from an outage.
-// settledAt is the time at which the first restriction expires.
+// caution returns flags for the next lease request. The flags allow the store to refuse a free key shortly after an
+// outage, so that other runs have time to reconnect. settledAt is the earliest time at which one of the flags is no longer
+// needed.
 func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
 
-	// If the store rejected this run's password, it probably rejected the lease holder's too. Allow extra time for the holder
-	// to report its result, because its authentication backoff may end later than this run's.
+	// reportTime is how long to wait for the previous lease holder to record its result. Wait longer if the store has
+	// rejected this run's password: the holder's password was probably rejected too, and the holder may still be backing
+	// off.
 	reportTime := ReportTime
 	if m.Store.passwordRejected {
 		reportTime += backoff.Postponement
@@ -53,13 +55,14 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 		c.Unreported, settledAt = true, m.now+reportTime-answeredFor
 	}
 
+	// If the store refused connections, other runs have no hung requests to wait for, so a shorter delay is enough.
 	requeue := requeueTime
 	if m.Store.worst == unreachable {
 		requeue = ReportTime
 	}
 
-	// Give other waiters time to rejoin the queue, but only until waitDeadline: running out of order is
-	// better than not running.
+	// After an outage, delay acquiring the key so that runs that were ahead of this one can rejoin the queue. End the
+	// delay at this run's deadline, because running out of order is better than not running.
 	waitedForStore := m.Store.worst >= failed && max(m.Wait, m.Standby) > 0
 	if waitedForStore && !m.hasQueued && !m.Replace && answeredFor < requeue && m.now < m.waitDeadline() {
 		c.Unordered, settledAt = true, min(settledAt, m.now+requeue-answeredFor, m.waitDeadline())
@@ -76,11 +79,10 @@ func (m *moment) waitDeadline() time.Duration {
 	return max(m.keyDeadline(), m.storeDeadline())
 }
 
-// cautionForQueue is the variant of caution for a run that is about to wait in the key's queue. It returns the restrictions
-// that keep the run from acquiring a free key just after an outage, and the time at which to request the lease again.
+// cautionForQueue is like m.caution, but for a run that is about to wait in the key's queue. It returns the flags that
+// delay acquiring a free key after an outage, and the time at which to request the lease again.
 //
-// If the run is waiting only because the key is busy, no restrictions are returned. They are meant to last a few seconds,
-// but would apply to the whole wait, which may be much longer.
+// It returns no flags if the key is simply busy. That wait can be long, and the flags must apply for only a few seconds.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 

@@ -24,7 +24,7 @@ type Run struct {
 	StandsBy bool // set with --standby, and when --catch-up runs a missed tick
 
 	Wait, Standby, CatchUp time.Duration
-	Timeout                time.Duration // limits one request, including its retries
+	Timeout                time.Duration // the timeout of each request, including its retries
 
 	IfDown        Policy
 	OnTerminal    bool // the run is interactive
@@ -33,7 +33,7 @@ type Run struct {
 
 	KeyWaitStart   time.Duration // Wait and Standby count from this time when waiting for the key
 	StoreWaitStart time.Duration // Wait and Standby count from this time when waiting for the store
-	NextTick       time.Duration // Forever without a schedule
+	NextTick       time.Duration // the time of the next tick, or Forever if there is no schedule
 }
 
 // Policy determines what a run does if the store is unavailable when the run starts. It is derived from --on-unavailable.
@@ -45,7 +45,8 @@ const (
 	Continues               // let the caller start the job anyway (--on-unavailable run or fallback)
 )
 
-// Seen is the state that a run carries from one step to the next. [ResolvingTick] and [Acquiring] return the initial state.
+// Seen is the state that a waiting run carries from one call of [Next] to the next. Create it with [ResolvingTick] or
+// [Acquiring].
 type Seen struct {
 	Store   Contact
 	Refusal *backends.HeldError // the latest refusal, ignoring those of kind Settling; may be nil
@@ -58,8 +59,8 @@ type Seen struct {
 	replacer replacer
 
 	waits              bool // the run has begun to wait for the key or the store
-	hasQueued          bool // the run has a queue position that does not need restoring after an outage
-	failedSince        bool // the store has failed since Refusal
+	hasQueued          bool // the run has joined the queue, so it skips the requeueTime delay after an outage
+	failedSince        bool // the store has failed since the latest refusal
 	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }
 
@@ -71,8 +72,8 @@ type Answer struct {
 	Vetoed  bool             // only an additional store refused the request
 	Reserve bool             // the run polled the key occasionally instead of watching it from the queue
 
-	// LastSeen is the lease or pause that the store most recently reported as blocking the run. It is needed only if the job
-	// may start during an outage (the Continues policy), because the run must first wait for that lease or pause to expire.
+	// LastSeen is the lease or pause that most recently blocked this run. If the store then fails, a run with
+	// --on-unavailable run or fallback waits for LastSeen to expire before it starts the job.
 	LastSeen *backends.HeldError
 }
 

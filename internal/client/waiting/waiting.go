@@ -4,14 +4,15 @@
 // # Phases
 //
 //	resolvingTick  the run reads the store's clock to find its tick (its scheduled time)
-//	acquiring      the run requests the lease, and has encountered no lasting blocker
+//	acquiring      the run requests the lease, and has not yet found the key held or paused
 //	queued         the key is held or paused, and the run has wait time left
 //	finalRequest   the wait time is over, so the run sends a last request, whose refusal the store records
-//	extendedWait   the wait time is over, but the blocker is temporary
+//	extendedWait   the wait time is over, but the key is blocked only temporarily
 //
 // # Waiting for the key
 //
-// The limit depends on the blocker, and counts from the start of the run. A run that reaches the limit is skipped.
+// The time limit depends on what blocks the key (the blocker), and counts from the start of the run. A run that reaches
+// the limit is skipped.
 //
 //	another run, or a pause          --wait
 //	a run of the same tick or id     the longer of --wait and --standby, which then also applies to later blockers
@@ -29,8 +30,8 @@
 //	once the run is queued           at least as long as it would wait for the key, even past the next tick
 //
 // For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the next tick if that comes
-// first. There are two exceptions. With --wait, a run that is already queued may wait past the next tick. With --standby, so
-// may a run that has seen another host running its tick.
+// first. Two kinds of run may wait past the next tick: a run with --wait that is already queued, and a run with --standby
+// that has seen another host running its tick.
 //
 // With --on-unavailable, only a queued run waits for the store, and no longer than it would wait for the key. If the option
 // is set to "run" or "fallback", the wait ends when the lease or pause that blocked the run expires. That limit does not
@@ -88,19 +89,22 @@ const (
 	// holder's pending request may have to time out before the holder retries the release.
 	lateReleaseTime = backends.DefaultTimeout + time.Second
 
-	// lastRetry is the minimum timeout of a retry after a store failure, even if the wait for the store is about to end.
+	// lastRetry is the minimum time allowed for retrying a failed request, even if the run's deadline is closer than that.
 	lastRetry = time.Second
 
-	// shortestRequest is the minimum timeout of a request when earlier requests have used up the shared timeout.
+	// shortestRequest is the minimum time allowed for a request. Consecutive requests share one timeout, so a later
+	// request could otherwise have no time left.
 	shortestRequest = 250 * time.Millisecond
 )
 
-// ResolvingTick returns the initial state of a run that is about to read the store's clock.
+// ResolvingTick returns the initial state of a scheduled run, which must first read the store's clock to determine its
+// tick.
 func ResolvingTick() Seen { return Seen{phase: resolvingTick} }
 
-// Acquiring returns the initial state of a run that is about to request its lease. `waited` is how long the run has already
-// waited for an unavailable store. The request timeout is measured from askedAt, which is in the past if earlier requests
-// have used part of the timeout.
+// Acquiring returns the initial state of a run that is about to request its lease.
+//
+// `waited` is how long the run has already waited for an unavailable store. askedAt is the time at which the request
+// timeout started counting.
 func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
@@ -139,7 +143,7 @@ type moment struct {
 // keyDeadline returns the time at which the run stops waiting for its key.
 func (m *moment) keyDeadline() time.Duration { return later(m.KeyWaitStart, m.limit) }
 
-// limitFor returns the total time to wait for the key, given the blocker that refusal describes.
+// limitFor returns how long, in total, the run may wait for the key. The limit depends on why the store refused the lease.
 func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	additionalKey := m.SeveralKeys && refusal.Key != m.Key
 
@@ -152,12 +156,11 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// A different run holds the key, so --wait applies. If the store has just recovered from an outage, start that period
-	// again.
+	// Restart the --wait period if the store has just recovered from an outage. The job that holds the key may have
+	// finished during the outage, and its host needs time to release the lease.
 	//
-	// For example, with --wait 30s and --standby 2h, the run may have waited an hour for the store, so the 30 seconds are
-	// long over. Giving up now would be premature, because the other job may have finished during the outage, and its host
-	// needs time to release the lease.
+	// For example, a run with --wait 30s and --standby 2h may have waited an hour for the store. It now waits another 30
+	// seconds for the key instead of giving up immediately.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
 		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
@@ -165,7 +168,7 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	return m.limit
 }
 
-// storeDeadline returns the time at which the run stops waiting for an unavailable store, regardless of who holds the key.
+// storeDeadline returns the time at which the run stops waiting for an unavailable store to recover.
 func (m *moment) storeDeadline() time.Duration {
 	if m.IfDown != Awaits {
 		return noWait
@@ -176,9 +179,8 @@ func (m *moment) storeDeadline() time.Duration {
 // outageDeadline returns the time at which the run gives up during a store outage. This is normally storeDeadline. A run
 // that was already waiting for a busy key when the store failed may wait until keyDeadline, if that is later.
 func (m *moment) outageDeadline() time.Duration {
-	// standsBy is true if this run is waiting to take over from another host that is running the same tick or run id. Such a
-	// run keeps waiting during an outage even if --on-unavailable would let it start, because it would duplicate that host's
-	// work.
+	// standsBy is true if this run is a standby for another host that is running the same tick or run id. A standby keeps
+	// waiting during an outage regardless of --on-unavailable, because starting the job would duplicate that host's work.
 	standsBy := m.StandsBy && m.blockedBySameRun()
 	waitsForKey := m.phase > acquiring && !m.waitsOnlyForStop()
 
@@ -204,8 +206,8 @@ func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 
 // requestDeadline returns the deadline of the next request.
 func (m *moment) requestDeadline() time.Duration {
-	// Set no overall deadline while the run determines its tick (scheduled time), because --catch-up may sleep until the
-	// tick is due. The requests in that phase set their own timeouts.
+	// There is no deadline while the run is still determining which tick to run. That step may sleep until the tick is due
+	// (with --catch-up), and sets its own request timeouts.
 	deadline := Forever
 	if m.phase != resolvingTick {
 		deadline = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
@@ -217,8 +219,8 @@ func (m *moment) requestDeadline() time.Duration {
 	return deadline
 }
 
-// waitsOnlyForStop reports whether the run has --replace without --wait. Such a run waits only for a holder that
-// honours its stop request.
+// waitsOnlyForStop reports whether the run has --replace but not --wait. Such a run sends a stop request to the current
+// lease holder, and waits only if the holder is going to stop.
 func (m *moment) waitsOnlyForStop() bool { return m.Replace && m.Wait == 0 }
 
 func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.SameRun }
@@ -226,8 +228,8 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// Mark the request as the run's last if the wait time is over and cannot be extended. With --standby or --replace it can
-	// be extended: the limit depends on which run holds the key, and the response may reveal a new holder.
+	// Mark this request as the last one if the run's wait time is over. With --standby or --replace that is not known in
+	// advance, because the time limit depends on which holder the response reports.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -266,9 +268,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// mayStandBy is true while the --standby period lasts. In that period, avoid sending a request marked as Last, because
-	// the store records the run as skipped if it refuses such a request. That would be wrong if another host had just
-	// started the same tick, since this run should then wait in case that host fails.
+	// mayStandBy is true until the --standby period ends. During that period, if another host starts the same tick, this
+	// run must wait so that it can take over. It must therefore not send a final request (Step.Last), because the store
+	// records the run as skipped when it refuses a final request.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -286,8 +288,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// Stay in the acquiring phase after a transient refusal, because it does not prove that a job is running. For example, a
-	// run with two stores may have reserved the key in the first store, and still be waiting for the second to respond.
+	// Enter the queued phase only when the key is known to be busy. A transient refusal does not prove that: it means that
+	// another run has briefly reserved the key, and that run may never start its job.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -296,7 +298,8 @@ func (m *moment) awaitTurn() (step Step) {
 	m.waits = true
 
 	if m.answer.Vetoed {
-		// Another store blocks this run, so leave the queue rather than delay waiters that could start.
+		// The lease was refused only by one of the run's additional stores. Leave the main store's queue, so that this run
+		// does not block other runs that could start.
 		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
 		step = m.queue(m.keyDeadline())
@@ -318,9 +321,9 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// mayContinue is true if the job may start during an outage (--on-unavailable run or fallback). Whether that is safe
-	// depends on the state of the key just before the store failed. To keep that knowledge current, such a run must watch
-	// the key continuously instead of polling it occasionally.
+	// mayContinue is true if the job may start during a store outage (--on-unavailable run or fallback). Such a run must
+	// watch the key continuously instead of polling, because it needs to know whether the key was held just before the
+	// store failed.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -331,8 +334,8 @@ func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
 	m.hasQueued = m.hasQueued || m.answer.Reserve // a standby that only polls has no queue position to restore after an outage
 
-	// If the run could not create its queue entry, proceed as after a store outage. Other waiting runs may have had the same
-	// problem, and after an outage all runs hold back briefly, so that they can rejoin the queue in their original order.
+	// Treat a failure to join the queue as a store outage, because other runs may have failed to join too. After an
+	// outage, each run waits briefly before acquiring the key, so that the original queue order can be restored.
 	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -346,11 +349,12 @@ func (m *moment) afterQueue() Step {
 		return m.ask()
 	}
 
-	// If the store returned an error while this run was waiting in the queue, count that as an outage, which may extend the
-	// wait (see limitFor). The same failure may have prevented the current holder from releasing its lease.
+	// Remember a store error, because the same failure may have prevented the current holder from releasing its lease.
+	// limitFor may then allow this run to wait longer.
 	m.failedSince = m.failedSince || hasFailed
 
-	// If the pause is in another store, waiting in this store's queue may return immediately. Sleep to avoid a busy loop.
+	// With several stores, an operator may have paused the key in only one of them. Waiting in the queue of a different
+	// store may then return immediately, so sleep to avoid a busy loop.
 	pausedElsewhere := m.SeveralStores && m.Refusal.Paused
 	if hasFailed || pausedElsewhere {
 		return Step{Do: Sleep, Until: m.keyDeadline()}
@@ -358,9 +362,9 @@ func (m *moment) afterQueue() Step {
 	return m.ask()
 }
 
-// extendWait lets a run keep retrying for up to longestTransient after its wait time is over. It is used when the key is
-// blocked only temporarily, for example by the queue entry of a dead process. The key may soon become free, or be acquired
-// by a run for which this run is allowed to wait longer, as with --standby.
+// extendWait lets a run keep retrying past its deadline, for at most longestTransient. It is used when the key is blocked
+// only temporarily, for example by the queue entry of a dead process.
+// The key may soon be free, or have a new holder for which this run may wait longer (with --standby).
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -371,8 +375,9 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// After an outage, the run waits until the store has responded for a few seconds without failing. Do not reset the
-	// request timeout during that wait, or a flapping store could prolong the wait indefinitely.
+	// A sleep normally restarts the request timeout. The exception is a run that is waiting for the store to become stable
+	// after a failure. If its timeout restarted, a store that keeps failing and recovering could make the run wait
+	// forever.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
@@ -399,9 +404,9 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// hungUntilLimit is true if the latest retry hung for the rest of the time that the run may wait. The store may have
-	// recovered while that request was hanging, so the run sends one more short request before giving up. The alternative, a
-	// shorter timeout for retries, would leave a slow store less time to respond.
+	// hungUntilLimit is true if the latest retry hung until the run's deadline. The store may have recovered in the
+	// meantime, so the run sends one more short request before giving up. (Shorter timeouts for all retries would also
+	// detect the recovery, but would fail on a slow store.)
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 
@@ -414,8 +419,8 @@ func (m *moment) afterFailure(err error) Step {
 	if waitsForKey := m.phase > acquiring && m.now < m.keyDeadline(); waitsForKey {
 		return Step{Do: Sleep, Until: until, Notice: StoreLost, Err: err}
 	}
-	// With multiple stores, release everything before sleeping, because other runs may need only the stores
-	// that are available.
+	// If the run uses several stores, set Leave to release its queue entry and leases before sleeping. They could
+	// otherwise block runs that do not need the failed store.
 	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores}
 }
 

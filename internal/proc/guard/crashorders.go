@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// CrashOrders are the instructions that the guard follows after lockrun has died and the job is
-// confirmed dead. They are sent over the socket because they may contain passwords, and
-// command-line arguments are visible to all users.
+// CrashOrders are cleanup instructions for the guard (watchdog) process, such as which lease to
+// release. The guard follows them after lockrun has died and the job is confirmed dead. They may
+// contain passwords, so they are sent over a socket instead of on the command line.
 //
 // To follow them, the guard switches to lockrun's working directory and environment, and returns
 // from init so that main runs. No exec is involved, so this works even if the lockrun binary has

@@ -20,7 +20,7 @@ type Command struct {
 	Closed int   // if bit N is set, the command starts with descriptor N closed
 
 	Ignored, Blocked SignalSet
-	Default          SignalSet // signals to reset to their default action, because only lockrun should ignore them
+	Default          SignalSet // signals that lockrun ignores, but that must have their default action in the command
 
 	Slack time.Duration // timer slack; see SetTimerSlack
 }

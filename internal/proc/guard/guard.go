@@ -25,8 +25,8 @@ const (
 	intervalPerCost   = 1000
 )
 
-// defaultHoldTime is how long the guard holds the files in Assignment.Keep open if it cannot
-// confirm that the job is dead and does not know when the lease expires.
+// defaultHoldTime is how long the guard (watchdog) process keeps a SQLite lease held while the job
+// may still be alive. It is used only if the lease's expiry time is unknown.
 const defaultHoldTime = time.Minute
 
 // Assignment describes the job that the guard (watchdog) process must supervise.
@@ -40,7 +40,7 @@ type Assignment struct {
 	Daemons proctable.Groups // process groups that earlier jobs left running
 
 	Adopts   bool          // lockrun is a subreaper, so it inherits the job's orphans
-	Surveyed time.Duration // the guard knows all job processes that started before this boottime.Now value
+	Surveyed time.Duration // boottime.Now at the last complete scan for the job's processes
 }
 
 // Assign sends the guard the job to watch. The message is buffered in the socket, so the guard
@@ -88,8 +88,9 @@ type watcher struct {
 	retired     bool          // lockrun has reported that the job is finished
 }
 
-// runGuard is the main function of the guard process, and returns when lockrun and the job are both
-// dead. It returns the CrashOrders to follow, or nil if the guard should simply exit.
+// runGuard is the main function of the guard (watchdog) process, and returns when lockrun and the
+// job are both dead. It returns lockrun's instructions for releasing the lease, or nil if the guard
+// should simply exit.
 func runGuard(lockrun Socket) *CrashOrders {
 	for _, sig := range []syscall.Signal{
 		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGABRT, syscall.SIGPIPE,
@@ -129,9 +130,9 @@ func (w *watcher) awaitAssignment() error {
 	}
 }
 
-// guardJob watches the job until lockrun dies, and then kills the job. If it cannot confirm that
-// all of the job's processes are dead, it clears w.crashOrders, so that the guard does not release
-// the lease.
+// guardJob watches the job until lockrun dies, and then kills the job. If any of the job's processes
+// may have survived, the lease must stay held, so guardJob discards the instructions for releasing
+// it (w.crashOrders).
 func (w *watcher) guardJob() {
 	// Raise the guard's priority so that it can kill the job promptly on a busy host. The call
 	// fails without privileges, which is harmless.
@@ -153,13 +154,11 @@ func (w *watcher) guardJob() {
 	syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0)
 }
 
-// proveJobGone waits until all of the job's processes are confirmed dead, and reports whether that
-// was confirmed in time. The result is needed only to release the lease safely, so a guard with no
-// lease to release returns false immediately.
+// proveJobGone waits until all of the job's processes are confirmed dead, so that the lease can be
+// released safely. It returns false on timeout, or immediately if there is no lease to release.
 //
-// The wait is normally limited to proofTimeout. With the SQLite store, however, the guard keeps the
-// lease held by keeping the files in w.job.Keep open. Giving up would close those files and release
-// the lease, so in that case the wait can last until the lease expires.
+// The timeout is normally proofTimeout. With the SQLite store, the wait lasts up to the lease's
+// expiry, because giving up would close the files in w.job.Keep and thereby release the lease.
 func (w *watcher) proveJobGone() bool {
 	keepsFiles := len(w.job.Keep) > 0
 	needed := keepsFiles || w.crashOrders != nil
@@ -264,9 +263,9 @@ func (w *watcher) awaitLockrunsExit() {
 	}
 }
 
-// killJob kills the job's processes repeatedly until two consecutive scans find none. While any
-// process survives, the guard keeps the files in Assignment.Keep open, so that the SQLite store
-// still treats the lease holder as alive.
+// killJob kills the job's processes repeatedly until two consecutive scans find none. The files in
+// Assignment.Keep stay open meanwhile, because closing them would release a lease in the SQLite
+// store.
 func (w *watcher) killJob() {
 	w.job.stopAndKill()
 

@@ -35,7 +35,8 @@ import (
 // example, the guard of a nested lockrun may still be killing its own job.
 const proofTimeout = 2 * time.Second
 
-// proof holds the state of the guard's check that no process of the job has survived.
+// proof holds the state needed to verify, after lockrun has died, that no process of the job has
+// survived.
 type proof struct {
 	*job
 	self proctable.Process   // the guard process; its parent also inherits the job's orphans
@@ -65,9 +66,10 @@ func (j *job) awaitProof(limit time.Duration) bool {
 	return true
 }
 
-// noneFromJob examines the children of the guard's current parent, which inherits the job's
-// orphans. It returns true if none of the children can belong to the job. It also kills any suspect
-// child that has the job's LOCKRUN_OWNER in its environment.
+// noneFromJob reports whether it is certain that no sibling of this process belongs to the job.
+// Siblings matter because, when lockrun dies, this process and the job's orphans get the same new
+// parent. As a side effect, noneFromJob kills siblings whose environment identifies them as part of
+// the job.
 func (p *proof) noneFromJob() bool {
 	var found bool
 	p.self, found = proctable.Read(syscall.Getpid())
@@ -84,8 +86,9 @@ func (p *proof) noneFromJob() bool {
 	return exact && harmless && syscall.Getppid() == p.self.Parent
 }
 
-// allHarmless reports whether p.harmless is true for every PID in children. It also records zombies
-// in p.dead, and kills any suspect child that has the job's LOCKRUN_OWNER in its environment.
+// allHarmless reports whether all of the given processes are known to be dead or unrelated to the
+// job. It has two side effects: it records zombies in p.dead, and kills processes whose environment
+// identifies them as part of the job.
 func (p *proof) allHarmless(children []int) bool {
 	all := true
 
@@ -124,9 +127,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// p.Surveyed is the time of the last complete scan for the job's processes. The guard has since
-	// killed every process that the scan found, so an older process that is still alive cannot
-	// belong to the job. proctable.Tick allows for rounding in the start time.
+	// A live process that started before the last complete scan (p.Surveyed) cannot belong to the
+	// job, because it would have been found and killed. proctable.Tick allows for rounding in the
+	// start time.
 	old := other.Start+proctable.Tick < p.Surveyed
 
 	// The job has its own process group, so a process in lockrun's group belongs to lockrun's
@@ -163,8 +166,8 @@ func (p *proof) inOutsidersSession(child proctable.Process) bool {
 	return found
 }
 
-// killIfOwned kills child if its environment contains the job's LOCKRUN_OWNER. This catches job
-// processes that are too short-lived for a full scan of /proc to find.
+// killIfOwned kills child if its LOCKRUN_OWNER environment variable identifies it as part of the
+// job. This catches processes that are too short-lived for a full scan of /proc to find.
 func (p *proof) killIfOwned(child proctable.Process) {
 	ownerEnv := OwnerEnv(p.Owner)
 	if ownerEnv != "" && child.HasVariable(ownerEnv) {

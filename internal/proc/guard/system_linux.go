@@ -11,7 +11,7 @@ import (
 // This file uses raw system calls because x/sys/unix and os/signal import strings and os, which
 // would delay this package's init function. See the package comment.
 
-// LastSignal is the highest signal that this package's functions take.
+// LastSignal is the highest signal number that this package supports.
 const LastSignal = syscall.Signal(64)
 
 const (
@@ -23,7 +23,7 @@ const (
 	pollIn                        = 1
 )
 
-// action is the kernel's struct sigaction, with room to spare.
+// action is a buffer large enough for the kernel's struct sigaction. Only the handler field is used.
 type action struct {
 	handler uintptr
 	_       [4]uint64
@@ -37,7 +37,7 @@ func sigaction(sig syscall.Signal, set *action) (old action) {
 
 func ignore(sig syscall.Signal) { sigaction(sig, &action{handler: handlerIgnore}) }
 
-// Reset gives a signal its default action.
+// Reset restores the default action (SIG_DFL) for sig.
 func Reset(sig syscall.Signal) { sigaction(sig, &action{handler: handlerDefault}) }
 
 // Ignored reports whether this process ignores a signal.
@@ -63,7 +63,7 @@ func SetTimerSlack(slack time.Duration) {
 	}
 }
 
-// Readable waits up to timeout for a message or the end of the connection.
+// Readable reports whether a message arrives, or the peer closes the connection, within timeout.
 func (s Socket) Readable(timeout time.Duration) bool {
 	request := struct {
 		fd        int32

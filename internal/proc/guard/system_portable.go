@@ -16,7 +16,8 @@ import (
 
 const hasProc = false
 
-// LastSignal is the highest signal that this package's functions take. On macOS, signal.Ignored panics above it.
+// LastSignal is the highest signal number that this package supports. On macOS, signal.Ignored
+// panics for higher numbers.
 const LastSignal = syscall.Signal(31)
 
 func ignore(sig syscall.Signal) { signal.Ignore(sig) }
@@ -25,19 +26,20 @@ func ignore(sig syscall.Signal) { signal.Ignore(sig) }
 // sig, because exec resets caught signals to their defaults.
 func Reset(sig syscall.Signal) { signal.Notify(make(chan os.Signal, 1), sig) }
 
-// Ignored reports whether this process ignores a signal, as far as Go knows.
+// Ignored reports whether this process ignores sig, according to package os/signal.
 func Ignored(sig syscall.Signal) bool { return signal.Ignored(sig) }
 
-// Blocked returns the empty set, because Go cannot read the signal mask here.
+// Blocked always returns the empty set, because Go cannot read the signal mask on this platform.
 func Blocked() SignalSet { return 0 }
 
-// SetBlocked does nothing. The inherited mask stays, except for the signals that Go's runtime unblocks.
+// SetBlocked does nothing on this platform. The process keeps its inherited signal mask, minus the
+// signals that the Go runtime unblocks.
 func SetBlocked(SignalSet) {}
 
-// SetTimerSlack does nothing.
+// SetTimerSlack does nothing, because timer slack is a Linux feature.
 func SetTimerSlack(time.Duration) {}
 
-// Readable waits up to timeout for a message or the end of the connection.
+// Readable reports whether a message arrives, or the peer closes the connection, within timeout.
 func (s Socket) Readable(timeout time.Duration) bool {
 	request := []unix.PollFd{{Fd: int32(s), Events: unix.POLLIN}}
 	limit := time.Now().Add(timeout)

@@ -60,7 +60,8 @@ func (f *file) redirect(to *os.File) error {
 	return nil
 }
 
-// stopFeed must be called before the read end of the pipe is closed, or lockrun would receive SIGPIPE.
+// stopFeed stops copying the file into the command's input pipe. Call it before closing the pipe's
+// read end, or lockrun would receive SIGPIPE.
 func (f *file) stopFeed() {
 	if f.feed != nil {
 		f.feed.pipe.Close()
@@ -86,7 +87,8 @@ func (f *file) skipConsumed() {
 		return
 	}
 
-	// A relative seek cannot move the offset backwards, even if another process reads concurrently.
+	// Advance the shared offset to `consumed`. Use a relative seek, because an absolute seek could
+	// move the offset backwards if another process has just read further.
 	if shared, err := f.original.Seek(0, io.SeekCurrent); err == nil && shared < consumed {
 		_, _ = f.original.Seek(consumed-shared, io.SeekCurrent)
 	}

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reopen opens the same inode with an independent offset, even if the file has been renamed or deleted. It fails without /proc,
-// or if a more privileged user opened the original.
+// reopen opens original's file again, with an independent offset. It works even if the file has been
+// renamed or deleted. It fails if /proc is unavailable, or if the current user lacks permission to
+// open the file.
 func reopen(original *os.File, offset int64) (*os.File, error) {
 	// Do not reopen a locked file. The lock belongs to the original descriptor, so a retried
 	// command that locks the reopened file would block forever.

@@ -16,8 +16,8 @@ type readWatch struct {
 	pipes map[int]int // file descriptors, by watch descriptor
 }
 
-// watchReads starts watching the descriptors that are the keys of pipes. It returns nil if pipes is
-// empty or inotify is unavailable.
+// watchReads starts watching for reads from each descriptor in pipes, a map keyed by descriptor. It
+// returns nil if the map is empty or inotify is unavailable.
 func watchReads(pipes map[int]int) *readWatch {
 	if len(pipes) == 0 {
 		return nil

@@ -2,7 +2,8 @@
 
 package input
 
-// bytesPending is FIONREAD of macOS and the BSDs.
+// bytesPending is the number of the FIONREAD ioctl on macOS and the BSDs. That ioctl returns the
+// number of unread bytes.
 const bytesPending = 0x4004667f
 
 // readWatch is a no-op on this system, because only Linux can report reads from a pipe.

@@ -46,9 +46,11 @@ func startCopier(pipe, to int) error {
 	}
 	defer ready.Close()
 
-	// The child's stderr is the read end of pipe, so writes to stderr fail and no extra file is
-	// held open. The child signals readiness by closing descriptor 3, along with its other
-	// inherited descriptors.
+	// The child's descriptors are:
+	//   - 0: the pipe to read from.
+	//   - 1: the destination.
+	//   - 2: the same read-only pipe, as a placeholder that holds no other file open.
+	//   - 3: a pipe that the child closes when it is ready.
 	files := []uintptr{uintptr(pipe), uintptr(to), uintptr(pipe), uintptr(ui.FdOf(starting))}
 	pid, err := syscall.ForkExec(path, []string{copierName}, &syscall.ProcAttr{Env: []string{"GOMAXPROCS=1"}, Files: files})
 	starting.Close()

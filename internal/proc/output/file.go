@@ -98,11 +98,9 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// Normally, return the text that f.follower has collected. However, f.follower stops
-		// reading if the log is truncated, for example by logrotate, and so misses later output.
-		// That output can still be located by file offset, provided that the command wrote through
-		// its inherited descriptors instead of reopening the log. The code after this block handles
-		// that case.
+		// f.follower stops reading when the log is truncated, for example by logrotate, so its text
+		// may be incomplete. In that case, continue below and locate the output by file offset
+		// instead. That works only if the command wrote through its inherited descriptors.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}

@@ -25,7 +25,7 @@ func newFollower(log *os.File, size int64) *follower {
 	return &follower{log: log, start: size, end: size, anchor: readRange(log, 0, size, anchorSize)}
 }
 
-// update reads up to limit bytes from the end of the log, whose current size is given.
+// update sets f.text to the last `limit` bytes appended to the log. size is the log's current size.
 func (f *follower) update(size int64, limit int) {
 	if f.truncated {
 		return
@@ -33,7 +33,8 @@ func (f *follower) update(size int64, limit int) {
 
 	text, anchor := readRange(f.log, f.start, size, limit), readRange(f.log, 0, size, anchorSize)
 
-	// Check after reading, to also detect a truncation during the read.
+	// The log was truncated if it has shrunk, or if the bytes saved in f.anchor have changed.
+	// Checking after the read also detects a truncation during the read.
 	f.truncated = size < f.end || !bytes.Equal(f.anchor, readRange(f.log, 0, f.end, anchorSize))
 	if !f.truncated {
 		f.end, f.anchor, f.text = size, anchor, text

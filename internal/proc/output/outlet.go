@@ -59,11 +59,11 @@ func (o outlet) copyPermissions(pipe int) {
 	_ = unix.Fchown(pipe, int(o.stat.Uid), int(o.stat.Gid))
 }
 
-// await blocks until the descriptor pipe is readable or the write end of wake is closed, and
-// returns true. A negative wake is ignored.
+// await blocks until `pipe` is readable, and returns true. Closing the write end of `wake`, a second
+// pipe, also makes it return true. Pass -1 if there is no second pipe.
 //
-// It returns false as soon as the reader of o closes its end. The caller must then close pipe, so
-// that the job gets SIGPIPE on its very next write, as it would without lockrun.
+// await returns false if the process that reads from o closes its end. The caller must then close
+// `pipe`, so that the job gets SIGPIPE on its next write, as it would without lockrun.
 func (o outlet) await(pipe, wake int) (hasReader bool) {
 	fds := []unix.PollFd{o.hangupPoll(), {Fd: int32(pipe), Events: unix.POLLIN}, {Fd: int32(wake), Events: unix.POLLIN}}
 

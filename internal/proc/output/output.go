@@ -33,10 +33,9 @@ type Tail struct {
 	// data appended to that file is captured, regardless of which descriptor wrote it.
 	Follow bool
 
-	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "".
-	// Log matters only if lockrun's own stdout or stderr is redirected to the same file. lockrun
-	// then captures what the command writes to the inherited stream. To capture the command's
-	// direct writes to the log as well, set Follow.
+	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "". It
+	// is used to detect that lockrun's own stdout or stderr is the same file. In that case, set
+	// Follow to also capture what the command writes directly to the log.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -50,8 +49,9 @@ type Tail struct {
 	earlier []*pipe // pipes from before a retry, which may still be draining to a slow reader
 }
 
-// sources holds the buffer and files that contain the output of one execution of the command. files
-// is empty after Collect has copied their contents into the buffer.
+// sources lists where the command's output is stored: in a memory buffer, and in any files that the
+// command writes to directly. After the command exits, Collect copies the output from the files into
+// the buffer and clears `files`.
 type sources struct {
 	kept  *buffer
 	files []*file
@@ -109,8 +109,9 @@ func (t *Tail) isLog(f *os.File) bool {
 		return false
 	}
 
-	// Limit the wait for a hung file server, because lockrun already holds the lease and cannot
-	// enforce --timeout until the command has started.
+	// Call os.Stat in a goroutine with a timeout, because it can hang on a network file system.
+	// lockrun would then hold the lease indefinitely, since --timeout applies only after the command
+	// has started.
 	same := make(chan bool, 1)
 	go func(path string) {
 		named, err := os.Stat(path)
@@ -125,18 +126,19 @@ func (t *Tail) isLog(f *os.File) bool {
 	}
 }
 
-// capture starts capturing stream s, and returns the file that the command should write to. All
-// files in the last argument refer to the same destination.
+// capture starts capturing stream s, and returns the file that the command should write to. `to` is
+// the stream's destination. It has two elements if stdout and stderr refer to the same file.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
 	if place.rejectsWrites() {
 		return nil, nil
 	}
 
-	// Handle a command such as `job 2>>job.log` when lockrun's own stderr is also job.log. The job
-	// writes to the log directly, so only the shell's own errors arrive on the inherited stderr.
-	// Capture those errors through a pipe, because reading them back from the file could pick up
-	// other lines of the log.
+	// reopened is true if the command opens lockrun's output file itself, as when lockrun's stderr
+	// is job.log and the command is `job 2>>job.log`.
+	//
+	// In that example, only the shell's own errors are written to the inherited stderr. Capture them
+	// through a pipe, because in job.log they would be mixed with other lines.
 	reopened := t.isLog(to[0])
 	if reopened && !t.Follow && s == stderrStream {
 		return t.captureThroughPipe(place, s, u)
@@ -145,9 +147,9 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	if f := openForReadBack(place, s, to); f != nil {
 		f.reopened = reopened
 
-		// With t.Follow, capture everything that is appended to f, whichever process writes it. Do
-		// not do so if t.Log shows that the command logs to a different file, because the data
-		// appended to f may then come from unrelated programs.
+		// t.Follow requests everything that any process appends to f. Ignore t.Follow if the
+		// command's log (t.Log) is a different file, because the data appended to f may then come
+		// from unrelated programs.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower = newFollower(f.reader, f.size)
 		}

@@ -36,7 +36,7 @@ func StartOf(pid int) string {
 type Script struct {
 	pid       int
 	session   int
-	members   map[int]proctable.Process // by pid
+	members   map[int]proctable.Process // the script and its descendants, by PID
 	checkedAt time.Duration
 }
 
@@ -101,9 +101,14 @@ func (s *Script) add(p proctable.Process) {
 // addOrphans finds descendants of the script that were missed because their parent died between two
 // polls, and adds them to s.members.
 //
-// A process is taken to be such an orphan if it started after `since`, is in one of the given
-// process groups, and now has a parent outside its own group. The last condition is needed because
-// the shell that started the script can run unrelated commands in the same group.
+// A process counts as such an orphan if:
+//
+//   - it started after `since`,
+//   - it is in one of the given process groups, and
+//   - its parent is in a different process group.
+//
+// The last condition excludes unrelated commands that the script's parent shell runs in the same
+// group.
 func (s *Script) addOrphans(groups []int, since time.Duration) {
 	for _, p := range proctable.Living() {
 		if !slices.Contains(groups, p.Group) || p.Start+proctable.Tick < since {

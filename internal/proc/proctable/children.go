@@ -12,7 +12,8 @@ import (
 // kernels without CONFIG_PROC_CHILDREN.
 var childrenFile = "children"
 
-// SeesAll reports whether /proc shows every process, and lists the children of each.
+// SeesAll reports whether /proc provides complete information: no process is hidden, and each
+// process has a list of its children.
 func SeesAll() bool {
 	if !Available() || HidesFromUs() {
 		return false

@@ -59,10 +59,9 @@ type descent struct {
 // visit adds the process pid and its descendants to d.members, if accept returns true for the
 // process.
 //
-// reread is true if the caller must list the children of pid's parent again. When a process exits
-// during the walk, its children move to an ancestor, and the caller's list may be out of date.
-// visit therefore returns true when it first finds that pid has exited, and also after walking
-// pid's subtree, in which any process may have exited meanwhile.
+// reread is true if the process or one of its descendants may have exited during the walk. The
+// caller must then list the children of pid's parent again, because orphans may have been reparented
+// to that parent.
 func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	if d.seen[pid] {
 		return false

@@ -30,7 +30,8 @@ type Process struct {
 // Tick is the resolution of Process.Start.
 const Tick = 10 * time.Millisecond
 
-// Available reports whether /proc is mounted and belongs to our PID namespace. Otherwise its pids are useless.
+// Available reports whether /proc is mounted and belongs to this process's PID namespace. PIDs from
+// another namespace would identify the wrong processes.
 func Available() bool {
 	return runtime.GOOS == "linux" && readLink("/proc/self") == strconv.Itoa(syscall.Getpid())
 }
@@ -57,7 +58,8 @@ func Read(pid int) (Process, bool) {
 		return readHidden(pid)
 	}
 
-	// The state is that of the main thread, which may be a zombie while other threads run.
+	// /proc reports state Z as soon as the main thread has exited. The process is a zombie only if
+	// no other thread remains.
 	zombie := string(fields[state]) == "Z" && number(fields[threads]) <= 1
 	ticks, _ := strconv.ParseInt(string(fields[start]), 10, 64)
 
@@ -135,7 +137,8 @@ func withHidden(table, known []Process) []Process {
 	return table
 }
 
-// Is reports whether p and other are snapshots of the same process, allowing for PID reuse.
+// Is reports whether p and other are snapshots of the same process. It compares more than the PID,
+// because PIDs can be reused.
 func (p Process) Is(other Process) bool {
 	if p.Hidden || other.Hidden {
 		return p.PID == other.PID && p.Group == other.Group && p.Session == other.Session

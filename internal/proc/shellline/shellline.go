@@ -142,7 +142,9 @@ func (c command) queryShell(shell string, env []string) (name string, known bool
 	return resolveIn(fields[3], fields[2]), fields[1] == "0"
 }
 
-// resolveIn makes a relative path absolute if a startup file has changed the shell's working directory to dir.
+// resolveIn returns a path by which lockrun can find the program `name`, given that the shell's
+// working directory is dir. The shell's directory can differ from lockrun's if a shell startup file
+// runs cd.
 func resolveIn(dir, name string) string {
 	if filepath.IsAbs(name) || !strings.Contains(name, "/") {
 		return name

@@ -17,12 +17,13 @@ import (
 // instead of to init, and reports whether the kernel allowed the change.
 var adopts = sync.OnceValue(becomeSubreaper)
 
-// seesAll reports whether lockrun can find every process of a job. That requires lockrun to be a
-// subreaper, and /proc to list all processes and their children.
+// seesAll reports whether lockrun can find every process of a job. lockrun must be a subreaper, so
+// that it inherits the job's orphans, and /proc must list all processes and their children.
 func seesAll() bool { return adopts() && guard.SeesAll() }
 
-// Adopt makes this process a subreaper, and returns the attributes with which to start a child. It
-// is for helper processes that supervise one child without a guard or a terminal.
+// Adopt makes this process a subreaper, so that it inherits orphaned descendants, and returns the
+// attributes with which to start a child. It is for helper processes that run a single command, such
+// as a hook.
 //
 // The calling goroutine must start the child and outlive it, because the child's parent-death
 // signal is tied to that goroutine's OS thread.

@@ -31,10 +31,11 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
 	d.send()
-	// If the old deadline has already passed, keep it, because the guard (watchdog) process may
-	// have killed the job before receiving the new deadline. This check must follow d.send: after
-	// an earlier check, lockrun could be descheduled and send the new deadline too late without
-	// noticing.
+	// If the old deadline has already passed, restore it, because the guard (watchdog) process may
+	// already have killed the job.
+	//
+	// Check only after sending the new deadline to the guard. Otherwise the old deadline could pass
+	// unnoticed between the check and the send.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}

@@ -39,8 +39,9 @@ func (t *Tree) isRoot(p proctable.Process) bool {
 }
 
 // isEscapedOrphan reports whether p is an orphan of the job that was reparented to init. Such a
-// process has ownerEnv in its environment and no longer descends from lockrun. The ancestry check
-// excludes hooks, which also have ownerEnv.
+// process is recognised by ownerEnv, an environment entry that all of the job's processes inherit.
+// lockrun's hook commands have that entry too, so processes that still descend from lockrun are
+// excluded.
 func (t *Tree) isEscapedOrphan(p proctable.Process, ownerEnv string) bool {
 	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(ownerEnv) {
 		return false
@@ -80,10 +81,11 @@ func (t *Tree) countWithoutProc() int {
 		return 1
 	}
 
-	// The command's process group is empty, but job processes that left the group may survive as
-	// children of lockrun. hasAdopted detects any child, including the guard (watchdog) process, so
-	// kill and reap the guard first. No protection is lost, because without /proc the guard can
-	// kill only that empty group.
+	// The command's process group is empty, but processes that left the group may survive as
+	// children of lockrun. hasAdopted tests whether lockrun has any child.
+	//
+	// The guard (watchdog) process is also a child, so kill and reap it first. The guard is no
+	// longer useful, because without /proc it can only kill the group.
 	t.dismissGuard()
 	t.Close()
 	if hasAdopted() {
@@ -96,10 +98,11 @@ func (t *Tree) countWithoutProc() int {
 // reliably find the individual members on this system.
 func (t *Tree) watchesGroup() bool { return !t.seesProcesses || !adopts() || proctable.Hides() }
 
-// signalsWholeGroup reports whether to signal the command's process group with kill(-pgid).
+// signalsWholeGroup reports whether to signal the command's process group with kill(-pgid), rather
+// than each process individually.
 //
-// After the command has been reaped, the kernel may reuse the group ID as soon as the group is
-// empty. lockrun then signals the members individually instead, if it can find them all.
+// kill(-pgid) becomes risky once the command has been reaped, because the group may empty and its ID
+// be reused. From then on, it is used only if lockrun cannot find all of the group's members.
 func (t *Tree) signalsWholeGroup() bool { return !t.ended || (!t.groupEnded && t.watchesGroup()) }
 
 // signalGroup sends sig to the command's process group, and reports whether at least one process

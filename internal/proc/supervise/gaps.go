@@ -64,8 +64,8 @@ func (a abilities) gaps() (gaps []Gap) {
 	return gaps
 }
 
-// TryGuard tests whether a guard process can be started, and kills the process again. It returns
-// one Gap on failure, and nil on success.
+// TryGuard tests whether a guard (watchdog) process can be started, and then kills the test process.
+// It returns nil on success, and otherwise a single Gap that describes the problem.
 func TryGuard() []Gap {
 	g, err := startGuard(nil)
 	if err == nil {

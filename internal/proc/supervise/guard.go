@@ -13,7 +13,8 @@ import (
 // maxGuardDeaths limits how often the guard process is restarted if it keeps dying.
 const maxGuardDeaths = 10
 
-// assign sends the job's details to the guard process g, which then starts watching the job.
+// assign sends the job's details to the guard (watchdog) process g, which then starts watching the
+// job.
 func (t *Tree) assign(g helper) {
 	a := guard.Assignment{Lockrun: t.self, LockrunGroup: t.ownGroup, Owner: t.job.Owner, Adopts: adopts(), Surveyed: t.startedAt}
 	a.Daemons = t.daemons
@@ -48,9 +49,10 @@ func (t *Tree) notifyGuard(kind guard.Kind) {
 }
 
 // reportLingering notifies the guard (watchdog) process that the command has exited but has left
-// background processes running. If the kernel could now reuse the command's process group ID, the
-// message is CommandEnded. That message makes the guard stop signalling that ID, so that it cannot
-// kill unrelated processes.
+// background processes running.
+//
+// Once the kernel may reuse the command's process group ID, reportLingering also makes the guard
+// forget that ID, so that the guard cannot kill unrelated processes.
 func (t *Tree) reportLingering() {
 	switch {
 	case !t.groupIDReusable && !t.signalsWholeGroup():
@@ -90,9 +92,9 @@ func (t *Tree) dropGuard() {
 	t.guard = helper{}
 }
 
-// retireGuard ends the guard's supervision of a job that has finished or failed to start. A guard
-// with CrashOrders keeps running, so that it can still release the lease if lockrun dies. Any other
-// guard is killed.
+// retireGuard makes the guard (watchdog) process stop watching a job that has finished or failed to
+// start. If the guard is responsible for releasing the lease after a lockrun crash, it keeps
+// running. Otherwise it is killed.
 func (t *Tree) retireGuard() {
 	t.deadline.attach(helper{})
 

@@ -25,7 +25,8 @@ var inherited = readInherited()
 // before any other Go code runs.
 func WasClosed(fd int) bool { return fd >= 0 && inherited.closed&(1<<fd) != 0 }
 
-// InheritedSlack returns the timer slack with which lockrun was started, for guard.SetTimerSlack.
+// InheritedSlack returns the timer slack (see PR_SET_TIMERSLACK in prctl(2)) with which lockrun was
+// started, so that it can be restored for child processes.
 func InheritedSlack() time.Duration { return inherited.slack }
 
 // signalsFor returns the set of all signals that satisfy the given predicate.

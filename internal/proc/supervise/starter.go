@@ -53,8 +53,9 @@ func (s *Starter) SetCrashOrders(text string) {
 	}
 }
 
-// newCrashOrders combines text with the current working directory and environment. It returns nil
-// if the guard cannot see all processes on this system, or if the result is too large to send.
+// newCrashOrders builds the instructions that the guard (watchdog) process follows if lockrun dies.
+// They consist of text, the working directory and the environment. It returns nil if they are too
+// large to send, or if this system cannot list all of a job's processes.
 func newCrashOrders(text string) *guard.CrashOrders {
 	if !seesAll() {
 		return nil

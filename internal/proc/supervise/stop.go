@@ -44,8 +44,8 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// needsStop reports whether the job still has processes that must be terminated. The job may have
-// exited on its own while lockrun was frozen.
+// needsStop reports whether the job still has processes that must be terminated. It may have none
+// even though a deadline has passed, for example if it exited while lockrun was frozen.
 func (t *Tree) needsStop() bool {
 	if !t.ended || t.stopping {
 		return true
@@ -53,17 +53,17 @@ func (t *Tree) needsStop() bool {
 	return t.job.Descendants != Leave && t.countLeft() > 0
 }
 
-// recordCause records why the job was stopped. The first cause takes precedence, except that any
-// later cause replaces CauseSignal.
+// recordCause records why the job was stopped. It does not overwrite an earlier cause, unless that
+// cause was only a forwarded signal, which the job is free to ignore.
 func (t *Tree) recordCause(cause Cause) {
 	if t.cause == CauseNone || t.cause == CauseSignal {
 		t.cause = cause
 	}
 }
 
-// mayBeKilledByGuard reports whether the guard process may have killed the job at the deadline.
-// Call it after the final check of the job's processes. It reads the clock itself, because lockrun
-// may have been frozen since any earlier reading.
+// mayBeKilledByGuard reports whether the guard (watchdog) process may have killed the job because
+// its deadline passed. Call it after the final check of the job's processes. It takes no `now`
+// argument, because that value would be stale if lockrun had been frozen.
 func (t *Tree) mayBeKilledByGuard() bool {
 	_, kill := t.deadline.get()
 
@@ -151,8 +151,9 @@ func (t *Tree) stopsDescendants() bool {
 		return true
 	}
 
-	// The Leave policy is meant for daemons that were started on purpose. If the command was killed
-	// or will be retried, its background processes are unfinished work and must be terminated.
+	// The Leave policy normally leaves background processes running, on the assumption that they are
+	// daemons. If the command was killed or will be retried, treat them as unfinished work and
+	// terminate them.
 	retrying := t.job.Retried && t.status != 0
 	return t.job.Descendants == Leave && (retrying || reportsKill(t.status))
 }
@@ -218,13 +219,15 @@ func (t *Tree) checkPermission() {
 // lacks permission to signal any of its processes.
 func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
 
-// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun
-// normally gives up after killTimeout, with two exceptions:
-//   - If lockrun lacks permission to kill a process, that process is still working, so lockrun
-//     waits for as long as it holds the lease.
-//   - If no process of the job could be signalled, lockrun waits even after losing the lease,
-//     because recording a success prevents other hosts from repeating the job. A termination signal
-//     sent to lockrun cancels this exception.
+// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun normally
+// gives up after killTimeout.
+//
+// A process that lockrun lacks permission to kill is still working, so lockrun waits for it as long
+// as the lease is held.
+//
+// If lockrun could not signal any of the job's processes, the job may still succeed, and recording
+// that success keeps other hosts from repeating it. lockrun then waits even without the lease, until
+// the job ends or lockrun receives a termination signal.
 func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+killTimeout {
 		return false

@@ -38,21 +38,24 @@ import (
 // Job describes a command and how to supervise it.
 type Job struct {
 	Path string   // path of the executable, as returned by Find
-	Argv []string // Argv[0] included
+	Argv []string // arguments, including the program name as Argv[0]
 	Env  []string // complete environment, including LOCKRUN_OWNER, which identifies the job's processes
 
 	Owner       string        // the value of LOCKRUN_OWNER: unique to this run; "" if there is none
 	Grace       time.Duration // delay between SIGTERM and SIGKILL
 	Timeout     time.Duration // maximum running time, including system suspend; 0 means no limit
 	Descendants Policy        // what happens to processes that outlive the command
-	Retried     bool          // a failure will be retried, so the Leave policy applies only after a success
+	Retried     bool          // the command will be retried if it fails; its background processes are then not left running
 
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
-	// Keep lists files that the guard process holds open until the job is dead. The SQLite store
-	// treats the lease holder as alive while these files are open. The caller must not close them
-	// before Wait returns, because a restarted guard needs them too.
+	// Keep lists files that must stay open until the job is dead, because the SQLite store treats
+	// the lease holder as alive only while they are open. The guard (watchdog) process holds copies
+	// in case lockrun dies.
+	//
+	// Do not close the files before Wait returns, because lockrun needs them if it restarts the
+	// guard.
 	Keep []*os.File
 
 	// Warn and Notice each print a one-line message, and may be nil. They must not block, because

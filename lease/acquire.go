@@ -103,9 +103,10 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
-	// If Wait has just found this run to be first in the queue, reuse that result, unless the run needs several keys.
-	// Runs that need several keys keep their original position when they move from one key's queue to another. Another
-	// such run may therefore have joined ahead of this one since Wait returned, so the queue must be read again.
+	// If Wait has just found this run to be first in the queue, skip reading the queue again.
+	//
+	// This shortcut does not apply to runs that need several keys. Such runs keep their position when they move from
+	// one key's queue to another, so one of them may have joined ahead of this run since Wait returned.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -117,11 +118,11 @@ func (a *acquireCall) send(ctx context.Context) error {
 	return a.b.store.Change(ctx, a.r.Key, a.r.RunID, decide)
 }
 
-// mayAssumeNewKey reports whether Acquire may skip its initial read and assume that the key's document is empty.
+// mayAssumeNewKey reports whether Acquire may skip its initial read by guessing that the key does not exist yet.
 //
-// The assumption may be wrong, so it is allowed only if the run would draw no lasting conclusion from an empty
-// document. That excludes two cases. A run that has already seen another holder's lease would conclude that the store
-// had lost that lease. A run with --replace would compute a wrong queue position and keep it for its later requests.
+// Only a run's first request may guess. Later, the run may already have seen another holder's lease, and the seemingly
+// missing key would look like data loss. A run with --replace never guesses, because it would compute a wrong queue
+// position and keep using it.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace

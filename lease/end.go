@@ -24,7 +24,7 @@ type reportCall struct {
 	endedAt time.Duration // when the job ended, according to boottime.Now
 	via     route
 
-	recorded // the result of the last decision
+	recorded // the result of the latest try at updating the key's document
 }
 
 // Report implements full.Lease. It records the job's result and releases the lease. The parameter ago is the time that
@@ -62,7 +62,8 @@ func (c *reportCall) send(ctx context.Context) error {
 	return c.via.store.Change(ctx, c.key, c.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 }
 
-// begin resets the result of any previous decision, and returns the report to apply to d.
+// begin returns the job's result as a state.Report, ready to be applied to the key's document d. It also clears what an
+// earlier call left in c, because the update is retried after a write conflict.
 func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	ago := boottime.Now() - c.endedAt
 	if ago < time.Second { // for a short delay, the store's current time is more reliable than a computed one
@@ -134,9 +135,11 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey reports the end of a job to one of the additional keys that the job locked with --with, in
-// the case where the lease on that key has already ended. The result is recorded only under the job's main key. All
-// that may need updating here is the --lock-delay, which keeps the key blocked for a while after a job ends abnormally.
+// decideGoneAdditionalKey handles the end of a job for an additional key (one locked with --with) whose lease has
+// already ended.
+//
+// It adds no history record, because the job's result belongs to the main key. It may still need to update the
+// --lock-delay, the time for which the key stays blocked after a job ends abnormally.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}

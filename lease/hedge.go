@@ -26,10 +26,10 @@ var (
 	errUnknownLease = backends.Permanent("the new connection reached a different store from the one that granted the lease", "")
 )
 
-// route is the connection that one attempt to release a lease uses.
+// route is the store connection used by one attempt to release a lease.
 type route struct {
 	*backend
-	minToken int64        // the lowest fencing token that the key's document may have; detects a different store
+	minToken int64        // if the key's fencing token is below this, the connection leads to a different store
 	over     *atomic.Bool // set once the release has finished; nil if there is only one attempt
 }
 
@@ -95,9 +95,9 @@ type hedge struct {
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Give the first attempt its own context, which is cancelled with ctx only while run is executing. If the second
-	// attempt wins, the first must be left to time out, because its connection may be dead. Store clients discard a
-	// connection after a timeout, but after a cancellation they would reuse it for the next request.
+	// Give the first attempt a context that the caller can no longer cancel once this function has returned. If the
+	// second attempt wins, the first may be stuck on a dead connection, and must be left to time out. A timeout makes
+	// the store client discard the connection, whereas a cancellation would leave it in use.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -106,7 +106,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	})
 	defer detach()
 
-	// Buffer one result per attempt, plus one for a panic while closing the second connection.
+	// The buffer is large enough that no sender blocks: each of the two attempts sends at most one result, and the
+	// second attempt may also report a panic while closing its connection.
 	results := make(chan attemptResult, 3)
 	onPanic := func(bug error) { results <- attemptResult{err: bug} }
 

@@ -56,9 +56,11 @@ func (l *held) restoreTerms(d *state.Document) {
 	}
 }
 
-// changeOrDisown applies decide to the key's document, and frees the lease's local state if the lease has been lost.
-// Report must not call this method, because freeing that state can make the holder appear dead before its result is
-// stored, and a waiter would then run the job again.
+// changeOrDisown updates the key's document by calling decide. If the lease turns out to be lost, it also frees the
+// resources that this process holds for the lease.
+//
+// Do not use it to store the job's result. Freeing the resources can make this process appear dead before the result is
+// stored, and a waiting run would then repeat the job.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
 	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
@@ -110,8 +112,8 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 	return r, err
 }
 
-// finish completes a release after the run's result has been recorded. via is the backend whose connection is known to
-// work.
+// finish performs the steps of a release that follow recording the run's result, such as saving the job's output. The
+// parameter via is a backend whose connection is known to work.
 func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
 	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
 		if err := s.Sync(ctx); err != nil { // a success must be durable, or a power failure could repeat the job

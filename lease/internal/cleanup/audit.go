@@ -50,8 +50,8 @@ func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	return err
 }
 
-// prunes reports whether to remove an audit log entry. Entries for store-wide pauses and for hosts are removed only
-// when the whole store is pruned.
+// prunes reports whether the audit log entry act should be removed. An entry that belongs to no single key, such as one
+// for "pause --all" or for a host, is removed only when the whole store is being pruned.
 func (p *pruner) prunes(act state.AuditEntry, at state.Moment) bool {
 	selected := p.Only == nil || (act.Key != "" && p.Only(act.Key))
 	if !strings.HasPrefix(act.Key, p.Prefix) || !selected {

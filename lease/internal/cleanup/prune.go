@@ -25,7 +25,7 @@ type pruner struct {
 	backends.PruneOptions
 
 	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
-	retired atomic.Int64 // the minimum for new fencing tokens that this prune has stored; see retire
+	retired atomic.Int64 // the highest fencing token passed to retire so far; new keys get higher tokens
 	mu      sync.Mutex
 	sum     backends.Pruned
 	removed map[string]bool // for each key in the audit log, whether it was removed as idle
@@ -169,8 +169,9 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 	return nil
 }
 
-// removeKey deletes the key's document directly if the key has no archived data and deletion is safe. Otherwise it
-// marks the key as forgotten.
+// removeKey removes an idle key. If the key has no archived data and is already safe to delete (see UntilRemovable),
+// removeKey deletes its document. Otherwise it marks the key as forgotten, and leaves the deletion to later steps of
+// the prune.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
 		if d.Token > p.retired.Load() {

@@ -77,8 +77,8 @@ func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	})
 }
 
-// makeKnown creates the key's document if it is missing. Without it, reports would not find the key's refusals, and
-// prune would delete them.
+// makeKnown creates the key's document if it is missing. The records of refused runs are stored separately, but reports
+// ignore them and prune deletes them if their key has no document.
 func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	return c.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.Gone() {

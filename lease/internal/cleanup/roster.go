@@ -8,13 +8,14 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A key's records show which hosts try to run the job. They are summarised in the key's roster before they are deleted,
-// so that a host that has stopped participating can still be reported.
+// A key's roster is a summary of which hosts have tried to run its job. Run records are added to the roster before
+// cleanup deletes them, so that reports can still show a host that stopped running the job long ago.
 
-// RosterUpdater adds the newest records of a key to its roster.
+// RosterUpdater updates a key's roster (its summary of runs per host) with the newest run records.
 type RosterUpdater func(ctx context.Context, key string) error
 
-// saveRoster updates the key's host roster. Callers may ignore an error, because a later call covers the same records.
+// saveRoster updates the key's roster (its summary of runs per host). Callers may ignore an error, because the next
+// update includes the records that this one missed.
 func (s *sweeper) saveRoster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Roster)
 	defer cancel()
@@ -22,14 +23,14 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn reports whether this host should update the roster (the key's summary of runs per host) after its run
-// for tick was refused. An update reads the refusal records of all hosts, so the cost would be quadratic if every host
-// did one. Instead, the hosts race to write tick to a marker document, and only the winner updates the roster. If the
-// store loses the marker, the only effect is one extra update.
+// takeRosterTurn elects one host per tick to update the key's roster (its summary of runs per host), and reports
+// whether this host won. Hosts whose runs were refused race to write tick to a marker document. If the store loses the
+// marker, the only effect is an extra update.
 //
-// One update per tick is enough to see every refusal before it is deleted, because the default retention keeps the
-// records of two ticks even with the maximum number of hosts. With a shorter retention there are few records to read,
-// so every host is allowed to update the roster.
+// The election avoids a quadratic cost, because each update reads the records of all hosts. One update per tick is
+// enough, because the default retention keeps at least two ticks' worth of records.
+//
+// With a shorter retention there are few records to read, so takeRosterTurn always returns true.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true
@@ -45,8 +46,8 @@ func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	return s.store.Replace(ctx, v.Items[0], []byte(tick)) == nil
 }
 
-// rosterDue reports whether a finished run should update the host roster. With the default retention, one run in 40
-// does.
+// rosterDue reports whether the run that has just finished should update the key's roster (its summary of runs per
+// host). With the default retention, the roster is updated once every 40 runs.
 func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	const pagesApart = 4
 
@@ -61,7 +62,8 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	return overdue || (compacts && s.d.Log.Next%pagesApart == pagesApart-1)
 }
 
-// rosterAtRisk reports whether pruning could delete records that have not yet been summarised in the host roster.
+// rosterAtRisk reports whether pruning could delete run records before they have been counted in the key's roster (its
+// summary of runs per host).
 func (s *sweeper) rosterAtRisk() bool {
 	if s.retention != s.d.Retention(backends.Keep{}) {
 		return true

@@ -109,7 +109,8 @@ func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) err
 	return s.change(ctx, func(*state.Document) {})
 }
 
-// cleanTicks removes expired and forgotten days from the archived tick ranges.
+// cleanTicks removes obsolete ticks from the named archive documents. A tick is obsolete if it has expired or was
+// recorded before the key was removed with "lockrun forget".
 func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.runStatesSince())

@@ -15,8 +15,8 @@ import (
 // so that jobs that take no snapshots avoid the extra request. Unlike Prune, TrimSnapshots does not search the archived
 // history for the run that wrote a snapshot, because that search can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
-	// List the snapshots before reading the key's document, so that no listed snapshot belongs to a run that started
-	// after the read.
+	// List the output snapshots first, and read the key's document second. In the opposite order, a run could start in
+	// between, and the list would include a snapshot of a run that the document does not show.
 	names, err := c.store.List(ctx, storage.Snapshots.Dir(key))
 	if err != nil || len(names) == 0 {
 		return err
@@ -39,8 +39,8 @@ func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
 	return c.sweeper(d, c.store.Moment(v)).cleanSnapshots(ctx, names, presume)
 }
 
-// SnapshotExpired reports whether readers should ignore a snapshot that has not been deleted yet, because it is too old
-// or its key was forgotten.
+// SnapshotExpired reports whether a stored snapshot of a job's output is too old or belongs to a removed key. Readers
+// should ignore such a snapshot even if cleanup has not deleted it yet.
 func (c *Cleaner) SnapshotExpired(stored snapshot.Snapshot, d *state.Document, at state.Moment) bool {
 	if d.RunsJob(stored.Token, at) {
 		return false
@@ -60,8 +60,8 @@ func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {
 	return s.cleanSnapshots(ctx, names, s.findArchivedRun)
 }
 
-// findArchivedRun searches the history pages for the run that wrote the snapshot. This distinguishes a crash from a run
-// that ended normally without writing a final snapshot.
+// findArchivedRun searches the archived history for the run that wrote the given snapshot of job output. If the run
+// wrote no final snapshot, only its history record shows whether it crashed or ended normally.
 func (s *sweeper) findArchivedRun(ctx context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
 	if stored.Final {
 		return stored.PresumedRun(), nil

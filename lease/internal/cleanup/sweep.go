@@ -25,7 +25,7 @@ type sweeper struct {
 	retention backends.Keep
 	limit     int           // maximum number of documents of each kind to process
 	dry       bool          // count changes without making them
-	settle    time.Duration // minimum age of a refusal before it is combined into a pack
+	settle    time.Duration // minimum age at which records of refused runs are combined into one document
 	changed   int           // number of documents deleted or shortened
 }
 
@@ -100,17 +100,18 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 	return s.store.DeleteAll(ctx, names...)
 }
 
-// remove deletes documents whose names can be reused, unless they have changed since they were read.
+// remove deletes each document unless it has changed since it was read. Use it for names that can be reused, where a
+// delayed unconditional delete could destroy newer data.
 //
-// If the store has no conditional delete, a plain delete is unsafe, because it could be delayed and destroy newer data
-// under the same name. On such a store, remove handles the two kinds of document as follows:
+// If the store has no conditional delete, remove uses a conditional write instead.
 //
-//   - A document of archived ticks is overwritten with a single newline and never deleted. There are few of these
-//     documents, because each covers 100 days.
-//   - Documents of archived run ids are too numerous to leave behind. remove conditionally replaces each with an empty
-//     document (a tombstone), and deletes it only if that write succeeded. No other process overwrites or deletes a
-//     tombstone, so a delayed delete cannot destroy new data. If the delete is lost, cleanRunStates removes the
-//     tombstone later, when hosts no longer write to that name.
+// A document of archived ticks is overwritten with a newline and left in place. There are few such documents, because
+// each covers 100 days.
+//
+// Documents of archived run ids are too numerous to leave in place. Each is replaced with an empty tombstone, and
+// deleted only if that write succeeded. A delayed delete is then harmless, because no other process overwrites or
+// deletes a tombstone while its name is in use. If the delete is lost, cleanRunStates removes the tombstone once hosts
+// no longer write to that name.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

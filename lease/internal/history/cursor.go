@@ -18,7 +18,7 @@ type cursor struct {
 	query     backends.Query
 	oldest    time.Time         // records before this time are expired or outside the query
 	until     time.Time         // if set, records after this time have already been emitted
-	left      int               // number of records remaining before the retention limit
+	left      int               // how many more records the retention limit allows
 	ready     []backends.Record // loaded records that match the query, newest first
 	source    source
 	readahead int // number of documents to load next; doubles up to maxReadahead
@@ -72,7 +72,8 @@ func (t *cursor) skipTo(until time.Time) {
 	}
 }
 
-// retained returns the records that are within the retention limits, and deducts them from t.left.
+// retained filters out the records that exceed the retention limits on age and count. For each record that it keeps, it
+// decrements t.left, the number of records still allowed.
 func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	for _, rec := range records {
 		if t.left > 0 && !rec.EndedAt.Before(t.oldest) {
@@ -97,7 +98,8 @@ func (t *cursor) blocked() bool {
 	return ok && (len(t.ready) == 0 || at.After(t.ready[0].EndedAt))
 }
 
-// next returns an upper bound on the time of the next record. ok is false if the cursor is exhausted.
+// next returns the end time of the cursor's next record, or an upper bound on that time if more documents must be
+// loaded first. ok is false if no records remain.
 func (t *cursor) next() (at time.Time, ok bool) {
 	if t.blocked() || len(t.ready) == 0 {
 		return t.unread()
@@ -173,8 +175,8 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// pageSource reads a key's history pages. Because the key's document was read first, a record that is archived
-// concurrently is not missed.
+// pageSource reads a key's history pages, the documents to which cleanup moves older run records. The caller reads the
+// key's main document before the pages, so a record that is moved in between is not missed.
 type pageSource struct {
 	key         string
 	first, next int
@@ -208,9 +210,9 @@ func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 
 // unseen returns the records in page that have not been returned before.
 //
-// It also updates p.before, the upper bound on the end times in the older pages that are still unread. Records are only
-// roughly ordered by end time, because a record can be written long after its run ended. The end time of this page's
-// oldest record could therefore be too early a bound, so unseen uses the latest end time in the older half of the page.
+// It also updates p.before, an estimate of the latest end time in the pages that are still unread. Records are only
+// roughly in time order, because one can be written long after its run ended. To tolerate such outliers, the estimate
+// is the latest end time in the older half of this page.
 func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 	if len(page) > 0 {
 		p.before = slices.MinFunc(page[len(page)/2:], backends.NewestFirst).EndedAt

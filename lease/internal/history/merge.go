@@ -53,7 +53,8 @@ type historyMerge struct {
 	emitted      int
 }
 
-// maxOpen is the number of open cursors above which the merge starts closing them.
+// maxOpen is a soft limit on the number of open cursors while the histories of many keys are merged. Above the limit,
+// cursors are closed to save memory and reopened when needed.
 const maxOpen = 16 * keyBatchSize
 
 // bookmark is the merge's position in one cursor.
@@ -156,7 +157,8 @@ func (m *historyMerge) put(mark bookmark, open bool) {
 	}
 }
 
-// reopen opens the next batch of closed cursors, in merge order.
+// reopen reopens a batch of the cursors that were closed to save memory. It picks those with the newest remaining
+// records, because the merge needs them next.
 func (m *historyMerge) reopen(ctx context.Context) error {
 	marks := make([]bookmark, min(len(m.closed), keyBatchSize, cmp.Or(m.query.Limit, keyBatchSize)))
 	for i := range marks {
@@ -211,11 +213,11 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closedComesFirst reports whether the next record to emit may belong to a closed cursor, which must then be reopened.
+// closedComesFirst reports whether a closed cursor may have a newer record than all open cursors, and so must be
+// reopened.
 //
-// If too many cursors are already open, the closed cursor must be ahead of them by more than a millisecond. A smaller
-// difference may be only rounding, because a cursor's position can come from the timestamp in the name of a refusal
-// document, which has millisecond precision.
+// When too many cursors are open, differences of up to a millisecond are ignored. They may be rounding errors, because
+// some timestamps come from document names, which have only millisecond precision.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0

@@ -13,12 +13,12 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// refusalSource reads a key's refusal records, which are stored individually or combined into packs. Each document's
-// name contains the time of its newest record.
+// refusalSource reads the records of a key's refused runs. Each document holds one or more records, and its name
+// contains the time of the newest.
 type refusalSource struct {
 	prefix, after string
 	listed        bool
-	names         []string        // oldest first
+	names         []string        // documents still to be loaded, oldest first
 	taken         map[string]bool // names of the documents already loaded
 	seen          map[uint64]copies
 }
@@ -109,8 +109,8 @@ func (s *refusalSource) fill(names []string) {
 	s.listed = true
 }
 
-// fewSources is the number of keys up to which refusals are listed with one request per key instead of a combined
-// request.
+// fewSources is the threshold for batching list requests. With up to this many keys, each key's refused runs are listed
+// separately. With more, one request covers many keys.
 const fewSources = 32
 
 // listRefusals lists the refusal documents for each cursor that has no current listing.

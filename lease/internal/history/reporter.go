@@ -119,8 +119,8 @@ func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, e
 	return all, err
 }
 
-// documents loads and decodes the documents of keys. Missing keys and keys in a newer format are skipped, unless they
-// were requested by name.
+// documents loads and decodes the documents of the given keys. If the user did not name specific keys, it skips any key
+// that no longer exists or whose format is too new for this version of lockrun.
 func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapshot, err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {

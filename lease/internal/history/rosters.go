@@ -11,8 +11,7 @@ import (
 
 // readRosters loads each key's roster (its summary of runs per host) into entries, if the report needs rosters.
 //
-// It must be called before the run records are read. Cleanup adds records to the roster and then deletes them, and may
-// do so concurrently with this report.
+// Call it before reading the run records, because a concurrent cleanup may be moving records into the roster.
 func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
@@ -25,8 +24,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// Only scheduled keys have a host roster. A key that has never run may be scheduled too, for example if it has
-		// been paused ever since it was created.
+		// Load the roster (the summary of runs per host) only if the key may have a schedule, because other keys have
+		// no roster. A key with no runs may still have a schedule, for example if it has always been paused.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)

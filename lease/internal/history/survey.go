@@ -62,11 +62,12 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 	return nil
 }
 
-// maxCachedKeys is the number of keys above which documents are not cached between polls, to bound memory use. Larger
-// stores typically have a key per order or customer, whose documents are small.
+// maxCachedKeys bounds the memory used to cache documents between polls. If there are more keys than this, the cache is
+// disabled. That costs little, because such stores typically hold small documents, such as one per customer order.
 const maxCachedKeys = 20_000
 
-// limitCopies evicts cached documents that do not belong to keys, and disables the cache if there are too many keys.
+// limitCopies shrinks the document cache r.copies to the documents of the given keys. If there are more than
+// maxCachedKeys keys, it disables the cache.
 func (r *reporter) limitCopies(keys []string) {
 	switch {
 	case r.copies == nil:

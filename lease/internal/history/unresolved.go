@@ -10,12 +10,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readUnresolved adds the unresolved runs (those whose last permitted attempt was interrupted) to entries, if ctx
-// requests them.
+// readUnresolved adds each key's unresolved runs to entries, if the caller requested them through ctx. A run is
+// unresolved if its last permitted attempt was interrupted.
 //
-// The key's document alone may wrongly show a run as unresolved, because an older version of lockrun may have resolved
-// the run and then moved its state to the archive. readUnresolved therefore also reads the archive, but only for keys
-// that have an interrupted final attempt.
+// A run that appears unresolved in the key's document is also looked up in the archive, because an older version of
+// lockrun may have resolved the run and then archived its state.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil
@@ -30,7 +29,8 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalRunStates loads the archived state of each run id in FinalAttempts into its snapshot.
+// restoreFinalRunStates fills in the state of run ids that have used their last permitted attempt (FinalAttempts). If a
+// snapshot of a key's document lacks that state, it is loaded from the archive.
 func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot

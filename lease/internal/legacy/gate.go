@@ -149,8 +149,8 @@ func (g *Gate) expire() {
 	g.next = time.Time{}
 }
 
-// checkLayout returns layout0.ErrUnmigrated if "lockrun migrate" must be run. key is the key about to be granted, or
-// "".
+// checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires "lockrun migrate". A
+// caller that is about to grant a lease passes the lease's key, and other callers pass "".
 func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	source := g.source()
 	switch source.(type) {
@@ -251,8 +251,8 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 	return nil
 }
 
-// unfinished wraps a migration failure in a permanent version error. It must not be treated as an outage, because a
-// 0.1.0 job may hold the key.
+// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error. Callers must not
+// mistake the failure for a store outage, because a job started by lockrun 0.1.0 may still hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}

@@ -87,7 +87,8 @@ func (m *migration) run(ctx context.Context) error {
 		}
 	}
 
-	// Shuffle the keys so that concurrent migrations share the work.
+	// Shuffle the keys, so that migrations running concurrently work on different keys instead of duplicating each
+	// other's work.
 	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	m.count.Total, m.busy = len(keys), map[string]*backends.HeldError{}
 	for _, k := range keys {
@@ -103,7 +104,8 @@ func (m *migration) run(ctx context.Context) error {
 	return m.finish(ctx)
 }
 
-// fence verifies that the target is writable, blocks version 0.1.0 from the source, and returns the final list of keys.
+// fence locks lockrun 0.1.0 out of the source store, and then returns the keys to migrate. It first checks that the
+// target store is writable.
 func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 	if staged, ok := m.source.(layout0.Staged); ok && m.origin == "" {
 		stage, err := staged.Stage(ctx)

@@ -137,7 +137,8 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 		return nil
 	}
 
-	// The listing includes pages left behind by interrupted migrations.
+	// List all existing history pages, including any left behind by an interrupted migration. They are deleted below,
+	// once the new pages have replaced them.
 	stale, err := m.target.List(ctx, storage.Pages.Dir(m.old.Name))
 	if err != nil {
 		return err
@@ -226,12 +227,10 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog replaces the history in g, the key's current log, with the merged history in the slice all. The caller has
-// already written the older entries to new history pages, starting at page number first. The remaining entries go into
-// g.Recent.
+// switchLog makes the key's log g use the merged history `all`. The caller has already written the older entries to
+// history pages numbered from `first`. The remaining entries go into g.Recent.
 //
-// Runs may have added records to g during the merge. switchLog finds them by comparing g with its earlier copy (the
-// parameter was), and keeps them.
+// `was` is a copy of g from before the merge. Records that runs have added to g since then are kept.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

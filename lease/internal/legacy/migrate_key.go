@@ -209,7 +209,8 @@ func (m *merger) state(ctx context.Context) error {
 	})
 }
 
-// mergePause imports a 0.1.0 pause that is still active, unless the key has been paused or resumed since.
+// mergePause copies a pause set by lockrun 0.1.0 into d. It does nothing if that pause has expired, or if the key was
+// paused or resumed at a later time.
 func mergePause(d *state.Document, old *layout0.Pause, at state.Moment) {
 	lasts := old != nil && (old.Until.IsZero() || at.Now.Before(old.Until))
 	if !lasts {

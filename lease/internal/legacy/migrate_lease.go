@@ -16,8 +16,8 @@ import (
 // their leases is mirrored by a copy (a state.Slot) in the key's document, so that the current version's unlock, renew
 // and release commands can operate on the lease.
 
-// mergeLease mirrors a 0.1.0 lease in d if it is live or within its minimum hold time, so that waiters and reports see
-// it.
+// mergeLease copies a lease granted by lockrun 0.1.0 into d, so that waiting runs and reports see it. The lease is
+// copied only if it still blocks the key, which means that it is live or within its minimum hold time.
 func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	owner := fmt.Sprint(state.OldOwner, old.Token)
 	have := d.FindSlot(func(l *state.Slot) bool { return l.Owner == owner })
@@ -52,7 +52,8 @@ func mirrorsOldLease(l *state.Slot) bool {
 	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }
 
-// settle updates a key's 0.1.0 leases to reflect any unlock, renewal or release of the slots that mirror them.
+// settle brings the leases that lockrun 0.1.0 granted on k up to date. The migration copies each such lease into the
+// key's new document, where the copy may since have been renewed, released or forcibly unlocked.
 func (m *migration) settle(ctx context.Context, source layout0.Embedded, k *layout0.Key) error {
 	open := func(l layout0.Lease) bool { return l.Live || !l.Recorded }
 	if !slices.ContainsFunc(k.Leases, open) {

@@ -13,8 +13,8 @@ import (
 // An attempt is counted when its lease is granted, before the command starts, so that a crash cannot hide the attempt.
 // The count is decremented only if the command is known not to have started.
 
-// maxAttemptsInRanges is the highest attempt count that the one-letter encoding of archived ticks can represent. A tick
-// with more attempts is archived in a separate document.
+// maxAttemptsInRanges is the highest attempt count that fits in the compact archive format for ticks, which stores the
+// count as one letter. A tick with more attempts is archived in a separate document.
 const maxAttemptsInRanges = 'z' - 'a'
 
 // countStart increments the attempt counter for the new lease l, and returns the attempt number. A run id has one
@@ -77,13 +77,12 @@ func (d *Document) countInSlot(slot, n int) int {
 	return d.SlotStarts[slot]
 }
 
-// unused reports whether lease l has expired and is certain never to have started its command. There are two such
-// cases.
+// unused reports whether lease l expired without ever starting its command. That is certain in two cases.
 //
-// In the first, l is still provisional (unconfirmed). A command starts only after its lease is confirmed.
+// First, l is still provisional (unconfirmed), and a command starts only after its lease is confirmed.
 //
-// In the second, l and the request r belong to the same run. Because that run is still requesting a lease, it never
-// received the response that granted l. This case is checked only if r sets a limit on attempts.
+// Second, l was granted to the run that is now sending request r. That run cannot have received the grant, or it would
+// not still be requesting a lease. This case is checked only if r limits the number of attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && l.Owner == r.Owner
 	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
@@ -141,15 +140,17 @@ func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError
 	return cause.With(no, cause.Cause{Kind: cause.HalfDone})
 }
 
-// InterruptedBefore returns the record of the attempt that preceded the new lease l, or nil unless that attempt was
-// interrupted.
+// InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example by a host crash. If
+// so, it returns that attempt's record, and otherwise nil.
 func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *backends.Record {
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt returns the record of the latest attempt of r.RunID if that attempt was interrupted, and nil
-// otherwise. An interruption, such as a host crash, differs from a failure of the job itself in that a standby host
-// would run the job again. Attempts numbered above n, and attempts that never started the job, are ignored.
+// interruptedAttempt finds the last of r.RunID's first n attempts that started the job. It returns that attempt's
+// record if the attempt was interrupted, and nil otherwise.
+//
+// An interruption is a problem with the host, such as a crash, after which a standby host would run the job again. A
+// failure of the job itself does not count.
 func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
 		return nil
@@ -170,7 +171,8 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 
 		switch {
 		case rec == nil:
-			// The record has been archived, and the RunState alone cannot distinguish an interruption from a failure.
+			// The attempt's record has been archived. Without it, there is no way to tell whether the attempt was
+			// interrupted or simply failed.
 			return nil
 		case rec.Owner == r.Owner && r.Owner != "":
 			// Skip an earlier lease of this same run. The response that granted it was lost, so no job was started.

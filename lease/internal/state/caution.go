@@ -63,8 +63,8 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 		return new(l.Record(d.Key))
 	}
 
-	// Another run has since taken over the slot and recorded a crash. Treat the crash as unconfirmed, because the
-	// record does not show whether the holder was seen to die or its lease merely expired.
+	// The attempt's lease is gone, so look up its record. Even a crash record leaves the result open, because the run
+	// that took over the key writes one whether the holder really died or its lease merely expired.
 	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == runState.Attempts })
 	switch {
 	case last == nil: // the record has been archived

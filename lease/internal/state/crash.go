@@ -11,7 +11,8 @@ import (
 // through --with cannot report the crash, because it lacks the crashed job's notification hooks. It saves the crashed
 // run's token in Document.PendingCrashes instead.
 
-// crashed reports whether l belongs to a run other than r, may have started its job, and ended without being released.
+// crashed reports whether the holder of lease l is presumed to have crashed: the job may have started, and the lease
+// ended without being released. A lease of the run that is sending request r never counts as crashed.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
 }
@@ -31,13 +32,16 @@ func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	return 0
 }
 
-// mustIgnoreCrashes reports whether request r must neither record nor report crashes. A drained host must not modify
-// keys. After an outage, an apparently crashed holder must first be given time to report its result.
+// mustIgnoreCrashes reports whether request r must neither record nor report the crashes of other runs.
+//
+// This applies if an operator has drained r's host (taken it out of service), because such a host must not modify keys.
+// It also applies just after a store outage, when a holder that seems to have crashed may still report its result.
 func (d *Document) mustIgnoreCrashes(r backends.Request, at Moment) bool {
 	return d.Rules.drainRefusal(r, at) != nil || d.cautionRefusal(r, at) != nil
 }
 
-// CollectCrashes returns the crashes of the key's own job that have not been reported yet, and flags them as reported.
+// CollectCrashes returns the key's unreported crashes, and flags them as reported. It ignores crashes of other jobs
+// that only locked this key as an additional key (--with).
 func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	for i := range d.Slots {
 		l := &d.Slots[i]
@@ -50,8 +54,8 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		// An unreleased slot is not always a crash: older versions of lockrun record the outcome "lost" without freeing
-		// the slot.
+		// Check the recorded outcome, because an unreleased lease does not prove a crash. Older versions of lockrun
+		// also leave a lease unreleased when they record the outcome "lost".
 		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder
@@ -65,16 +69,19 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 // maxPendingCrashes is the maximum length of Document.PendingCrashes.
 const maxPendingCrashes = 16
 
-// deferCrash is called before r clears slot l. If l crashed and r belongs to a different job, the token is saved so
-// that the crashed job's next run can report the crash.
+// deferCrash saves the token of a crashed lease l, so that the crashed job's next run can report the crash. Call it
+// before request r removes l.
+//
+// It acts only if r comes from a different job that locks this key with --with, because that job cannot report the
+// crash itself.
 func (d *Document) deferCrash(l *Slot, r backends.Request, at Moment) {
 	if r.Job != "" && l.Job == "" && !l.CrashReported && l.crashed(r, at) {
 		d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], l.Token)
 	}
 }
 
-// collectPendingCrashes clears d.PendingCrashes and returns the matching crash records. It omits runs that have since
-// reported a result.
+// collectPendingCrashes returns the records of the unreported crashes listed in d.PendingCrashes, and clears the list.
+// It omits any run that only seemed to have crashed and has since reported its result.
 func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	if len(d.PendingCrashes) == 0 || d.mustIgnoreCrashes(r, at) {
 		return nil

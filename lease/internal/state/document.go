@@ -13,8 +13,10 @@ import (
 )
 
 // format is the version of the document format. It must not change, because older versions of lockrun reject any other
-// value. They may also drop unknown fields, so it must be safe to lose any field added since 0.2.0. Each stored struct
-// lists those fields after the original ones.
+// value.
+//
+// New fields may be added, but must be safe to lose, because version 0.2.0 drops unknown fields. By convention, each
+// stored struct declares the fields known to 0.2.0 first.
 const format = 1
 
 // Document is the stored state of one key, excluding archived data.
@@ -32,7 +34,7 @@ type Document struct {
 	Archived bool                `json:"moved,omitempty"`  // true if older run ids have been archived
 	Log      Log                 `json:"log"`
 
-	Born           int64         `json:"born,omitempty"` // the first revision; see Slot.LostIn
+	Born           int64         `json:"born,omitempty"` // Rev when the document was created; see Slot.LostIn
 	Queue          QueueNote     `json:"queue,omitzero"`
 	Age            time.Duration `json:"age,omitempty"`      // retention period of run records; 0 means the default
 	DoneAge        time.Duration `json:"done_age,omitempty"` // retention period of Runs; 0 means the default
@@ -41,17 +43,17 @@ type Document struct {
 	Forgot         Forgetting    `json:"forgot,omitzero"`
 	Layout         LayoutNote    `json:"layout,omitzero"`
 	Ledger         Ledger        `json:"ticks,omitzero"`
-	Broken         []int64       `json:"broken,omitempty"` // tokens of recently unlocked leases that have no record; see Unlock
+	Broken         []int64       `json:"broken,omitempty"` // tokens of --with leases that an operator recently ended; see Unlock
 	PendingCrashes []int64       `json:"untold,omitempty"` // tokens of crashes that are yet to be reported; see deferCrash
 	Warned         []string      `json:"warned,omitempty"` // recent warnings, kept to avoid duplicates; see NoteWarning
 	Streak         Streak        `json:"streak,omitzero"`
-	Main           string        `json:"main,omitempty"` // the primary store that claimed this key; see Claim
+	Main           string        `json:"main,omitempty"` // in a fallback store, the primary store that uses this key; see Claim
 	MainKey        string        `json:"main_key,omitempty"`
 	unknown        unknown
 
 	SlotStarts map[int]int `json:"slot_starts,omitempty"` // like Starts, for slots other than 0
 
-	FinalAttempts []FinalAttempt `json:"final_attempts,omitempty"` // oldest first; see unresolved.go
+	FinalAttempts []FinalAttempt `json:"final_attempts,omitempty"` // last permitted attempts of run ids, oldest first; see unresolved.go
 
 	RulesSeen   time.Time  `json:"rules,omitzero"` // the value of PauseRules.Changed when the rules were last copied here
 	Used        time.Time  `json:"used,omitzero"`  // time of last use, if no other field shows it; see noteLastUse
@@ -149,8 +151,11 @@ type LayoutNote struct {
 	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`
 
-	// Early handles successes that version 0.1.0 recorded under a tick (scheduled time) that was still in the future.
-	// It holds the time at which the latest such run actually finished. All ticks up to that time count as done.
+	// All ticks up to the time Early count as done.
+	//
+	// Version 0.1.0 recorded a run under the nearest tick, which could be in the future. Early is when the last such
+	// run succeeded. For example, an hourly job that ran at 10:40 was recorded under 11:00, and setting Early to 10:40
+	// keeps the 10:00 tick from running again.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown

@@ -10,9 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
-// An operator can declare that a run id has succeeded (lockrun done). This sets RunState.Done as a real success would,
-// and adds a success record without a token, so every version of lockrun honours the declaration and considers the job
-// healthy again.
+// With "lockrun done", an operator can declare that a run id has succeeded. The declaration is stored like a real
+// success: RunState.Done is set, and a success record is added, although without a fencing token. Older versions of
+// lockrun therefore also treat the run id as done and the job as healthy.
 
 // MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any archived state of the run
 // id must already have been restored into the document.
@@ -75,8 +75,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	if hadRecord || d.Runs[id].isDeclared() {
 		runState = d.Runs[id]
 		runState.Declared = time.Time{}
-		// Use a higher revision than blank, which overwrites the archived copies, so that this restored state takes
-		// precedence over them.
+		// The caller writes blank to the archive. Give runState a higher revision, so that runState takes precedence
+		// over that archived copy.
 		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{}
 	}
 

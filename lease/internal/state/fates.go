@@ -79,12 +79,11 @@ func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	return all
 }
 
-// Uncounted returns the first tick that may have been missed without being recorded, or the zero time if there is none.
+// Uncounted returns the first tick that may have been missed while r's schedule was not being tracked, or the zero time
+// if there is none. Call Settle first.
 //
-// d.Ledger stops recording the missed ticks of a schedule that appears to be out of use, for example after the key has
-// run with a different schedule. When request r puts the old schedule back into use, Uncounted searches the untracked
-// period. For any other request it returns the zero time, so each period is reported only once. The caller must call
-// Settle first.
+// lockrun stops tracking a schedule that appears to be out of use, for example after the key has run with a different
+// schedule. Only the request that puts the schedule back into use gets a non-zero result, so each gap is reported once.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
 	own, isTick := TickOf(r.RunID)

@@ -10,8 +10,8 @@ import (
 // data. Second, the key's other documents are deleted. Finally, the minimal document is deleted, provided that it is
 // unchanged and the store supports conditional deletes.
 
-// Forgetting records when a key was last forgotten. If this information is lost, old records and run states that have
-// not been deleted yet may become valid again.
+// Forgetting records when a key was last removed, for example with "lockrun forget". Data from before that point is
+// ignored until cleanup deletes it, and may reappear if this record is lost.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
 	At      time.Time `json:"at"`
@@ -26,8 +26,9 @@ func (d *Document) Forgotten() bool { return d.Rev > 0 && d.Rev == d.Forgot.Rev 
 // Gone reports whether the key does not exist or has been forgotten.
 func (d *Document) Gone() bool { return d.Rev == 0 || d.Forgotten() }
 
-// Forget clears the key's state, but keeps its revision, fencing token, migration status and history page numbering. It
-// skips one page number, because a run may still be writing that page.
+// Forget clears the key's state, except for its revision, fencing token and migration status. The numbering of history
+// pages (the documents that hold older records) also continues, but skips the next number, because a concurrent run may
+// still be writing that page.
 func (d *Document) Forget(at Moment) {
 	*d = Document{
 		Format: format,
@@ -45,19 +46,22 @@ func (d *Document) Forget(at Moment) {
 // new fencing token; see CreationTooSlow.
 const creationTime = time.Second
 
-// CreationTooSlow reports whether the write that created a document took so long that its token must not be used.
+// CreationTooSlow reports whether the write that created a key's document took so long that its fencing token may be
+// stale. If so, the caller must write again with a new token.
 //
-// Compare-and-swap has an ABA problem for missing documents: a delayed create still succeeds if, in the meantime,
-// another run obtained a higher token and the key was removed again. UntilRemovable therefore keeps a forgotten key for
-// creationTime after its last token. A create that finishes within creationTime therefore cannot have missed another
-// run. A slower create is followed by a second write with a new token.
+// While the write is in flight, another run could create the key with a higher token, and the key could be deleted
+// again. The write would still succeed, because it only requires that the key is absent (an ABA problem). A write that
+// finishes within creationTime is safe, because a key is kept for at least that long after its last token was granted;
+// see UntilRemovable.
 func CreationTooSlow(decided, now time.Time) bool { return now.Sub(decided) > creationTime }
 
 // UntilRemovable returns how long to wait before the key's document can safely be deleted.
 //
-// If the key is created again, its fencing token and revision are taken from the clock. They must not go backwards, so
-// the clock must first pass d.Token and d.Rev. The wait also lasts until creationTime after d.Token. If a delayed write
-// then recreates the key with a lower token, that write is old enough for CreationTooSlow to detect it.
+// Fencing tokens and revisions are timestamps, and a recreated key takes them from the clock. The clock must therefore
+// pass d.Token and d.Rev first, or those values would go backwards.
+//
+// d.Token must also be at least creationTime old. This lets CreationTooSlow detect any delayed write that recreates the
+// key with a lower token.
 func (d *Document) UntilRemovable(at Moment) time.Duration {
 	uncertainty := at.Now.Sub(at.Early)
 	safe := schedule.Latest(time.UnixMicro(d.Token).Add(creationTime), time.UnixMicro(d.Rev)).Add(uncertainty + time.Millisecond)

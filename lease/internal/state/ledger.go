@@ -41,10 +41,11 @@ type Calendar struct {
 	unknown unknown
 }
 
-// Size limits of a ledger, which apply in addition to the age limit. The oldest entries are dropped first.
+// These constants limit the size of a Ledger, the list of a key's ticks that have not run to completion. When a limit
+// is exceeded, the oldest entries are dropped even if they have not expired.
 const (
-	maxGaps      = 200
-	maxOthers    = 32 // tick ranges per status other than missed
+	maxGaps      = 200 // ranges of missed ticks
+	maxOthers    = 32  // ranges of ticks with each other status, such as skipped
 	maxCalendars = 6
 )
 
@@ -97,7 +98,8 @@ func (g *Ledger) trim(before int64) {
 				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
-			// An entry for a tick that completed early is needed only until the tick's time has passed.
+			// The status `ended` marks a tick whose run completed before its scheduled time. The entry is no longer
+			// needed once that time has passed.
 			settled := s.entry == ended && s.last <= c.Until
 			if expired || tooMany || settled {
 				c.Open = slices.Delete(c.Open, j, j+1)
@@ -143,8 +145,9 @@ func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }
 
-// entry is the status of a tick in the ledger, stored as a letter. Upper case means that a run for the tick has since
-// started but not completed. The letter reverts to lower case if the lease is released without starting the job.
+// entry is the status of a tick, stored as a letter, such as 'm' for missed. The letter becomes upper case ('M') if a
+// run for that tick starts later and has not completed. It reverts to lower case if that run releases its lease without
+// starting the job.
 type entry rune
 
 const (
@@ -154,7 +157,8 @@ const (
 	paused  entry = 'p'
 	ended   entry = 'e' // the tick's run completed before the scheduled time
 
-	// These statuses depend on the current time, so they are computed when reading and never stored.
+	// Whether a tick is running or due depends on the current time, so these two statuses are computed on each read and
+	// never stored.
 	running entry = -1
 	due     entry = -2
 )

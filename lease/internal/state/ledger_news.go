@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle derives the ledger from the key's document. This file adds the events that the document does not show: refused
-// runs, and runs in another store. Call Settle before any function in this file.
+// The functions in this file update Document.Ledger, the list of ticks that have not run to completion. They add events
+// that Document.Settle cannot infer from the key's document: refused runs, and runs in another store. Call Settle
+// before any of them.
 
 // EnterRefusal records in d.Ledger why the tick of the refused run r did not run, and reports whether the ledger
 // changed. The caller must call Settle first.
@@ -44,10 +45,12 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 	return true
 }
 
-// latestStart is the longest assumed delay between a tick and the start of its job, including --splay.
+// latestStart is how long after its scheduled time a job can still be expected to start. It allows for a deliberate
+// start delay (--splay).
 const latestStart = time.Hour
 
-// refusalEntry derives a tick's status from the reason text of the refusal r; see backends.Request.Refused.
+// refusalEntry returns the status for the tick of the refused run r: skipped if the key was held, paused if it was
+// paused, and absent otherwise. It parses r.Reason, which backends.Request.Refused wrote.
 func refusalEntry(r backends.Record) entry {
 	switch obstacle := reason.Obstacle(r.Reason); {
 	case reason.IsHeld(obstacle):

@@ -13,8 +13,9 @@ import (
 func EncodeRecord(r backends.Record) string {
 	text, _ := r.MarshalJSON() // cannot fail: a record contains only strings and finite numbers
 
-	// Quotes inside JSON strings are escaped, so this splits before each member name. It also splits at the end of a
-	// string value that ends with a comma, but the Join below restores that value.
+	// Split the JSON object into its members at each `,"`. Because quotes inside strings are escaped, the only false
+	// match is a string that ends with a comma, such as "a,". That is harmless, because the pieces are joined with the
+	// same separator below.
 	members := slices.DeleteFunc(strings.Split(string(text[1:len(text)-1]), `,"`), func(member string) bool {
 		name, value, _ := strings.Cut(member, `"`)
 		return value == ":null" || (name == "failures" && r.Outcome == backends.Succeeded)

@@ -14,15 +14,15 @@ import (
 // so the grant and every renewal extend the hold in advance. Releasing the lease cancels the delay only if the job
 // exited on its own.
 
-// startLockDelay extends l.Hold to the end of the lock delay. ago is the part of the delay that has already elapsed. A
-// provisional lease needs no delay, because its job has not started.
+// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay), of which the duration
+// `ago` has already elapsed. A provisional (unconfirmed) lease needs no delay, because its job has not started.
 func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	if l.LockDelay <= 0 || l.Provisional {
 		return
 	}
 
-	// Add a safety margin, because Hold is compared with a clock reading that may be ahead of the true time, and the
-	// clock may run fast.
+	// Add a margin so that the delay never ends early, even if the clock that is later compared with l.Hold is ahead or
+	// runs fast.
 	margin := at.Now.Sub(at.Early) + Drift(l.LockDelay)
 	l.Hold = schedule.Latest(l.Hold, at.Late.Add(l.LockDelay+margin-ago))
 }
@@ -41,8 +41,9 @@ func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	}
 }
 
-// LiftOwnHold clears the minimum hold and lock delay of an expired lease whose owner is still trying to acquire the
-// key. The response that granted the lease must have been lost, so no job was started.
+// LiftOwnHold stops a run from being blocked by its own expired lease, by clearing that lease's minimum hold time and
+// --lock-delay. owner identifies a run that is still trying to acquire the key. Such a run never learned that the
+// earlier lease was granted, so it cannot have started the job.
 func (d *Document) LiftOwnHold(owner string, at Moment) {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released && !l.Live(at) }); l != nil {
 		l.Hold = time.Time{}
@@ -69,11 +70,11 @@ func (l *Slot) holdReason() string {
 	return backends.MinimumHold
 }
 
-// lockDelayRefusal returns an error if the run id must still wait for --lock-delay, the waiting period after its
-// previous attempt was killed or crashed. The run id must wait even if the key has another free slot.
+// lockDelayRefusal returns an error if the run id is still in its --lock-delay, the waiting period after an attempt was
+// killed or crashed. This applies even if the key has room for another holder.
 //
-// The wait ends at Slot.Hold. That field also enforces the attempt's minimum hold time and stores whichever deadline is
-// later, so the wait can be longer than the lock delay.
+// If the attempt also had a minimum hold time that ends later, the wait lasts until then, because Slot.Hold stores only
+// the later of the two deadlines.
 func (d *Document) lockDelayRefusal(id string, at Moment) error {
 	l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.occupied(at) && l.LockDelay > 0 })
 	if l == nil {

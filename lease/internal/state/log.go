@@ -21,7 +21,8 @@ type Log struct {
 	LastSuccess     *backends.Record `json:"-"`
 	LastSuccessLine storedRecord     `json:"good,omitzero"`
 
-	// LastUnavailable is the last run that could not reach its primary store. Only a --record store has such records.
+	// LastUnavailable is the last run that could not reach its primary store. It is set only in a secondary store that
+	// receives copies of run records (--record).
 	LastUnavailable     *backends.Record `json:"-"`
 	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
@@ -33,11 +34,10 @@ type Log struct {
 	// of Recent. See log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Unmarked is the number of the first history page that need not be searched to find out whether a run id has
-	// succeeded. If it is nil, any page may need to be searched.
+	// Unmarked is a history page number that limits the search for unmarked successes. These are success records that
+	// older versions of lockrun copied from another store without marking the run id as done.
 	//
-	// The search exists because older versions of lockrun copied success records from other stores without marking the
-	// run ids as done. Such records occur only in pages numbered below Unmarked.
+	// Only pages numbered below Unmarked can contain such records. If Unmarked is nil, any page can.
 	Unmarked *int `json:"unmarked,omitempty"`
 
 	added   []addedRecord // records added since the document was read; see streak.go
@@ -149,8 +149,8 @@ func (g *Log) Records() (all []backends.Record) {
 
 // recordDeaths adds a crash record to the log for each lease holder that is known to be dead.
 //
-// The record fixes the time of the crash. Reports date an unrecorded crash with the current time, so it would always
-// look like the key's latest result, even after other runs of the key had finished.
+// Until a crash has a record, reports show it as having happened just now. It would then always look like the key's
+// latest result, even after later runs had finished.
 func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {
@@ -180,7 +180,7 @@ func (g *Log) indexOf(token int64) int {
 	})
 }
 
-// Find returns the record of a token if the document has it.
+// Find returns the record in g.Recent that has the given fencing token, or nil.
 func (g *Log) Find(token int64) *backends.Record {
 	if i := g.indexOf(token); i >= 0 {
 		r := ParseRecord(g.Recent[i])
@@ -189,9 +189,11 @@ func (g *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked sets g.Unmarked, if it is nil, to the first history page that will hold only records added from now on.
-// Only earlier pages then need to be searched for successes that an older version recorded without marking the run id
-// as done.
+// NoteUnmarked initialises g.Unmarked to the number of the first history page that will contain none of the existing
+// records.
+//
+// Older versions of lockrun recorded some successes without marking the run id as done. A search for those successes
+// can skip all pages from g.Unmarked onwards.
 func (g *Log) NoteUnmarked() {
 	if g.Unmarked == nil {
 		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
@@ -217,9 +219,8 @@ func (g *Log) FullPage() []byte {
 	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
 }
 
-// DropPaged removes from Recent the records that have been written to page n. page is the stored content, which another
-// host may have written from an older document. A record that has been updated since then no longer matches its line in
-// page, and is kept.
+// DropPaged removes from g.Recent the records that have been archived in history page n, whose stored content is page.
+// Only exact matches are removed, because another host may have written the page with an outdated version of a record.
 func (g *Log) DropPaged(n int, page []byte) {
 	if n != g.Next {
 		return // another process has already handled this page

@@ -7,13 +7,15 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// A job's health is evaluated from the key's document alone, which holds only the last few records. A series of
-// backfills, "lockrun done" commands or runs that did not start could evict last night's failure and make the job
-// appear healthy. To prevent this, the records that determine health are copied to Log.Pinned for as long as the newest
-// records are of those kinds. If an older version drops the pinned records, health is evaluated from the recent ones,
-// as in that version.
+// Health checks see only the last few records of a key. Records that say nothing about the job's current health
+// (backfills of old ticks, "lockrun done" commands and runs that never started) could push out last night's failure and
+// make the job look healthy. While the newest records are of those kinds, Log.Pinned therefore keeps copies of the
+// records that health checks need.
+//
+// If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
 
-// pin updates the pinned records after r was added.
+// pin recomputes g.Pinned after r has been added to the log. g.Pinned keeps copies of the records that health checks
+// need, in case newer records push them out of g.Recent.
 func (g *Log) pin(r backends.Record) {
 	if len(g.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
 		return
@@ -30,14 +32,15 @@ func (g *Log) pin(r backends.Record) {
 	g.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
-		// r itself needs no pin yet, because it will still be in Recent when the next record is added.
+		// Do not copy r, the record that was just added. It will still be in g.Recent at the next call, and can be
+		// copied to g.Pinned then.
 		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) {
 			g.Pinned = append(g.Pinned, line)
 		}
 	}
 }
 
-// PinnedOnly returns the pinned records that are no longer among the recent ones.
+// PinnedOnly returns the records that have left g.Recent but are still kept in g.Pinned for health checks.
 func (g *Log) PinnedOnly() (all []backends.Record) {
 	for _, line := range g.Pinned {
 		r := ParseRecord(line)

@@ -7,12 +7,11 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// LostIn reports whether the store has lost lease l, for example in a failover. l was live in an earlier read of the
-// key's document, born is Document.Born from that read, and d is the current document.
+// LostIn reports whether the store has lost lease l, for example in a failover. d is the key's current document. l and
+// born (Document.Born) come from an earlier read, in which the lease was live.
 //
-// The absence of l from d proves nothing, because l may have been released unused or its record may have been archived.
-// LostIn instead looks for changes that only data loss can cause: a renewal was undone, the fencing token decreased, or
-// the document's creation revision (Born) changed.
+// A lease can also vanish normally, when it is released unused or its record is archived. LostIn therefore requires
+// proof of data loss: a renewal was undone, the fencing token decreased, or the document was recreated.
 func (l *Slot) LostIn(d *Document, born int64) bool {
 	if l.KnownTo(d) {
 		return false
@@ -24,7 +23,8 @@ func (l *Slot) LostIn(d *Document, born int64) bool {
 	return renewalUndone || tokenFell || bornAgain
 }
 
-// KnownTo reports whether d's information about the lease is at least as recent as l.
+// KnownTo reports whether the key's document d still accounts for lease l, which was seen in an earlier read. It does
+// if d shows that the lease has ended, or contains the lease with the same or a later renewal.
 func (l *Slot) KnownTo(d *Document) bool {
 	if later := l.copyIn(d); later != nil {
 		ended := later.Recorded && (later.Job == "" || later.Released)
@@ -37,8 +37,9 @@ func (l *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
 }
 
-// RememberedError returns the error that refuses request r because of lease l. The store has lost l, but its holder may
-// still be running the job. left is the lease's maximum remaining time.
+// RememberedError returns the error for a request r that must wait for lease l, which the run remembers from an earlier
+// read. The store has since lost l, but the holder may still be running the job. left is the longest time for which the
+// lease can remain valid.
 func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	no.Left = left
@@ -47,8 +48,8 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return cause.With(no, cause.Cause{Kind: cause.Remembered})
 }
 
-// renewalTime returns the timestamp for a renewal. It never precedes the previous renewal, even if the store's clock is
-// imprecise or was set back, because waiters would interpret that as data loss and wait for a full TTL.
+// renewalTime returns the timestamp for a renewal of l. The timestamp never goes backwards, even if the store's clock
+// does. If it did, waiting runs would conclude that the store had lost data, and would wait for a full TTL.
 func (l *Slot) renewalTime(at Moment) time.Time {
 	if l.Renewed.After(at.Now) {
 		return l.Renewed.Add(time.Microsecond)

@@ -32,7 +32,8 @@ func (p period) has(second int64) bool { return p.from < second && second <= p.t
 func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles) {
 	pauses, _ := d.ownPauses()
 	pauses = append(pauses, d.rulesInForce(at)...)
-	// Include the key's copy of a store-wide pause, because the original rule may have expired and been deleted.
+	// d.Pause may be a copy of a store-wide pause (such as "pause --all"). Include the copy, because the original may
+	// have expired and been deleted.
 	if d.hasCopy() && !d.Pause.Until.IsZero() {
 		pauses = append(pauses, *d.Pause)
 	}
@@ -60,8 +61,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 
 // occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is renewed.
 //
-// A released lease is a special case: the result is the end of its minimum hold time, or the start of the lease if it
-// has no minimum hold. The caller gets the period during which the job ran from the run's record instead.
+// For a released lease, only the minimum hold time counts, because the caller gets the job's running time from the
+// history. If there is no minimum hold time, the result is the start of the lease.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {

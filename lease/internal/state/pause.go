@@ -41,8 +41,8 @@ func newPause(p backends.Pause, at Moment) Pause {
 // lasts reports whether the pause is active. If the clock is imprecise, it errs on the side of staying paused.
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
-// mayLast reports whether any host could still consider the pause active, given the clock's uncertainty. Resuming must
-// end such a pause too.
+// mayLast reports whether any host could still consider the pause active, allowing for clock error. Resuming a key uses
+// this check, so that a pause that has expired on only some hosts is ended for all of them.
 func (p Pause) mayLast(at Moment) bool { return p.lasts(Moment{Early: at.Early.Add(-at.spread())}) }
 
 func (p Pause) outlasts(o Pause) bool {
@@ -100,13 +100,14 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused but r is exempt, because r was started from inside a running job that
-// the same pause covers. r may then bypass the queue, because the pause still blocks the waiters.
+// passesPause reports whether the key is paused but request r may run anyway. That is the case if r was started from
+// inside a running job to which the same pause applies. r may then skip the queue, because the runs ahead of it are
+// still blocked by the pause.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
 
-// PauseRefusal returns nil unless the key is paused for r.
+// PauseRefusal returns an error that describes the pause that blocks request r, or nil if no pause blocks it.
 func (d *Document) PauseRefusal(r backends.Request, at Moment) *backends.HeldError {
 	p := d.pauseFor(r, at)
 	if p == nil {
@@ -144,11 +145,10 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends the pause that was set on this key individually.
+// Resume ends the pause that was set on this key by name. It returns backends.ErrNotHeld if it finds nothing to end.
 //
-// If there is no such pause, Resume ends a bulk pause (such as "pause --all") that an older version of lockrun wrote to
-// this key, because resuming a single key has that effect in the older version too. If there is neither, Resume returns
-// backends.ErrNotHeld.
+// If the key was not paused by name, but by an older lockrun version's "pause --all" or "pause --prefix", Resume ends
+// that pause for this key, as the older version would.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -173,9 +173,9 @@ func (d *Document) ResumeBulk(at Moment) error {
 // must have read after reading the key's document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// The key's document may hold a copy of a store-wide pause, which stays in force while it is newer than d.Rules. If
-	// the store has lost the original pause, the copy could stay newer indefinitely. Advance the timestamp of d.Rules
-	// so that the copy can be removed.
+	// d.Pause may be a copy of a store-wide pause from d.Rules. Advance d.Rules.Changed to the copy's timestamp,
+	// because a copy that is newer than the rules is never removed. Otherwise the key could stay paused indefinitely if
+	// the store had lost the original pause.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}
@@ -185,14 +185,16 @@ func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	return ended || (wasCopied && !d.hasCopy())
 }
 
-// CopyRules updates the key's copy of the store-wide pause rules.
+// CopyRules copies the store-wide pauses (such as "pause --all") from d.Rules into the key's document, where older
+// versions of lockrun can see them. The call to endOwn matches no pause, and serves to rewrite the stored pauses.
 func (d *Document) CopyRules(at Moment) {
 	d.noteLastUse()
 	d.endOwn(func(Pause) bool { return false }, at)
 	d.Did = "the pauses of many keys changed"
 }
 
-// endOwn ends the key's own pauses that satisfy match, and reports whether any of them was active.
+// endOwn ends the pauses of this key for which match returns true, and reports whether any of them was active.
+// Store-wide pauses are not affected.
 func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	own, ended := d.ownPauses()
 	found := slices.ContainsFunc(own, func(p Pause) bool { return p.mayLast(at) && match(p) })

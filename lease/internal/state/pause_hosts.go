@@ -8,24 +8,26 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A drain is a pause rule that applies to one host rather than to keys. It is not copied into any key's document, so
-// older versions ignore it.
+// A drain takes a host out of service: it is a pause that applies to one host rather than to keys. Older versions of
+// lockrun ignore drains, because they look for pauses only in a key's document, where drains are never stored.
 
-// Past drains are kept so that a host is not reported as missing ticks while it was drained. The limits are low because
-// every run reads the list.
+// These constants limit the list of past drains (periods in which an operator had paused a host). The list keeps
+// reports from blaming a host for ticks that passed while it was paused. It must stay short, because every run reads
+// it.
 const (
 	maxUndrained = 32
 	undrainedAge = 100 * 24 * time.Hour
 )
 
-// isDrain reports whether p pauses a host rather than keys. This includes drains that a fallback store keeps on behalf
-// of a primary store.
+// isDrain reports whether p is a drain, which pauses a host rather than a set of keys. The result is also true for a
+// drain in a fallback store that applies only to the jobs of one primary store.
 func (p Pause) isDrain() bool {
 	_, ofKeys := p.Scope.Prefix()
 	return !ofKeys
 }
 
-// endDrains moves the drain with this scope, and any expired drains, from s.Rules to s.Undrained.
+// endDrains ends the drain (pause of a host) identified by scope, and any drains that have expired. It moves them from
+// s.Rules to s.Undrained, the list of past drains.
 func (s *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	var left []Pause
 	for _, p := range s.Rules {
@@ -50,7 +52,8 @@ type endedDrain struct {
 	Until time.Time           `json:"until"`
 }
 
-// Drains returns the recently ended drains, followed by the current ones.
+// Drains returns the pauses that apply to hosts rather than keys: first those that ended recently, then the current
+// ones.
 func (s *PauseRules) Drains() (all []backends.PauseRule) {
 	for _, d := range s.Undrained {
 		all = append(all, backends.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
@@ -63,12 +66,13 @@ func (s *PauseRules) Drains() (all []backends.PauseRule) {
 	return all
 }
 
-// drainRefusal returns a refusal if r.Holder is drained, and nil otherwise. The refusal is final: the run does not
-// wait, because other hosts are expected to do the work.
+// drainRefusal returns an error if an operator has drained the requesting host (taken it out of service). The error
+// makes the run give up rather than wait, because other hosts are expected to do the work.
 func (s *PauseRules) drainRefusal(r backends.Request, at Moment) error {
 	for outer := r.Enclosing; outer != nil; outer = outer.Next {
 		if outer.Holder == r.Holder {
-			// Allow a nested run, because the drain is waiting for the enclosing job to finish.
+			// r was started from inside a job that is already running on this host. Allow it, because draining a host
+			// lets running jobs finish.
 			return nil
 		}
 	}

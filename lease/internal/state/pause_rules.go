@@ -15,14 +15,14 @@ import (
 type PauseRules struct {
 	Format  int       `json:"lockrun"`
 	Did     string    `json:"did"`
-	Changed time.Time `json:"changed"`         // increases with each change; a new rule's At is set to this value
+	Changed time.Time `json:"changed"`         // time of the last change; always increases, and becomes the At of a new rule
 	Rules   []Pause   `json:"rules,omitempty"` // one per scope, oldest first
 	Ended   []Pause   `json:"ended,omitempty"` // recently ended pauses of keys
 
-	Undrained []endedDrain `json:"undrained,omitempty"` // recently ended host drains, limited separately from Ended
+	Undrained []endedDrain `json:"undrained,omitempty"` // recently ended pauses of hosts; has its own size limit
 
-	// Token is an upper bound on the fencing tokens of all removed keys. It is stored here because every run already
-	// reads this document.
+	// Token is at least as high as the last fencing token of every deleted key, so that a recreated key can start above
+	// it. It is unrelated to pauses, and is stored here only because every run already reads this document.
 	Token   int64 `json:"token,omitempty"`
 	unknown unknown
 }
@@ -55,7 +55,7 @@ func DecodePauseRules(data []byte) (PauseRules, error) {
 	return s, errForeignRules
 }
 
-// Set replaces the rule of a scope.
+// Set pauses the keys or the host that scope selects, replacing any existing pause with the same scope.
 func (s *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment) {
 	s.retire(scope, at)
 
@@ -65,7 +65,8 @@ func (s *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment)
 	s.Did = "paused by " + p.By
 }
 
-// End ends the rule of a scope, or returns backends.ErrNotHeld.
+// End ends the pause that was set with the given scope (all keys, a key prefix or a host). It returns
+// backends.ErrNotHeld if no such pause is active.
 func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	if !slices.ContainsFunc(s.Rules, func(p Pause) bool { return p.Scope == scope && p.mayLast(at) }) {
 		return backends.ErrNotHeld
@@ -76,14 +77,15 @@ func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	return nil
 }
 
-// retire advances s.Changed, and ends the rule with this scope and any expired rules.
+// retire ends the pause with the given scope, along with any pauses that have expired. It also advances s.Changed, the
+// time of the last modification.
 func (s *PauseRules) retire(scope backends.PauseScope, at Moment) {
 	s.Changed = schedule.Latest(at.Now, s.Changed.Add(time.Microsecond))
 	s.endDrains(scope, at)
 	s.Rules, s.Ended = endPauses(s.Rules, s.Ended, func(p Pause) bool { return p.Scope == scope }, at)
 }
 
-// InForce returns the active rules.
+// InForce returns the store-wide pauses that are active at the given time.
 func (s *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
 	for _, p := range s.Rules {
 		if p.lasts(at) {

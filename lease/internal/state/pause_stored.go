@@ -7,25 +7,25 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// role distinguishes the three kinds of pause that a key's document stores, which are listed below.
+// role distinguishes the three kinds of pause in a key's document, listed below. It exists for compatibility with older
+// versions of lockrun, which support only one pause per key.
 //
-// A key can have several active pauses, but older versions of lockrun honour only Document.Pause. That field therefore
-// holds the pause that ends last, which may be a copy of the store-wide rules. The other active pauses are stored at
-// the end of Document.Pauses, which older versions treat as history. When an older version pauses or resumes the key,
-// it appends Document.Pause to that list. The other pauses are then no longer at the end, and count as ended too.
+// Older versions honour only Document.Pause, so that field holds the active pause that ends last. Any other active
+// pauses go at the end of Document.Pauses, which older versions treat as history. They count as active only while they
+// are at the end. An older version that pauses or resumes the key appends to the list, and thereby ends them.
 //
-// The role cannot be stored in a new field, because version 0.2.0 drops unknown fields on every write. However, that
-// version preserves existing timestamps exactly, and its own timestamps are whole microseconds. The nanosecond digits
-// of Pause.At are therefore free to encode the role and a copy of the Bulk flag.
+// The role is encoded in the nanosecond digits of Pause.At, as is a copy of the Bulk flag. Version 0.2.0 would drop a
+// new field, but it preserves those digits and never sets them itself.
 type role int
 
 const (
 	plain   role = iota // a pause set on the key itself
 	copied              // a copy of the store-wide rules as of Pause.At
-	covered             // an active pause of the key, hidden by one that ends later
+	covered             // an active pause, kept in Document.Pauses because another pause ends later
 )
 
-// bulkBit encodes Pause.Bulk in the nanoseconds of Pause.At, alongside the role.
+// bulkBit is set in the nanosecond digits of Pause.At if Pause.Bulk is true. The flag then survives a rewrite by
+// version 0.2.0, which drops unknown fields. The lower bits hold the value of Pause.role.
 const bulkBit = 4
 
 func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
@@ -44,8 +44,8 @@ func (p Pause) as(r role) Pause {
 
 func (d *Document) hasCopy() bool { return d.Pause != nil && d.Pause.role() == copied }
 
-// ownPauses returns the pauses stored for this key, in two lists. own holds those that have not been ended, excluding
-// any copy of a store-wide pause, and ended holds the past ones.
+// ownPauses returns the key's current pauses (own) and its past pauses (ended). own does not include store-wide pauses,
+// even if the key's document holds a copy of one.
 func (d *Document) ownPauses() (own, ended []Pause) {
 	if d.Pause == nil {
 		return nil, d.Pauses
@@ -61,8 +61,8 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 	return own, d.Pauses[:end]
 }
 
-// storePauses writes own, ended and a copy of the store-wide rules to d.Pause and d.Pauses. It is the inverse of
-// ownPauses. Every pause in own must be active.
+// storePauses is the inverse of ownPauses: it stores the key's active pauses (own) and past pauses (ended) in d.Pause
+// and d.Pauses. It also updates the document's copy of any store-wide pause. own must not contain expired pauses.
 func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	// Move the pause that was set on this key individually to the front, so that it takes precedence over bulk pauses
 	// that end at the same time.
@@ -74,8 +74,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		// If the key is also paused individually, do not flag this copy of the store-wide pause as Bulk. Otherwise
-		// "resume --all" in version 0.3.0 would end the individual pause too.
+		// In lockrun 0.3.0, "resume --all" fully resumes any key whose pause has the Bulk flag. Leave the flag unset if
+		// the key was also paused by name, because that pause must survive "resume --all".
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
@@ -94,8 +94,9 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	}
 }
 
-// rulesInForce returns the store-wide rules that currently pause the key, oldest first. The key's own copy of the rules
-// is included only if it is newer than d.Rules.
+// rulesInForce returns the store-wide pauses (such as "pause --all") that currently apply to the key, oldest first.
+// They come from d.Rules. The key's document may also hold a copy of such a pause, which is included only if it is
+// newer than d.Rules.
 func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	for _, rule := range d.Rules.Rules {
 		lifted := func(p Pause) bool { return !p.At.Before(rule.At) && d.liftedCopy(p) }
@@ -110,20 +111,19 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether the ended pause p shows that this key was resumed during a store-wide pause.
+// liftedCopy reports whether the ended pause p shows that an older version of lockrun resumed this key during a
+// store-wide pause. All hosts then treat the key as exempt from the store-wide pause.
 //
-// A store-wide pause is copied into each key's document for older versions of lockrun. If such a version resumes the
-// key, it ends the copy, and all hosts then treat the key as exempt from the store-wide pause. A copy also ends when a
-// new pause replaces it, which does not exempt the key. That case is recognised by a pause that begins exactly when p
-// ends.
+// Older versions see only a copy of the store-wide pause in the key's document, and resuming the key ends that copy.
+// However, if another pause begins exactly when the copy ends, the copy was merely replaced, and the result is false.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether the store-wide pause rules in d.Rules may be stale and must be read again. It is
-// for callers that read the rules before the key's document, and so may have missed a change in between. The document
-// can reveal such a change, because every change to the rules is followed by a write to each affected key.
+// NeedsCurrentRules reports whether d.Rules, the store-wide pause rules, may be stale and must be read again. Call it
+// if the rules were read before the key's document. A change between the two reads is detectable, because every change
+// to the rules is also written to the documents of the affected keys.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }

@@ -29,7 +29,7 @@ import (
 type Series struct {
 	window time.Duration
 
-	current holder.Tick // the invocation's own tick; zero until the store's clock has been read
+	current holder.Tick // the tick at which lockrun was started; zero until the store's clock has been read
 	open    bool        // the current tick had not failed when the series began
 	passed  time.Time   // ticks up to and including this one are not requested again
 	owed    time.Time   // the tick being caught up; zero while running the current tick
@@ -44,11 +44,11 @@ type End struct {
 	Halt    bool  // a signal or a stop request was received
 }
 
-// Run invokes the callback for each missed or interrupted tick (scheduled time) within window, and then for the current tick.
+// Run calls the callback for each missed or interrupted tick within window, and then for the current tick.
 //
-// Run returns the result of the first run that failed. If no run failed, it returns the last result, with one exception: a
-// tick that this host did not need to run never replaces an earlier success. For example, if this host catches up on one tick
-// and another host runs the next, Run returns this host's success instead of the skip.
+// It returns the result of the first failed run, or else that of the last run. After a success, it ignores the results of
+// ticks that this host did not need to run. For example, if this host runs one tick and another host runs the next, Run
+// returns the success, not the skip.
 func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	s := &Series{window: window}
 
@@ -83,8 +83,8 @@ func (s *Series) FirstBetweenTicks() bool { return s.unseen && s.current.Between
 // Begun reports whether the series is past its first run.
 func (s *Series) Begun() bool { return !s.passed.IsZero() }
 
-// StopRequested reports whether the series must end early because the run that held lease received a stop request. It queries
-// the store, because a short job can finish before the request is noticed. lease may be nil.
+// StopRequested reports whether catching up must end early because the last run was asked to stop. lease is that run's
+// lease, or nil. The store is queried because a short job can finish before the stop request reaches it.
 func (s *Series) StopRequested(lease *holder.Lease) bool {
 	return s.Behind() && lease != nil && lease.StopRequested(context.Background())
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// These errors explain why --catch-up, when started between two scheduled times (ticks), does not run the most recent tick
-// even though that tick has not succeeded.
+// These errors explain why --catch-up skipped the most recent tick although it has not succeeded. They occur when lockrun is
+// started between ticks instead of on schedule.
 var (
 	ErrNotOwed = errors.New("the tick came during a pause, or before its schedule")
 	ErrTooOld  = errors.New("the tick is too old")
@@ -93,7 +93,7 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	}
 
 	hold := max(c.Request.HoldAtLeast, c.Request.LockDelay)
-	if s.ran && hold > 0 { // wait out the previous run's hold on the key, or the series would end after one tick
+	if s.ran && hold > 0 { // the previous run still blocks the key; wait, or catching up would end after one tick
 		c.Options.Wait = max(c.Options.Wait, hold+holdSlack)
 	}
 
@@ -201,7 +201,7 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 		return nil
 	case isHeld && held.Paused && held.Final: // this host is drained, and such refusals are not recorded
 		return answer
-	case answer != nil && !isHeld && !c.Options.Continues: // not with --on-unavailable run or fallback, where a store error would start the job
+	case answer != nil && !isHeld && !c.Options.Continues: // if Continues were set, returning a store error would start the job
 		return answer
 	}
 
@@ -245,10 +245,10 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 	return b, nil
 }
 
-// hasFailed reports whether the current tick has ended without success.
+// hasFailed reports whether the run for the current tick has ended without success.
 //
-// b lists only unfinished ticks, so a failed tick is absent from b. However, a tick is also absent if it is being rerun or is
-// older than the schedule's first run. hasFailed queries the store to distinguish these cases.
+// The ledger b cannot prove a failure. It omits failed ticks, but also omits ticks that are being rerun or that predate the
+// schedule's first run. If a failure is possible, hasFailed therefore queries the store.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false

@@ -29,8 +29,10 @@ func newLedger(expr, zone string, key *backends.Entry) ledger {
 	return b
 }
 
-// owedBetween returns the oldest tick in the interval (after, before) that never started or was interrupted, or the zero time.
-// It includes a tick that another host is currently catching up, so that later ticks cannot overtake it.
+// owedBetween returns the oldest missed or interrupted tick that lies strictly between `after` and `before`. It returns the
+// zero time if there is none.
+//
+// To keep the ticks in order, a tick still counts as missed while another host is catching up on it.
 func (b ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range b.stretches {
 		if s.Fate == backends.TickPaused || !s.Last.After(after) {
@@ -81,13 +83,15 @@ func (b ledger) mayHaveFailed(tick time.Time) bool {
 	return !open && !succeeded
 }
 
-// neverRan reports whether no job has started since the key was created, or last removed by `lockrun forget`.
+// neverRan reports whether the store shows that the job has never started. Runs that `lockrun forget` has erased do not
+// count.
 func (b ledger) neverRan() bool {
 	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
 }
 
-// predates reports whether tick is known to be older than the store's first record of the job's current schedule.
+// predates reports whether tick was due before the job began to use its current schedule, as far as the store knows. It
+// returns false if the store is unavailable.
 func (b ledger) predates(tick time.Time) bool {
 	if b.key == nil {
 		return false

@@ -63,7 +63,7 @@ type acquirer struct {
 	lease *Lease // nil until the lease is granted
 
 	busy      bool        // the run has waited for its key
-	inReserve atomic.Bool // atomic because the reportWait goroutine reads it
+	inReserve atomic.Bool // the run is polling instead of queueing; also read by the reportWait goroutine
 }
 
 func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
@@ -127,7 +127,8 @@ func (a *acquirer) try(ctx context.Context) error {
 	return nil
 }
 
-// queue waits in the key's queue until the lease may be available, or ctx ends. answer.Err is set only if the store failed.
+// queue blocks in the key's wait queue until it is worth requesting the lease again, or until ctx ends. answer.Err is set
+// only if the store failed.
 func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
 	req := a.request(a.req)
 	req.Caution, req.Waited = step.Caution, step.Waited
@@ -158,7 +159,8 @@ func (a *acquirer) enterReserve() {
 	a.disconnectInReserve()
 }
 
-// disconnectInReserve closes idle connections while the run is a reserve standby, which polls the store only occasionally.
+// disconnectInReserve closes idle connections if the run is "in reserve", which means that it waits by polling the store
+// occasionally.
 func (a *acquirer) disconnectInReserve() {
 	if !a.inReserve.Load() {
 		return
@@ -193,8 +195,8 @@ func (a *acquirer) lastSeen() *backends.HeldError { return a.store.LastSeen(a.re
 // leave removes the run's queue entry and releases its leases. Errors are ignored, because both expire on their own.
 func (a *acquirer) leave() { _ = abandon(a.store, a.req, quickAbandon) }
 
-// giveUp cleans up when the run stops waiting. If why is a refusal rather than a store failure, giveUp also records it in the
-// history, unless the host is drained.
+// giveUp cleans up when the run stops waiting because of the error `why`. If the store refused the lease, giveUp records the
+// refusal in the history. Nothing is recorded on a host that an operator has drained for maintenance.
 func (a *acquirer) giveUp(why error) {
 	if isUnanswered(why) {
 		_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
@@ -211,8 +213,8 @@ func (a *acquirer) giveUp(why error) {
 	})
 }
 
-// withdraw leaves the queue and releases any granted lease after a cancellation. If the run was waiting for its key, withdraw
-// records the interrupted wait in the history.
+// withdraw cleans up after the run is cancelled: it removes the run from the key's wait queue, and releases any lease. If
+// the run was waiting for the key, withdraw also records the interruption in the history.
 func (a *acquirer) withdraw() error {
 	ctx, cancel := context.WithTimeout(context.Background(), AbandonTime)
 	defer cancel()

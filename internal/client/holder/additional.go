@@ -75,11 +75,11 @@ type additionalKey struct {
 	key Key
 }
 
-// request converts r, a request for the run's own key, into a request for the additional key f.key.
+// request converts r, a request for the job's own key, into a request for the additional key f.key.
 //
-// An additional key is only a lock, so the fields that describe the job (tick, attempts, minimum hold and description) are
-// not copied. Neither is r.Caution, which delays a run after an outage. r.Last is dropped because it would make the store
-// record a refusal, and an additional key has no history.
+// An additional key is only a lock, so the fields that describe the job, such as its tick, are omitted. So is r.Caution,
+// which delays a run after an outage. r.Last is omitted because it makes the store record a refusal in the key's history,
+// and an additional key has no history.
 func (f additionalKey) request(r backends.Request) backends.Request {
 	return backends.Request{
 		Key: f.key.Name, Slots: f.key.Slots, Owner: AdditionalOwner(r.Owner, f.key.Name), Job: r.Key,
@@ -97,11 +97,10 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 	return r
 }
 
-// refusalFor adjusts err, the store's response to a request for an additional key, so that a run with a run id is not
-// skipped needlessly.
+// refusalFor returns err, marked as transient if the key was refused only because another run is ahead in its queue. That
+// other run may be dead, so the caller should retry instead of skipping the job.
 //
-// The store refuses a free key if another run is ahead in the queue, but that other run may be dead. refusalFor marks such a
-// refusal as transient, which makes the caller retry. The run's own key is treated in the same way.
+// This applies only to requests with a run id. It makes an additional key behave like the job's own key.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
 		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter

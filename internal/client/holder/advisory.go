@@ -32,11 +32,11 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the minimum time allowed for the last two steps of acquiring a lease when the job has an optional fallback
-// store. About half is for the request to the fallback, and half for renewing the other stores' leases to their full TTL.
+// advisoryTime is the time reserved for acquiring the lease in the optional fallback store. Without it, a slow main store
+// could use up the whole timeout. The job would then start without the fallback's lease, and could overlap with a run that
+// holds only that lease.
 //
-// Without this minimum, a slow main store could use up the whole timeout. The job would then start without the fallback's
-// lease, and could overlap with a run that holds only that lease.
+// About half of the time is for the request itself. The rest is for renewing the run's other leases afterwards.
 const advisoryTime = 2500 * time.Millisecond
 
 func isAdvisory(store full.Backend) bool {
@@ -118,7 +118,7 @@ func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
 	return nil
 }
 
-// advisoryLease is a lease from an advisory store. It suppresses errors, so losing it never stops the job.
+// advisoryLease is a lease from an optional store. Its methods suppress errors, so losing this lease never stops the job.
 type advisoryLease struct {
 	full.Lease
 	store *advisory
@@ -142,13 +142,14 @@ func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Du
 	return full.Receipt{Repeated: receipt.Repeated}, nil
 }
 
-// noted prefixes end.Reason with the note that explains why the run held this store's lease.
+// noted returns end with a.note prepended to its Reason. The note explains to readers of the history why the run used this
+// store.
 func (a *advisory) noted(end backends.End) backends.End {
 	end.Reason = strings.TrimSuffix(a.note+"; "+end.Reason, "; ")
 	return end
 }
 
-// noLease is a placeholder for the lease of an advisory store that did not respond.
+// noLease is a placeholder lease. It lets a run continue when an optional store does not respond to the lease request.
 type noLease struct {
 	store *advisory
 	req   backends.Request
@@ -164,7 +165,7 @@ func (noLease) Renew(context.Context, time.Duration) error { return nil }
 func (noLease) StopRequested(context.Context) bool         { return false }
 func (noLease) AwaitStop(context.Context) (string, error)  { return "", errors.ErrUnsupported }
 
-// Release releases any lease that the failed request may have created.
+// Release cleans up after a lease request that got no response, because the store may have granted the lease anyway.
 func (l noLease) Release(ctx context.Context, _ backends.End) error {
 	return l.store.Abandon(ctx, l.req)
 }

@@ -39,8 +39,10 @@ type Options struct {
 	// account when it decides how long to retry.
 	CatchUp time.Duration
 
-	// Timeout limits one request, including its retries. An explicit Timeout also limits the total time for retrying a
-	// release, unless Standby or CatchUp is set.
+	// Timeout limits one store request, including its retries. Zero selects the default.
+	//
+	// Releasing a lease may normally be retried for longer. If Timeout is set and both Standby and CatchUp are zero, Timeout
+	// limits the release too.
 	Timeout time.Duration
 
 	// Spent is the part of Timeout that the run has already used to read the store's clock or history.

@@ -25,13 +25,13 @@ import (
 // that number determines its position in every key's queue. When the run moves from one queue to another, it joins the new
 // queue before leaving the old one, so that a later run cannot overtake it.
 
-// keys is a backend that acquires all keys of one run. Its first part is the run's own key, and the rest are
-// the additional keys.
+// keys is a backend that locks several keys for one run. parts[0] locks the job's own key, and each further element locks
+// one additional key.
 type keys struct {
 	several
 
 	askedBefore atomic.Bool
-	ticket      atomic.Int64 // 0 until the run has waited
+	ticket      atomic.Int64 // the run's sequence number in the wait queues; 0 until the run has waited
 }
 
 // withKeys returns a backend whose leases also cover the additional keys, if there are any.
@@ -84,12 +84,11 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst uses read-only probes to check whether all keys are free, before the caller tries to acquire them. It returns
-// an index and a slice with one result per key. The result at that index is the error that blocks the run, or nil if the
-// caller may proceed.
+// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns an index i and one result per
+// key. Result i is the error that blocks the run, or nil if the caller may acquire the keys.
 //
-// If a key appears to be busy, probeFirst also sends a real lease request for that key alone. Unlike a probe, a real request
-// keeps the run's queue entry alive, and lets the store record the refusal if the run is about to give up.
+// If a key is busy, probeFirst also sends a real lease request for that key. Only a real request keeps the run in the key's
+// queue, or records the refusal when the run gives up.
 func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
@@ -103,16 +102,16 @@ func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	return i, answers
 }
 
-// obstacle selects the most significant error among the results for all keys, and returns it with its index. The error is nil
-// if all keys are free.
+// obstacle chooses which error to report when a run has requested several keys. answers has one result per key. obstacle
+// returns the chosen error and its index, or a nil error if all keys are free.
 func obstacle(r backends.Request, answers []error) (int, error) {
 	markLeaving(r, answers)
 
-	// If the run's own key (index 0) was refused, return that refusal, because only that key shows whether the tick is
-	// already done or running.
+	// Prefer a refusal of the job's own key (index 0), because only that key shows whether the tick is already done or
+	// running.
 	//
-	// With --replace, look at the additional keys first. Such a run stops the job that holds its own key, which it must not
-	// do while an additional key would still prevent it from starting.
+	// The exception is --replace, which stops the key's current holder. The holder must not be stopped while another key
+	// still blocks this run, so the other keys are checked first.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -150,8 +149,8 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 }
 
-// refusedAt handles the error from key i. After a refusal, the run releases the other keys, and joins the queue of
-// key i if it will wait.
+// refusedAt cleans up after the request for the run's i-th key has returned the error answers[i]. If the store refused that
+// key, refusedAt releases the other keys. A run that is going to wait also joins the refused key's queue.
 func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
 	err := answers[i]
 
@@ -175,7 +174,8 @@ func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe probes all keys, and returns the most significant error.
+// Probe checks whether all of the run's keys are free, without acquiring them. If several keys return errors, the function
+// obstacle chooses which error to return.
 func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 

@@ -78,7 +78,7 @@ func newLease(store full.Backend, req backends.Request, granted full.Lease, sent
 	}
 }
 
-// Files returns the files that must stay open for the lease to last.
+// Files returns any open files on which the lease depends, such as lock files. They must stay open while the lease is held.
 func (l *Lease) Files() []*os.File { return l.granted.Files() }
 
 // Interrupted returns the record of the run id's previous attempt if that attempt was interrupted, and nil otherwise.

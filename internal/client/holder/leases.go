@@ -19,20 +19,19 @@ import (
 // leases is a composite lease with one part per store or per key. If any part is lost, the whole lease is lost.
 type leases struct {
 	all        []heldIn
-	concurrent bool  // the parts may be contacted concurrently, in any order
-	gone       error // set if a part of a script's lease was already lost when Attach looked for it
+	concurrent bool  // the leases may be released concurrently, in any order
+	gone       error // set if one of the leases was already lost when Attach looked for it
 
-	// Before the leases in `all` are released, they may be renewed once to find out whether any has been lost. checked
-	// records that this test has been done. A retried release must not repeat the test, because a lease that the first try
-	// released would appear to be lost.
+	// checked is true once the leases have been tested for loss, which is done by renewing them just before the release. If
+	// the release is retried, the test is skipped, because leases that are already released would look lost.
 	checked   atomic.Bool
-	goneParts atomic.Pointer[[]int] // the indexes of the lost parts, cached by findGone
+	goneParts atomic.Pointer[[]int] // the indexes of the lost leases, cached by findGone
 }
 
-// heldIn is one part of a composite lease.
+// heldIn is one of a run's leases, together with the name of the store that granted it.
 type heldIn struct {
 	full.Lease
-	store string // the store's name; "" if all parts are in the same stores
+	store string // the store's name; "" if the run's leases differ by key, not by store
 }
 
 // attach adds part, an existing lease in one store or on one key, to l. err is the error from looking up that lease.
@@ -59,7 +58,8 @@ func (h heldIn) on(err error) error {
 	return err
 }
 
-// Grant returns the first part's grant, combined with the largest clock drift and any warning from the other parts.
+// Grant returns the Grant of the run's first lease, with Drift raised to the maximum over all leases. If the first lease has
+// no Warning, another lease's warning is used.
 func (l *leases) Grant() backends.Grant {
 	grant := l.all[0].Grant()
 	for _, h := range l.all[1:] {
@@ -74,13 +74,13 @@ func (l *leases) Grant() backends.Grant {
 	return grant
 }
 
-// Request returns the request of the first part.
+// Request returns the request that acquired the first of the run's leases.
 func (l *leases) Request() backends.Request { return l.all[0].Request() }
 
-// Interrupted delegates to the first part of the lease, which is where attempts are counted.
+// Interrupted delegates to the first lease, because its store and key keep track of the job's earlier attempts.
 func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
 
-// Files returns the files that must stay open, for all parts of the lease.
+// Files returns the files that must stay open while the run's leases are held, such as lock files.
 func (l *leases) Files() (files []*os.File) {
 	for _, h := range l.all {
 		files = append(files, h.Files()...)
@@ -88,8 +88,8 @@ func (l *leases) Files() (files []*os.File) {
 	return files
 }
 
-// Renew renews all parts concurrently, so that an unresponsive store cannot delay the others. It returns as soon
-// as any part is lost.
+// Renew renews all of the run's leases concurrently, so that an unresponsive store cannot delay the others. It returns as
+// soon as any lease turns out to be lost.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	if l.gone != nil {
 		return l.gone
@@ -107,7 +107,7 @@ func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	}))
 }
 
-// lossOrFailure reduces the results of all parts to one error. ErrLost takes precedence over other errors.
+// lossOrFailure returns the first error in answers that matches ErrLost, or else the first non-nil error.
 func lossOrFailure(answers []error) error {
 	if i := slices.IndexFunc(answers, func(err error) bool { return errors.Is(err, backends.ErrLost) }); i >= 0 {
 		return answers[i]
@@ -115,11 +115,11 @@ func lossOrFailure(answers []error) error {
 	return cmp.Or(answers...)
 }
 
-// Release releases every lease in l.all, on behalf of a shell script that acquired them with an earlier lockrun command.
-// Unlike Report, it records the run as lost if any of the leases has been lost.
+// Release releases the leases that a shell script acquired with an earlier lockrun command. Unlike Report, it records the
+// run as lost if any lease has been lost.
 //
-// If the release would mark a run id as done, Release first checks for a loss by renewing the leases, because the mark
-// cannot be undone. It does the same if the run has additional keys, because releasing such a key does not reveal a loss.
+// In two cases, Release first renews the leases to detect a loss. One is a release that marks a run id as done, which cannot
+// be undone. The other is a run with additional keys, because releasing those never reports a loss.
 func (l *leases) Release(ctx context.Context, end backends.End) error {
 	var lost error
 	noteLoss := func(err error) {
@@ -192,8 +192,8 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	return receipt, lossOrFailure(answers)
 }
 
-// findGone returns the indexes of the parts that were lost before the release began, in reverse order. It detects them with a
-// renewal, and caches the result for retries.
+// findGone renews the leases in l.all to find out which have been lost, and returns their indexes in descending order. The
+// result is cached in case the release is retried.
 func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	if parts := l.partsToVerify(end); len(parts) > 0 && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
@@ -216,9 +216,11 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify selects the leases that must be checked for a loss before they are released, and returns their indexes in
-// l.all. The caller checks a lease by renewing it. The check is needed where the release itself would not report the loss,
-// or would report it only after another store had recorded a success.
+// partsToVerify returns the indexes of the leases in l.all that the caller must renew before releasing them. The renewal
+// reveals whether a lease has been lost.
+//
+// The release itself is not always enough to detect a loss. Releasing an additional key never reports one. With several
+// stores, one store could record a success before another reports the loss.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
@@ -254,7 +256,7 @@ func (l *leases) lastFirst() (parts []int) {
 	return parts
 }
 
-// StopRequested reports whether any part of the lease has received a stop request.
+// StopRequested reports whether any of the run's leases has received a request to stop the job.
 func (l *leases) StopRequested(ctx context.Context) bool {
 	for _, h := range l.all {
 		if h.StopRequested(ctx) {
@@ -264,7 +266,7 @@ func (l *leases) StopRequested(ctx context.Context) bool {
 	return false
 }
 
-// AwaitStop waits for a stop request on any part of the lease, and returns its reason.
+// AwaitStop waits until any of the run's leases receives a request to stop the job. It returns the reason for the request.
 func (l *leases) AwaitStop(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -58,8 +58,8 @@ func (o Options) policy() waiting.Policy {
 	return waiting.GivesUp
 }
 
-// Reach retries the callback until the store responds or the wait time is over. The callback must not acquire a lease. The
-// returned duration is the time spent waiting, which is 0 unless the store was unavailable.
+// Reach calls ask repeatedly until the store responds, for as long as o allows the run to wait. ask must not acquire a
+// lease. waited is 0 if the store was available from the start.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
 	w := newWaiter(backends.Request{}, o)
 	w.seen = waiting.ResolvingTick()
@@ -71,7 +71,8 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 	return waited, err
 }
 
-// Read is like Retry, but also tracks the store's availability from the result of each try. Use it in the callback of Reach.
+// Read calls f, which reads from the store, and retries after temporary failures. It records whether each try reached the
+// store, so that [Reach] can detect an outage. Use Read inside the callback passed to Reach.
 func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, error)) (T, error) {
 	return Retry(ctx, o.timeout(), func(ctx context.Context) (T, error) {
 		value, err := f(ctx)

@@ -58,15 +58,15 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 }
 
-// StopRequested queries the store for a stop request. It finds the request even if the job finished before
-// Listener.Stop was called.
+// StopRequested queries the store to find out whether anyone has asked this run to stop. Stop requests normally arrive
+// through Listener.Stop, but a short job can finish before that callback is called.
 func (l *Lease) StopRequested(ctx context.Context) bool {
 	asked, _ := Call(ctx, l.options.timeout(), func(ctx context.Context) (bool, error) { return l.granted.StopRequested(ctx), nil })
 	return asked
 }
 
-// maxRenewalDelay limits the delay after a failed renewal. Users choose a long TTL to survive outages, so the holder must
-// notice quickly when the store recovers.
+// maxRenewalDelay is the longest delay before a failed renewal is retried. It does not grow with the TTL: a long TTL is
+// meant to outlast outages, which requires renewing promptly once the store is back.
 const maxRenewalDelay = 5 * time.Second
 
 // renewLoop renews the lease at each heartbeat, until the lease is lost or released, or ctx ends.
@@ -98,9 +98,10 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	}
 }
 
-// withDeadlines attaches two times to ctx: when the job must be stopped, and when the lease expires. They do not cancel ctx.
-// The backoff shortens its delays so that a failed renewal is retried before each of these times. The expiry is included
-// because a job may still be running after the stop time.
+// withDeadlines adds two deadlines to ctx for the retry backoff: the time to stop the job, and the lease's expiry. The
+// backoff shortens its delays so that a failed renewal is retried before each deadline. Neither deadline cancels ctx.
+//
+// The expiry matters because a job may still be running after it was asked to stop.
 func (l *Lease) withDeadlines(ctx context.Context) context.Context {
 	deadlines, now := l.Deadlines(), l.options.Now()
 

@@ -2,12 +2,13 @@ package holder
 
 import "github.com/lockrun/lockrun/backends"
 
-// FirstRepeat detects a job that seems to run twice by accident. If another host ran the job successfully in the same
-// minute, and this run appears to be a duplicate, FirstRepeat returns the other run's record. To avoid repeated warnings, it
-// returns nil if the key's recent history already contains such a duplicate.
+// FirstRepeat detects a job that accidentally runs on two hosts. If this run seems to duplicate another host's successful
+// run from the same minute, FirstRepeat returns the other run's record.
+//
+// So that the user is warned only once, it returns nil if the key's recent history already contains a duplicate.
 func (l *Lease) FirstRepeat() *backends.Record { return l.granted.FirstRepeat() }
 
-// FirstRepeat delegates to the first part of the lease, which is where the history is stored.
+// FirstRepeat delegates to the first lease, because its store and key hold the job's history.
 func (l *leases) FirstRepeat() *backends.Record { return l.all[0].FirstRepeat() }
 
 func (noLease) FirstRepeat() *backends.Record { return nil }

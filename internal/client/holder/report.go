@@ -35,12 +35,12 @@ const (
 type report struct {
 	*Lease
 	end     backends.End
-	endedAt time.Duration // on the boot clock
+	endedAt time.Duration // when the job ended, on the boot clock
 
 	passwordRejected atomic.Bool
 }
 
-// delivery is the result of one try to deliver a report.
+// delivery is the outcome of one try to send a job's result to the store.
 type delivery struct {
 	at time.Time // the end of the run by the store's clock
 	full.Receipt
@@ -55,7 +55,7 @@ func newReport(l *Lease, end backends.End) *report {
 	return r
 }
 
-// deliver sends the report, and retries until the store responds, the retry period is over, or ctx ends.
+// deliver sends the job's result to the store. It retries until the store responds, the retry period is over, or ctx ends.
 func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	if r.end.Outcome == backends.Lost { // a lost run may be repeated anyway, so try only briefly
 		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
@@ -102,8 +102,8 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly retries the report with a short timeout. It starts when the lease expires, because a standby
-// could then take over.
+// tryQuickly waits until the lease expires, and then keeps sending the job's result with a short timeout. The result is
+// urgent at that point, because a waiting host could otherwise run the job again.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -117,7 +117,7 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	}
 }
 
-// try sends the report, and retries until the store responds or limit has elapsed.
+// try sends the job's result to the store, and retries until the store responds or limit has elapsed.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	result, err := retryAnyError(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
@@ -136,8 +136,10 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	return result
 }
 
-// withDeadlines attaches two times to ctx: when the lease expires, and when lockrun will give up sending the job's result.
-// They do not cancel ctx. The backoff shortens its delays so that a failed request is retried before each of these times.
+// withDeadlines adds two deadlines to ctx for the retry backoff: the lease's expiry, and the time to give up sending the
+// job's result. The backoff shortens its delays so that a failed request is retried before each deadline. Neither deadline
+// cancels ctx.
+//
 // limit is the timeout of the current try.
 func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
 	if r.decidesRepeat() {
@@ -148,15 +150,15 @@ func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context
 	return backoff.WithDeadline(ctx, r.Deadlines().Expiry-r.options.Now())
 }
 
-// mayBeLate reports whether the result is worth delivering even after the lease has expired, because a missing result could
-// repeat the job or pause its key.
+// mayBeLate reports whether the job's result should still be sent after the lease has expired. A run without a result counts
+// as a crash. That matters if it has a run id (the job could be run again) or uses --pause-after (the key could be paused).
 func (r *report) mayBeLate() bool {
 	return (r.req.RunID != "" || r.req.PauseAfter > 0) && r.end.Outcome.Started()
 }
 
 func (r *report) expired() bool { return r.options.Now() >= r.Deadlines().Expiry }
 
-// worthRepeating reports whether to retry the report after err.
+// worthRepeating reports whether to send the job's result again after a try has failed with err.
 func (r *report) worthRepeating(ctx context.Context, err error) bool {
 	if !isUnanswered(err) || panics.Is(err) || ctx.Err() != nil {
 		return false
@@ -165,7 +167,7 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 	return (r.decidesRepeat() || errors.Is(err, backends.ErrThrottled)) && r.timeLeft() > 0
 }
 
-// decidesRepeat reports whether another host could repeat the job only because this report is missing.
+// decidesRepeat reports whether recording the job's result could prevent another host from running the job again.
 func (r *report) decidesRepeat() bool {
 	// If the job failed after lockrun received a shutdown signal, a standby host will rerun the job even if the result is
 	// recorded. There is then no rerun to prevent.
@@ -178,7 +180,8 @@ func (r *report) leaving() bool { return r.end.Signal != "" }
 
 // timeLeft returns how much longer the report may be retried.
 func (r *report) timeLeft() time.Duration {
-	// Assuming that other hosts use the same options, limit is the period in which one of them could repeat the job.
+	// Keep sending the result for as long as another host could rerun the job because the result is missing. Estimate that
+	// period from this run's options, assuming that all hosts use the same ones.
 	o := r.options
 	limit := min(max(o.Standby, o.CatchUp, o.Wait, shortestReport), longestReport)
 
@@ -194,8 +197,8 @@ func (r *report) timeLeft() time.Duration {
 	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
-// Repeated reports whether the job's result reached the store so late that another attempt with the same run id had already
-// started.
+// Repeated reports whether the job was started a second time (with the same run id) before this run's result reached the
+// store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
 
 // Vanished reports whether the release found the lease missing from the store even though it had not expired.

@@ -57,8 +57,10 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 	return end.Duration, err
 }
 
-// firstContact is like retryAnyError, but for a process's first request, when the configuration may still be wrong. It returns
-// a permanent error immediately if the run is interactive, or if the store's data has an incompatible version.
+// firstContact calls f, the process's first request to the store, and retries it for up to limit.
+//
+// Even errors that look permanent are retried, with two exceptions. An interactive run returns them immediately, because
+// they may be configuration errors. ErrVersion (incompatible data in the store) is never retried.
 func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -25,7 +25,7 @@ import (
 //
 // The fencing token, status and history come from parts[0]. Only one run may use a value of this type at a time.
 type several struct {
-	full.Backend // the first part
+	full.Backend // parts[0]
 	parts        []full.Backend
 	concurrent   bool         // the parts may be requested concurrently, in any order
 	refuser      atomic.Int32 // the index of the part that was refused most recently
@@ -80,9 +80,10 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 	return errs
 }
 
-// confirm combines the leases granted for each store or key into one lease. The leases in granted[:provisional] were
-// acquired with a short TTL, so confirm renews them to the full TTL. If one has already expired, confirm returns an error,
-// and the caller must retry the acquisition.
+// confirm completes an acquisition by combining the granted leases into one.
+//
+// provisional is the number of leases at the start of `granted` that were acquired with a short TTL. confirm renews these to
+// the full TTL. If one has already expired, confirm returns an error, and the caller must retry the acquisition.
 func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
@@ -126,7 +127,8 @@ func (s *several) refused(ctx context.Context, r backends.Request, i int, refusa
 	others := &several{parts: slices.Delete(slices.Clone(s.parts), i, i+1), concurrent: s.concurrent}
 	_ = abandon(others, r, quickAbandon) // if this fails, the provisional leases expire
 
-	// Record a refusal that ends the run, unless the host is drained or the request was invalid.
+	// If the run is giving up, record the refusal in the job's history. Invalid requests are not recorded, and neither are
+	// runs on a host that is drained for maintenance.
 	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
 	if i > 0 && endsRun(r, refusal) && recordable {
 		_ = s.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
@@ -134,7 +136,8 @@ func (s *several) refused(ctx context.Context, r backends.Request, i int, refusa
 	return refusal
 }
 
-// endsRun reports whether a refusal ends the run, either because waiting cannot help or because r was the final request.
+// endsRun reports whether the run must give up after the store has refused the request r. It must if the refusal is
+// permanent, or if the key is busy and r was the run's last try.
 func endsRun(r backends.Request, refusal error) bool {
 	kind := waiting.KindOf(refusal)
 	return kind == waiting.Final || (kind == waiting.Taken && r.Last)
@@ -148,17 +151,17 @@ func (s *several) Enqueue(ctx context.Context, r backends.Request) (int64, error
 	return s.waitingAt().Enqueue(ctx, r)
 }
 
-// LastSeen delegates to the store or key that the run is waiting for.
+// LastSeen returns the lease or pause that was last seen blocking the run, or nil.
 func (s *several) LastSeen(r backends.Request) *backends.HeldError { return s.waitingAt().LastSeen(r) }
 
-// Abandon releases all parts of the lease without recording a run.
+// Abandon releases all of the run's leases without adding a record to the history.
 func (s *several) Abandon(ctx context.Context, r backends.Request) error {
 	return errors.Join(releaseEach(ctx, len(s.parts), s.concurrent, func(ctx context.Context, i int) error {
 		return s.parts[i].Abandon(ctx, r)
 	})...)
 }
 
-// CloseIdleConnections closes the idle connections of all parts.
+// CloseIdleConnections closes the idle connections of every backend in s.parts.
 func (s *several) CloseIdleConnections() {
 	for _, part := range s.parts {
 		part.CloseIdleConnections()

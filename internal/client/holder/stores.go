@@ -18,7 +18,8 @@ import (
 // the run must get the same slot number in every store.
 type stores struct{ several }
 
-// Combine returns a backend whose leases are held on all the stores. It serves one run at a time.
+// Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs must not share the returned
+// backend.
 func Combine(all ...full.Backend) full.Backend {
 	if len(all) == 1 {
 		return all[0]
@@ -26,8 +27,10 @@ func Combine(all ...full.Backend) full.Backend {
 	return &stores{several{Backend: all[0], parts: all}}
 }
 
-// Acquire requests the lease from each store in turn, because each must grant the same slot as the previous store. After a
-// store failure, the caller must retry or call Abandon.
+// Acquire acquires the lease in every store. If a store fails, the caller must retry or call Abandon.
+//
+// The requests are sequential because of keys that allow concurrent runs. Each holder of such a key gets a numbered slot,
+// and must request the same number from the next store.
 func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	var granted []full.Lease
 	last := len(s.parts) - 1
@@ -121,7 +124,8 @@ func (s *stores) Probe(ctx context.Context, r full.Request) error {
 	return probe(ctx, s.waitingAt(), r, backends.DefaultTimeout)
 }
 
-// Attach finds the lease by its token in the first store, and by its owner in the others.
+// Attach looks up a run's existing leases in all stores. Each store issues its own fencing tokens, so token identifies only
+// the lease in the first store. The other leases are found by that lease's owner.
 func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
 	states, err := s.Status(ctx, key)
 	if err != nil {
@@ -171,7 +175,7 @@ func attachLike(ctx context.Context, store full.Backend, like backends.State) (f
 	return full.LeaseOf(lease), nil
 }
 
-// Break breaks the lease in the first store, and the same run's leases in the others.
+// Break forcibly ends a lease in the first store, and then ends the same run's leases in the other stores.
 func (s *stores) Break(ctx context.Context, key string, token int64, by string) ([]backends.State, error) {
 	broken, failure := s.Backend.Break(ctx, key, token, by)
 

@@ -63,8 +63,8 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		defer cancel()
 	}
 
-	// The store may have read its clock at any time during the request. If a slow response makes the tick ambiguous,
-	// read the clock again.
+	// The store may have read its clock at any moment during the request. If the request was slow, the possible times may
+	// belong to different ticks. In that case, read the clock again.
 	r, err := Read(ctx, o, read)
 	earliest := r.started.Add(-r.took)
 

@@ -33,7 +33,7 @@ type Deadlines struct {
 // Timing holds the parameters from which a lease's deadlines are computed.
 type Timing struct {
 	TTL       time.Duration // as granted by the store
-	Drift     time.Duration // subtracted for clocks that run at different rates
+	Drift     time.Duration // subtracted from TTL, in case the host's and the store's clocks run at different rates
 	Heartbeat time.Duration
 	Grace     time.Duration
 }

@@ -12,8 +12,10 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Veto probes all stores concurrently, and returns a refusal if any of them shows that the host is drained, the run id is done
-// or the key is paused. It acquires no lease. A store that does not respond within half of the timeout is ignored.
+// Veto checks whether any of the stores forbids the run, without acquiring a lease. It returns a refusal if an operator has
+// paused the key or the host, or if the run id has already succeeded.
+//
+// The stores are queried concurrently. A store that does not respond within half of the timeout is ignored.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
 	// Limit the extra time allowed for slow DNS lookups, because the run can continue without a response from these stores.
 	// The limit still lets the resolver fail over to a second name server.
@@ -51,9 +53,8 @@ func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Op
 	return cmp.Or(otherVersion, paused)
 }
 
-// pauseProbe returns a copy of req for checking whether the key is paused. If a key is both held and paused, the store
-// normally reports only that it is held. It reports the pause to a request that has Replace set, so pauseProbe sets that
-// field.
+// pauseProbe returns a copy of req for checking whether the key is paused. It sets Replace, because the store would
+// otherwise report a key that is both held and paused only as held.
 func pauseProbe(req backends.Request) backends.Request {
 	req.Standby, req.Attempts, req.Replace = false, 0, true
 	return req
@@ -65,12 +66,11 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 	return refusal
 }
 
-// consult checks whether one of the job's other stores (a.Others) blocks the run, for example because the key is paused
-// there. It returns the refusal, or nil.
+// consult checks whether one of the job's secondary stores (a.Others) blocks the run. It returns the refusal, or nil.
 //
-// After finding a pause, consult also probes the main store, and prefers the main store's refusal: the run can wait in the
-// queue there, or may learn that its run id has already succeeded. onlyOthers is true if consult returns a pause from
-// a.Others.
+// If the key is paused in a secondary store, consult also checks the main store. A refusal from the main store is more
+// useful, because the run can queue there, or may learn that its run id has already succeeded. onlyOthers is true if the
+// returned refusal is a secondary store's pause.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil

@@ -57,7 +57,8 @@ func newWaiter(req backends.Request, o Options) *waiter {
 	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
-// loop executes steps until op succeeds or the run gives up. It returns nil on success, and otherwise the latest error.
+// loop retries op, waiting between tries, until op succeeds or the run gives up. It returns nil on success, and otherwise
+// the latest error.
 func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	var answer waiting.Answer
 	retryCtx := ctx // after a failure, retryCtx tells the backoff when the run will give up
@@ -120,8 +121,8 @@ func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
 	return step
 }
 
-// caution returns the restrictions to attach to the next lease request, in case the store has only just recovered from an
-// outage. See [waiting.Caution].
+// caution returns the restrictions for the next lease request. Just after an outage, they let the store refuse even a free
+// key, so that other runs have time to report their results and rejoin the queue. See [waiting.Caution].
 func (w *waiter) caution() backends.Caution {
 	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
 	return waiting.Caution(w.run, w.seen, w.Now())
@@ -145,7 +146,7 @@ func (w *waiter) notify(ctx context.Context, step waiting.Step, op operation) {
 	}
 }
 
-// within calls do with a context that expires at the step's deadline.
+// within calls the callback with a context that expires at step.Until.
 func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.Context, waiting.Step) waiting.Answer) waiting.Answer {
 	if step.Until == Forever {
 		return do(ctx, step)

@@ -58,8 +58,8 @@ func (r *Run) Ask(job Preparer) error {
 	return nil
 }
 
-// withdraw handles a shutdown request that interrupted the acquisition, and releases the lease if one was granted. err is the
-// result of the acquisition.
+// withdraw cleans up when a shutdown interrupts the run while it is acquiring its lease. If the lease was already granted,
+// withdraw releases it. `request` describes the shutdown, and err is the error from acquiring the lease.
 func (r *Run) withdraw(request, err error) error {
 	if r.Lease != nil {
 		err = r.Lease.Abandon()

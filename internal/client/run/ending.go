@@ -20,18 +20,19 @@ type Ending struct {
 	Refusal error  // why the lease was not granted; nil if it was granted or never requested
 	Job     Result // zero if the job was not tried
 
-	ReleasedAt time.Time // by the store's clock; zero without a release
+	ReleasedAt time.Time // when the lease was released, by the store's clock; zero if it was not released
 	ReleaseErr error
 
 	unlocked    bool // an operator broke the lease
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun ends the messages that report that a run id has already succeeded. It mentions --rerun without recommending it,
-// because rerunning a successful job would do the work twice.
+// OnlyRerun is the suffix for messages about a run id that has already succeeded. It deliberately stops short of
+// recommending --rerun, which would do the job's work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
-// CutShort reports whether a signal, a stop, the timeout or a lost lease has made the job fail.
+// CutShort reports whether the job failed after being interrupted by a signal, a stop request, a timeout or the loss of its
+// lease.
 func (e Ending) CutShort() bool {
 	return e.Job.Failed && (e.Job.Cause != NotStopped || e.Job.Signalled)
 }

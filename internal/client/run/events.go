@@ -26,8 +26,8 @@ const (
 
 // Observer receives a run's events. It must not block, and cannot change the run's outcome.
 type Observer interface {
-	// Hears reports whether an event has a subscriber. The run checks this first if detecting the event
-	// needs an extra request.
+	// Hears reports whether the observer wants the given event. Detecting some events costs an extra store request, which
+	// the run skips if Hears returns false.
 	Hears(Event) bool
 
 	// Event reports an event other than the run's outcome. It may be called from any goroutine.
@@ -44,7 +44,8 @@ type Observer interface {
 
 func (r *Run) started() { r.Observer.Event(EventStarted, r.SoFar()) }
 
-// emitOutage emits EventFallback or EventUnavailable if the job is starting despite an unavailable backend.
+// emitOutage emits an event if the job is starting although a store is unavailable. The event is EventFallback if the job
+// has a fallback store, and EventUnavailable otherwise.
 func (r *Run) emitOutage() {
 	switch {
 	case r.Outage == nil:
@@ -64,8 +65,8 @@ func (r *Run) emitCrash(crash backends.Record) {
 	}
 }
 
-// conclude reports the run's result to the listener, the record store and the observer. It is called only after the outcome
-// is final, so that it can neither change the outcome nor delay killing the job.
+// conclude publishes the result of a finished run: it notifies r.Listener, writes any remaining history records, and emits
+// events. These steps come last so that they cannot change the outcome or delay killing the job.
 func (r *Run) conclude(e Ending) Ending {
 	r.Listener.Ended(e)
 	if e.needsRecord {

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
-// Exit is the symbolic name of one of lockrun's own exit statuses. The command maps each name to an exit code.
+// Exit is the name of an exit status, such as "skipped". The CLI maps each name to a numeric exit code.
 type Exit string
 
 // Except for the first three, these values are the names that --exit-code accepts.

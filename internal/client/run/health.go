@@ -43,9 +43,8 @@ func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
 	return entries[0], nil
 }
 
-// recovered reports whether this run's success has made a failing job healthy, in which case the caller emits EventRecovered.
-// Success alone is not enough: after a successful run of an old tick, for example, the job may still count as failing because
-// of a newer tick.
+// recovered reports whether the job was failing before this run and is healthy now. A successful run does not always make
+// the job healthy: the run may have been for an old tick, while a newer tick has failed.
 func (r *Run) recovered(e Ending) bool {
 	if e.Outcome != backends.Succeeded || r.wasFailed == nil {
 		return false
@@ -72,7 +71,8 @@ func (r *Run) followsBadRun() bool {
 
 	records, err := r.History(q)
 	if err != nil || len(records) < q.Limit {
-		// The history is incomplete. Assume a bad run, which is the usual case, so that no alert stays open.
+		// The history is incomplete. Assume that an earlier run failed, which is usually true, so that the caller reports a
+		// recovery and any open alert is closed.
 		return true
 	}
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })

@@ -36,8 +36,8 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle stops the timer that would start the lease renewals. If the timer has already fired, settle waits until the
-// renewals have started. Call it before releasing the lease.
+// settle ensures that lease renewals cannot start after it returns. It cancels the timer that starts them or, if the timer
+// has already fired, waits for the timer's callback to finish. Call it before releasing the lease.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun

@@ -30,10 +30,11 @@ type Job interface {
 	Work(started func(), ended func(Result))
 }
 
-// Cause is the reason why lockrun stopped a job.
+// Cause says why lockrun stopped a job, for example because of a timeout.
 type Cause int
 
-// A forwarded signal is not a Cause, because the job itself decides whether to exit in response.
+// These are the reasons for stopping a job. Forwarding a signal does not count as stopping the job, because the job decides
+// for itself whether to exit.
 const (
 	NotStopped Cause = iota
 	LeaseLost        // the lease is lost or about to expire

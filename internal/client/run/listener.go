@@ -12,7 +12,8 @@ import (
 type Listener interface {
 	Splaying(time.Duration)
 
-	// FollowsWait reports whether the listener wants calls to Waiting, which require reading the whole queue once a minute.
+	// FollowsWait reports whether the run should call Waiting with progress updates while it waits for its key. The updates
+	// are optional because they require reading the key's whole queue once a minute.
 	FollowsWait() bool
 	Waiting(*backends.HeldError)
 
@@ -48,7 +49,7 @@ const (
 	Abandon                  // release a lease that was never used
 	WriteRecord              // record a run that had no lease
 	CopyRecord               // copy the run's record to the record store
-	ShareTicks               // synchronise completed ticks between the job's stores
+	ShareTicks               // mark ticks that finished in one store as finished in the others
 	SaveSnapshot             // save an output snapshot or delete old ones; reported from any goroutine
 )
 

@@ -142,7 +142,7 @@ func (r *Run) copiesRecord(e Ending) bool {
 	return !askedFallback || !store.Is(storeset.Fallback)
 }
 
-// copyRecord writes the run to the record store.
+// copyRecord writes the run's record to the store that keeps a second copy of the history.
 func (r *Run) copyRecord(e Ending) {
 	if err := r.shutdown.Hurry(func(ctx context.Context) error { return r.Stores.Copy(ctx, r.Record(e)) }); err != nil {
 		r.Listener.Missed(CopyRecord, err)

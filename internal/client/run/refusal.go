@@ -73,8 +73,8 @@ func (r *Run) unavailable(e Ending) Ending {
 	return e
 }
 
-// cannotStart returns the ending of a run whose Job.Check failed. On a drained host the run is skipped instead of failing,
-// because the program may be missing during maintenance.
+// cannotStart returns the result of a run whose job cannot start, for example because its program is missing. If an operator
+// has drained this host for maintenance, a missing program is expected, so the run is skipped instead of failing.
 func (r *Run) cannotStart(why error) Ending {
 	store, answer := r.Stores.Main().Open()
 	if answer == nil {

@@ -67,9 +67,9 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks applies to a job that uses several stores, for example during a migration. If one store considers a tick missed
-// but another store shows that the tick has ended, shareTicks marks the tick as finished in the first store, so that
-// --catch-up does not repeat it later. If the update fails, the next run tries again.
+// shareTicks updates each of the job's stores with the ticks that have finished according to its other stores. During a
+// migration, for example, a tick may be recorded only in the old store, and --catch-up would later run it again. If the
+// update fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

@@ -38,11 +38,11 @@ type Run struct {
 
 	// The run fills in the following fields while it acquires the lease. Listeners and the job may read them.
 	Request backends.Request
-	Tick    holder.Tick   // zero without a schedule
+	Tick    holder.Tick   // zero if the job has no schedule
 	Store   full.Backend  // the stores in use, combined into one backend; nil if none could be opened
-	Lease   *holder.Lease // nil if there is none
+	Lease   *holder.Lease // nil if the run has no lease
 	Outage  error         // the store failure that made the job run without one of its backends
-	Asked   time.Duration // how long the stores took to grant or refuse, waiting included
+	Asked   time.Duration // the time until the lease was granted or refused, including any wait
 
 	clock    Clock
 	shutdown Shutdown

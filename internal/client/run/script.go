@@ -35,8 +35,8 @@ func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (
 	return held, nil
 }
 
-// CopyScriptRecord copies the record of a script's run to the record store, if there is one. It reads the record from the
-// store that granted the lease, because another process started the run.
+// CopyScriptRecord copies a script's run record to the optional store that keeps a second copy of the history. Another
+// process started the run, so the record must first be read from r.Store.
 func (r *Run) CopyScriptRecord(token int64, outcome backends.Outcome) error {
 	if r.Stores.One(storeset.Record) == nil {
 		return nil

@@ -24,7 +24,8 @@ func (r *Run) take(ctx context.Context, asking *storeset.Acquisition) error {
 // Behind reports whether the run is catching up on an earlier tick.
 func (r *Run) Behind() bool { return r.Series != nil && r.Series.Behind() }
 
-// EndOfTurn converts an Ending for the catch-up loop, and reports whether this run has received a stop request.
+// EndOfTurn summarises this run's result for catchup.Run, which uses it to decide whether to continue with the next tick.
+// stopAsked reports whether the run received a stop request.
 func (r *Run) EndOfTurn(e Ending) (_ catchup.End, stopAsked bool) {
 	stopAsked = r.Series.StopRequested(r.Lease)
 	byTerminal := e.CutShort() && e.Outcome == backends.Failed // Ctrl-C signals only the job, not lockrun

@@ -8,8 +8,8 @@ import (
 // ShutdownGrace is how long a cleanup step, such as the release, may continue after a shutdown request.
 const ShutdownGrace = time.Second
 
-// Shutdown notifies a run of requests to terminate the process, before and after the job. While the job is running, the Job
-// handles such requests itself.
+// Shutdown notifies a run that the process has been asked to exit, for example by SIGTERM. It is used only before the job
+// starts and after it ends, because a running Job handles such requests itself.
 type Shutdown interface {
 	// Interrupt calls the given function, and cancels the function's context if a shutdown is requested. The first result
 	// describes the shutdown request, or is nil if there was none. The second result is the function's error.

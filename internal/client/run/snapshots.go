@@ -12,7 +12,7 @@ import (
 // LiveOutput enables the output snapshots of a run.
 type LiveOutput struct {
 	Output       func() string // returns the end of the output so far; called concurrently with Job.Work
-	FinalTimeout time.Duration // limits the final snapshot and the cleanup after the release
+	FinalTimeout time.Duration // the timeout for saving the last snapshot and cleaning up when the run ends
 }
 
 // startSnapshots starts saving snapshots of the job's output. It does nothing without a lease from the main store, because

@@ -48,7 +48,8 @@ type Spec struct {
 	// Noun is the phrase that refers to the job in messages, such as "the command".
 	Noun string
 
-	// KeepAfter delays the start of the goroutines that renew the lease, so that a shorter job avoids their cost.
+	// KeepAfter is the delay before the goroutines that renew the lease are started. A job that ends within this time avoids
+	// the cost of starting them.
 	KeepAfter time.Duration
 
 	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived from that TTL

@@ -21,7 +21,7 @@ type Acquisition struct {
 	Set     *Set
 	Request backends.Request // Take fills in the run id and the time waited
 	Options holder.Options
-	Anyway  bool          // set by --on-unavailable run; not needed if Set has a fallback
+	Anyway  bool          // run the job even if a store is unavailable; implied if Set has a fallback store
 	Delay   time.Duration // the time between the start of the run and the call to Take
 
 	// Name, if not nil, replaces the default way of choosing which tick a scheduled run executes. The callback must either
@@ -45,9 +45,9 @@ type Acquisition struct {
 
 	// Take sets the following fields.
 
-	Tick   holder.Tick   // zero without a schedule
+	Tick   holder.Tick   // zero if the job has no schedule
 	Store  full.Backend  // the stores used for the last request, combined; nil if none could be opened
-	Lease  *holder.Lease // nil if there is none
+	Lease  *holder.Lease // nil if the run has no lease
 	Outage error         // the store failure that made the run continue without one of its backends
 
 	began          time.Duration
@@ -174,9 +174,8 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// Read the store's clock merely to test that the store is available. An error here makes the caller wait and retry,
-	// which would not happen if c.Prepare, called next, were the first to encounter the outage. Skip the test if nameRun has
-	// just read the clock to find the tick.
+	// Check that the store is available by reading its clock, unless that was just done to find the tick. The check must
+	// precede c.Prepare, which returns no error and so cannot make the caller wait for an outage to end.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
@@ -259,8 +258,8 @@ func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	return all
 }
 
-// nameRun sets a scheduled run's id to the tick at which the run started, however long it has waited since. It uses the clock
-// of the first available store.
+// nameRun sets the run id of a scheduled run. The id is the tick at which the run started, even if later ticks have passed
+// while the run waited. The time comes from the first available store.
 func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 	switch {
 	case c.Request.Schedule == "" || c.Request.RunID != "":
@@ -289,7 +288,7 @@ func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	return holder.Probe(ctx, c.Store, r, c.Options)
 }
 
-// blame returns the store named in err, or the first store if err names none.
+// blame returns the store that caused err. If err does not identify a store, blame returns the first store in c.asked.
 func (c *Acquisition) blame(err error) *Member {
 	failure, named := errors.AsType[*backends.Error](err)
 	i := slices.IndexFunc(c.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })
@@ -297,14 +296,16 @@ func (c *Acquisition) blame(err error) *Member {
 	return c.asked[max(i, 0)]
 }
 
-// closeUnused frees the connection to the record store, which would be idle for as long as the job runs.
+// closeUnused disconnects from a store that only receives a copy of the history, because the connection would be idle while
+// the job runs.
 func (c *Acquisition) closeUnused() {
 	if m := c.Set.One(Record); m != nil && m.Roles == Record {
 		m.closeForNow()
 	}
 }
 
-// Combined returns the backends combined into one, for renewing or releasing a lease that another process acquired.
+// Combined opens all stores that have the Backend role, and wraps them in a single full.Backend. Use it to renew or release
+// a lease that another process acquired.
 func (s *Set) Combined() (full.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -322,7 +323,8 @@ func (s *Set) Combined() (full.Backend, error) {
 	return holder.Combine(stores...), nil
 }
 
-// Copy writes a record to the record store, if there is one.
+// Copy writes rec to the record store, an optional store that keeps a copy of the run history. It does nothing if no record
+// store is configured.
 func (s *Set) Copy(ctx context.Context, rec backends.Record) error {
 	m := s.One(Record)
 	if m == nil {

@@ -14,11 +14,11 @@ import (
 // headStart is how long Expire waits for one store before it also contacts the next.
 const headStart = 300 * time.Millisecond
 
-// Expire ends the leases of a run whose processes are all dead, including the leases of its additional keys. It retries an
-// unavailable store until limit has elapsed, and then leaves that lease to expire on its own.
+// Expire ends all leases of a run whose processes are dead. If a store stays unavailable for longer than limit, its leases
+// are left to expire on their own.
 //
-// Like a release, Expire visits the stores in reverse order, so that the next holder of the first store's lease
-// finds the others free.
+// Runs acquire leases from the first store to the last. Expire works in the opposite order, so that a run that acquires the
+// first lease finds the others already free.
 func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, additional ...string) error {
 	owners := map[string]string{key: owner}
 	for _, name := range additional {

@@ -22,7 +22,8 @@ type fallback struct {
 	asked sync.Map // caches the mapped name by owner and key, so that it cannot change during a run
 }
 
-// fallbackOf returns a view of the fallback store b that contains only the keys of main.
+// fallbackOf wraps the fallback store b, which unrelated jobs may share. The wrapper shows only the keys of jobs whose main
+// store is `main`.
 func fallbackOf(main *Member, b full.Backend) full.Backend {
 	f := &fallback{store: b, keys: newKeyMap(b, cmp.Or(main.Place, main.Name())), main: main}
 	if initer, ok := b.(backends.Initer); ok {
@@ -36,8 +37,8 @@ type fallbackIniter struct {
 	backends.Initer
 }
 
-// Whole returns the underlying store of a fallback view, including the keys of other main stores. It returns any
-// other store unchanged.
+// Whole unwraps a fallback store, so that the caller sees all of its keys. The wrapper shows only the keys that belong to
+// one main store. If b is not such a wrapper, Whole returns b.
 func Whole(b full.Backend) full.Backend {
 	if part, ok := b.(interface{ whole() full.Backend }); ok {
 		return part.whole()
@@ -54,8 +55,8 @@ func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store
 func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
 func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
 
-// Claim and Claims are unsupported. They serve to divide a shared store's keys among several main stores, and f already
-// contains the keys of only one main store.
+// Claim and Claims are not supported by this wrapper. A claim reserves a key name in a shared fallback store, and the
+// wrapper already makes those reservations itself.
 func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
 	return backends.Claim{}, errors.ErrUnsupported
 }
@@ -64,7 +65,8 @@ func (f *fallback) Claims(context.Context, ...string) ([]backends.Claim, error) 
 	return nil, errors.ErrUnsupported
 }
 
-// refusedAs replaces the mapped key name in a refusal with the job's original key.
+// refusedAs sets the key in the refusal err to `key`, the name that the user knows. The fallback store may have reported the
+// key under an internal alias.
 func refusedAs(key string, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok {
 		held.Key = key
@@ -98,7 +100,8 @@ func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool)
 	return r, found
 }
 
-// claimed maps r.Key to its name in the fallback, and claims that name for the main store if necessary.
+// claimed returns r with r.Key replaced by the name that the key has in the fallback store. It reserves that name on first
+// use, because jobs with other main stores may share the fallback.
 func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Request, error) {
 	if mapped, found := f.repeated(r); found {
 		return mapped, nil

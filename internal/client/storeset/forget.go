@@ -22,7 +22,7 @@ type InUse struct {
 	By    *backends.HeldError
 }
 
-// Error names the store and the run.
+// Error returns a message that names the store and the run that is using the key.
 func (e *InUse) Error() string {
 	return fmt.Sprintf("cannot remove data from %s while the key is in use: %v", e.Store, e.By)
 }

@@ -17,8 +17,8 @@ import (
 // hosts ran as missed. The other stores are used only to shrink the gaps: if one of them shows that a tick started while the
 // main store was unavailable, that tick was not missed.
 
-// fillGaps corrects the missed ticks (scheduled times) in e, by removing every tick for which the additional store m has
-// recorded a start.
+// fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick did start, fillGaps
+// removes that tick from the list.
 func fillGaps(ctx context.Context, e *backends.Entry, m *Member) error {
 	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
 	if len(gaps) == 0 {

@@ -56,8 +56,10 @@ func (s *Set) AwaitHost(ctx context.Context, holder string, limit time.Duration,
 	return s.await(ctx, Keys{}, func(e *backends.Entry) bool { return runsOn(e, holder) }, limit, waiting)
 }
 
-// ResumeHost ends the drain of a host, and reports whether the host was drained. It fails if a backend is unavailable. Unlike
-// PauseHost, it does not rewrite the keys, because runs never wait for a drain to end.
+// ResumeHost undoes PauseHost, so that runs can start again on the host named by holder. ended reports whether the host was
+// paused. ResumeHost fails if a store with the Backend role is unavailable.
+//
+// There are no waiting runs to wake, because runs on a paused host give up instead of waiting.
 func (s *Set) ResumeHost(ctx context.Context, holder string) (ended bool, _ error) {
 	v := s.Visit(Backend)
 	return v.endDrain(ctx, holder), v.Err()
@@ -72,7 +74,7 @@ func (v *Visit) endDrain(ctx context.Context, holder string) (ended bool) {
 	return ended
 }
 
-// Drains returns the host drains that are in effect in any available store.
+// Drains returns the rules that currently pause a whole host (see PauseHost), from all available stores.
 func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
 	r.Visit(0).eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		inForce, err := rules.PauseRules(ctx)
@@ -89,12 +91,12 @@ func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
 
 // Retired is the result of RetireHost.
 type Retired struct {
-	Keys    []string // the keys that the host had requested
-	Drained bool     // the host was drained, and the drain has been removed
+	Keys    []string // the keys for which the host had requested a lease
+	Drained bool     // the host had been paused by PauseHost, and that pause was removed
 }
 
-// RetireHost removes a holder from the host rosters of all jobs, and ends its drain. If any store is unavailable,
-// it changes nothing.
+// RetireHost removes the host named by holder from every job's list of hosts, and undoes any PauseHost call for that host.
+// If any store is unavailable, it changes nothing.
 func (s *Set) RetireHost(ctx context.Context, holder string) (done Retired, _ error) {
 	v := s.Visit(Any)
 

@@ -8,10 +8,12 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// A run has a different token in each store, but the same owner ID. Records from earlier releases have no owner ID, so they
-// are matched heuristically by process and timestamps.
+// This file recognises the same run in different stores. Runs are matched by owner ID, because each store issues its own
+// fencing tokens. Records from older lockrun versions have no owner ID, so they are matched heuristically by process and
+// timestamps.
 
-// identity holds the fields of a lease or record that identify its run across stores.
+// identity holds the fields that are compared to decide whether leases or records from different stores belong to the same
+// run.
 type identity struct {
 	owner          string
 	process        process
@@ -87,7 +89,8 @@ func unite(first, more []backends.Record) []backends.Record {
 // complete fills in missing details of the record `own`, using another store's record of the same run.
 func complete(own *backends.Record, other backends.Record) {
 	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
-		// The run did not crash, but could not report its result to the first store.
+		// The other store has the run's real result. The run only looks crashed in `own` because the result never reached
+		// that record's store.
 		*own = backends.Complete(*own, other)
 	}
 

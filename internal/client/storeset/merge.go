@@ -8,20 +8,20 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// merger merges the entries of the additional stores into those of the main store. All stores yield their
-// keys in the same order.
+// merger combines the key listings of a job's secondary stores with the listing of its main store. It relies on all stores
+// listing their keys in the same order.
 type merger struct {
 	set     *Set
-	named   bool // the keys were asked for by name
+	named   bool // the caller selected the keys by name, not by prefix
 	cursors []*cursor
 
 	fillGaps func(*backends.Entry, *Member) error
 }
 
-// cursor iterates over the entries of an additional store.
+// cursor iterates over the keys of one secondary store, so that they can be merged with the keys of the main store.
 type cursor struct {
 	*Member
-	entry  *backends.Entry // nil at the end
+	entry  *backends.Entry // the current entry; nil when no entries are left
 	next   func() (*backends.Entry, error, bool)
 	failed func(error)
 }
@@ -40,10 +40,10 @@ func (g *merger) add(m *Member, next func() (*backends.Entry, error, bool), fail
 	g.cursors = append(g.cursors, c)
 }
 
-// afterAllKeys sorts after every valid UTF-8 string.
+// afterAllKeys is a sentinel that sorts after every key, because valid UTF-8 never contains the byte 0xff.
 const afterAllKeys = "\xff"
 
-// yieldBefore yields the keys that sort before end and exist only in the additional stores.
+// yieldBefore yields the keys that other stores have but the main store lacks, up to but excluding the key `end`.
 func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool) bool {
 	for {
 		e := &backends.Entry{Key: end}
@@ -68,8 +68,8 @@ func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool
 	}
 }
 
-// merge adds the additional stores' data for the same key to e. Health is evaluated on the merged entry, so
-// that all reports agree.
+// merge adds to e the data that the other stores have for e.Key. The job's health is later computed from the merged entry,
+// so that every command reports the same health.
 func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	for _, c := range g.cursors {
 		if c.entry == nil || c.entry.Key != e.Key {

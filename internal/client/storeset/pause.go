@@ -26,8 +26,10 @@ type Paused struct {
 	Known bool     // at least one of the keys already existed in a store
 }
 
-// Pause pauses keys in every available store, so that the pause survives an outage of any one store. It fails if a backend is
-// unavailable. A pause by prefix also covers keys that do not exist yet.
+// Pause prevents new runs of the selected keys. A pause by prefix also covers keys that do not exist yet.
+//
+// The pause is written to every available store, so that it survives an outage of any one store. Pause fails if a store with
+// the Backend role is unavailable.
 func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, error) {
 	v := s.Visit(Backend)
 
@@ -58,8 +60,8 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 
 func isKnown(e *backends.Entry) bool { return e.Known }
 
-// keepsRules reports whether prefix pause rules are written to this store. A store that serves only as a fallback gets none,
-// because a rule there would also pause unrelated jobs that use it as their only store.
+// keepsRules reports whether m should store rules that pause all keys with a given prefix. It is false for a store that is
+// only a fallback for outages, because unrelated jobs may use that store too, and a rule would pause them as well.
 func (m *Member) keepsRules() bool { return m.Roles != Fallback }
 
 // eachWithRules calls do for each store that keeps prefix pause rules.
@@ -67,7 +69,7 @@ func (v *Visit) eachWithRules(ctx context.Context, do func(context.Context, back
 	v.eachPauserOf(ctx, (*Member).keepsRules, do)
 }
 
-// eachPauser calls do for each store, including the fallback.
+// eachPauser calls the callback once for every store, passing the store's interface for managing pause rules.
 func (v *Visit) eachPauser(ctx context.Context, do func(context.Context, backends.RulePauser) error) {
 	v.eachPauserOf(ctx, func(*Member) bool { return true }, do)
 }
@@ -87,7 +89,7 @@ type Resumed struct {
 	Ended  bool                  // a matching pause existed and was ended
 	Keys   []string              // the keys that can run again
 	Left   []string              // the keys that another pause still blocks
-	Scopes []backends.PauseScope // the scopes of the remaining pause rules that overlap the selection
+	Scopes []backends.PauseScope // the prefixes that are still paused and cover some of the selected keys
 }
 
 // Resume undoes a call to Pause that had the same `keys` argument. Other pauses remain in effect: for example, resuming a
@@ -115,8 +117,10 @@ func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	return done, v.Err()
 }
 
-// resumeMany removes a prefix pause rule, and resumes each matching key. It visits the keys even if there was no rule, because
-// an earlier release may have paused them, or an earlier resume may have been interrupted.
+// resumeMany removes the rule that pauses keys.Prefix, and then resumes each key with that prefix.
+//
+// Keys can be paused even if no rule exists: an older lockrun version may have paused them, or an earlier call may have been
+// interrupted after removing the rule.
 func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, ended bool) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		err := rules.EndPauseRule(ctx, keys.scope())
@@ -163,8 +167,8 @@ func (k Keys) meet(scope backends.PauseScope) bool {
 	return coversAll || coversSome
 }
 
-// RecordAct writes an operator's action to the audit log of the main store and the record store. It fails if
-// either is unavailable.
+// RecordAct writes an operator's action, such as a pause, to the audit log. The log is kept in the main store and in any
+// store with the Record role. RecordAct fails if either is unavailable.
 func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	v := s.Visit(Any)
 	v.Each(Any, func(m *Member, b full.Backend) error {

@@ -11,12 +11,12 @@ import (
 type PruneRequest struct {
 	backends.PruneOptions
 
-	Begin func(store string) // before the first call of Progress or OnIdle for this store
+	Begin func(store string) // called before a store's first Progress or OnIdle callback
 	End   func(store string, sum backends.Pruned)
 }
 
-// Prune deletes data that is past its retention period from each store. If a backend or the record store is unavailable,
-// it deletes nothing.
+// Prune deletes data that is past its retention period from each store. It deletes nothing unless all stores with the
+// Backend or Record role are available.
 func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 	v := s.Visit(Backend | Record)
 

@@ -22,7 +22,8 @@ type Report struct {
 
 var _ survey.Source = Report{}
 
-// Now returns the main store's time. If that fails and StandIn is set, it uses the record store or the fallback.
+// Now returns the time on the main store's clock. If the main store fails and r.StandIn is set, Now tries the stores with
+// the Record or Fallback role.
 func (r Report) Now(ctx context.Context) (time.Time, error) {
 	now, err := r.clockOf(ctx, r.Main())
 	if err == nil || !r.StandIn {

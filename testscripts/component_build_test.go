@@ -120,7 +120,7 @@ func TestComponentRefusesByName(t *testing.T) {
 		"sidecar":        {manifest + "            - {name: proxy, image: stranger}\n", "restartPolicy Always"},
 		"completions":    {inJob("completions: 3"), "completionMode Indexed"},
 		"work queue":     {inJob("parallelism: 3"), "completionMode Indexed"},
-		"interval":       {edited("0 6 * * *", "@every 48h"), "five plain fields"},
+		"interval":       {edited("0 6 * * *", "@every 48h"), "five standard cron fields"},
 		"days":           {edited("0 6 * * *", "0 0 */2 * 1"), "a range like 1-31"},
 		"long lease":     {edited("args: [--yesterday]", "env: [{name: LOCKRUN_TTL, value: 10m}]"), "set LOCKRUN_WAIT"},
 		"Windows":        {inPod("nodeSelector: {kubernetes.io/os: windows}"), "Windows"},

@@ -17,8 +17,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: 10% of the runs find the lease held'
-              description: 'A run takes longer than its interval. lockrun history --outcome skipped k tells who holds it.'
+              summary: 'k: 10% of runs are skipped because the lock is held'
+              description: 'The job takes longer than the interval between its runs. Run lockrun history --outcome skipped k to see who held the lock.'
 
   - name: "one run in a hundred is skipped"
     interval: 1m
@@ -61,7 +61,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: the job has failed, is late or is slow'
-              description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
+              description: 'Run lockrun check for details. If the job is retired, remove it with lockrun forget.'
 
   - name: "runs of 2000 s, without a bound of their own: 1800 s"
     interval: 1m
@@ -76,7 +76,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run holds the lease for 33m 20s on average'
-              description: 'Compare with lockrun history k, and the TTL with lockrun doctor --key k.'
+              description: 'Compare recent run times in lockrun history k, and check the TTL with lockrun doctor --key k.'
 
   - name: "runs of 1000 s, and of 2000 s where 2700 are allowed"
     interval: 1m
@@ -100,7 +100,7 @@ tests:
           - exp_labels: {severity: warning, key: order-reconcile}
             exp_annotations:
               summary: 'order-reconcile: a run holds the lease for 50m 0s on average'
-              description: 'Compare with lockrun history order-reconcile, and the TTL with lockrun doctor --key order-reconcile.'
+              description: 'Compare recent run times in lockrun history order-reconcile, and check the TTL with lockrun doctor --key order-reconcile.'
 
   - name: "LockrunUnlocked: one more"
     interval: 1m
@@ -113,8 +113,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: an operator broke the lease'
-              description: 'lockrun history --outcome unlocked k tells who.'
+              summary: 'k: an operator forcibly released the lease'
+              description: 'Run lockrun history --outcome unlocked k to see who released the lease.'
       - {eval_time: 40m, alertname: LockrunUnlocked, exp_alerts: []}
 
   - name: "LockrunUnlocked: in the very first that is known of the key"
@@ -128,8 +128,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: an operator broke the lease'
-              description: 'lockrun history --outcome unlocked k tells who.'
+              summary: 'k: an operator forcibly released the lease'
+              description: 'Run lockrun history --outcome unlocked k to see who released the lease.'
       - {eval_time: 45m, alertname: LockrunUnlocked, exp_alerts: []}
 
   - name: "LockrunUnlocked: many, long ago"
@@ -152,7 +152,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: a run lost its lease and was stopped'
-              description: 'What it was doing is half done. lockrun history --outcome lost k tells which run, and why.'
+              description: 'The job may have left incomplete work. Run lockrun history --outcome lost k to see which run lost its lease and why.'
       - {eval_time: 40m, alertname: LockrunLeaseLost, exp_alerts: []}
 
   - name: "LockrunLeaseLost: in the very first that is known of the key"
@@ -167,7 +167,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: a run lost its lease and was stopped'
-              description: 'What it was doing is half done. lockrun history --outcome lost k tells which run, and why.'
+              description: 'The job may have left incomplete work. Run lockrun history --outcome lost k to see which run lost its lease and why.'
       - {eval_time: 45m, alertname: LockrunLeaseLost, exp_alerts: []}
 
   - name: "LockrunLeaseLost: many, long ago"
@@ -189,8 +189,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
-              summary: 'k: a run vanished without giving its lease back'
-              description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed k tells where.'
+              summary: 'k: a run disappeared without releasing its lease'
+              description: 'lockrun or its host either crashed or lost contact with the store, so the job may have left incomplete work. Run lockrun history --outcome crashed k to find the host.'
       - {eval_time: 40m, alertname: LockrunCrashed, exp_alerts: []}
 
   - name: "LockrunCrashed: in the very first that is known of the key"
@@ -204,8 +204,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
-              summary: 'k: a run vanished without giving its lease back'
-              description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed k tells where.'
+              summary: 'k: a run disappeared without releasing its lease'
+              description: 'lockrun or its host either crashed or lost contact with the store, so the job may have left incomplete work. Run lockrun history --outcome crashed k to find the host.'
       - {eval_time: 45m, alertname: LockrunCrashed, exp_alerts: []}
 
   - name: "LockrunCrashed: many, long ago"
@@ -228,7 +228,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: another run took over after a crash'
-              description: 'It may meet what the crashed run left half done: its LOCKRUN_ATTEMPT is above 1.'
+              description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
       - {eval_time: 40m, alertname: LockrunTakeover, exp_alerts: []}
 
   - name: "LockrunTakeover: in the very first that is known of the key"
@@ -243,7 +243,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: another run took over after a crash'
-              description: 'It may meet what the crashed run left half done: its LOCKRUN_ATTEMPT is above 1.'
+              description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
       - {eval_time: 45m, alertname: LockrunTakeover, exp_alerts: []}
 
   - name: "LockrunTakeover: many, long ago"
@@ -264,8 +264,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
-              summary: 'k: a run did not start because the store of leases did not answer'
-              description: 'Run lockrun doctor on that host.'
+              summary: 'k: a run did not start because the store was unavailable'
+              description: 'Run lockrun doctor on the affected host.'
       - {eval_time: 40m, alertname: LockrunUnavailable, exp_alerts: []}
 
   - name: "LockrunUnavailable: in the very first that is known of the key"
@@ -279,8 +279,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
-              summary: 'k: a run did not start because the store of leases did not answer'
-              description: 'Run lockrun doctor on that host.'
+              summary: 'k: a run did not start because the store was unavailable'
+              description: 'Run lockrun doctor on the affected host.'
       - {eval_time: 45m, alertname: LockrunUnavailable, exp_alerts: []}
 
   - name: "LockrunUnavailable: many, long ago"
@@ -303,7 +303,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 40m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: in the very first that is known of the key"
@@ -318,7 +318,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 45m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: a service that was handed over, and a job that failed and runs again"
@@ -339,7 +339,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 15m, alertname: LockrunFailed, exp_alerts: *onlyK}
 
   - name: "LockrunFailed: many, long ago"
@@ -362,7 +362,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 40m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: in the very first that is known of the key"
@@ -377,7 +377,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 45m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: many, long ago"
@@ -400,7 +400,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 40m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: in the very first that is known of the key"
@@ -415,7 +415,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: a run failed'
-              description: 'lockrun history --outcome failed,timeout,not-started k tells its exit code.'
+              description: 'Run lockrun history --outcome failed,timeout,not-started k to see the exit code.'
       - {eval_time: 45m, alertname: LockrunFailed, exp_alerts: []}
 
   - name: "LockrunFailed: many, long ago"
@@ -438,7 +438,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: a run lost its lease and was stopped'
-              description: 'What it was doing is half done. lockrun history --outcome lost k tells which run, and why.'
+              description: 'The job may have left incomplete work. Run lockrun history --outcome lost k to see which run lost its lease and why.'
 
   - name: "the last success was at the beginning, and is expected every two hours"
     interval: 1m
@@ -453,7 +453,7 @@ tests:
           - exp_labels: {severity: critical, key: order-reconcile}
             exp_annotations:
               summary: 'order-reconcile: no success for 3h 0m 0s'
-              description: 'lockrun history order-reconcile tells what happened instead. Is it paused? lockrun status order-reconcile'
+              description: 'Run lockrun history order-reconcile to see recent runs, and lockrun status order-reconcile to see whether the job is paused.'
       - {eval_time: 4h, alertname: LockrunNeverSucceeded, exp_alerts: []}
 
   - name: "it succeeds each hour"
@@ -482,8 +482,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: order-reconcile}
             exp_annotations:
-              summary: 'order-reconcile: no success is known at all'
-              description: 'Either it never ran, or the metrics of its store do not reach Prometheus.'
+              summary: 'order-reconcile: no successful run has been recorded'
+              description: 'Either the job has never succeeded, or Prometheus is not receiving metrics from its store.'
 
   - name: "five wait for long"
     interval: 1m
@@ -496,8 +496,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: 5 runs wait for the lease'
-              description: 'lockrun status k tells who holds it.'
+              summary: 'k: 5 runs are waiting for the lease'
+              description: 'Run lockrun status k to see who holds the lease.'
 
   - name: "two wait for long, five for a moment"
     interval: 1m
@@ -518,8 +518,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: 'no metrics of lockrun reach Prometheus'
-              description: 'While that is so, no other alert of lockrun can come.'
+              summary: 'Prometheus is not receiving any lockrun metrics'
+              description: 'Job failures will go unnoticed until the metrics return. Check the scrape target.'
 
   - name: "LockrunReleaseFailed: one more"
     interval: 1m
@@ -532,8 +532,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: a lease could not be given back'
-              description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+              summary: 'k: a lease could not be released'
+              description: 'Runs are skipped until the lease expires, which takes at most one TTL. Check the store with lockrun doctor.'
       - {eval_time: 40m, alertname: LockrunReleaseFailed, exp_alerts: []}
 
   - name: "LockrunReleaseFailed: in the very first that is known of the key"
@@ -547,8 +547,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: a lease could not be given back'
-              description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+              summary: 'k: a lease could not be released'
+              description: 'Runs are skipped until the lease expires, which takes at most one TTL. Check the store with lockrun doctor.'
       - {eval_time: 45m, alertname: LockrunReleaseFailed, exp_alerts: []}
 
   - name: "LockrunReleaseFailed: many, long ago"
@@ -570,7 +570,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: runs use the fallback store'
-              description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'
+              description: 'The fallback store provides no fencing token, and hosts that do not share it can run the job concurrently. Run lockrun doctor on the affected host.'
       - {eval_time: 40m, alertname: LockrunFallback, exp_alerts: []}
 
   - name: "LockrunFallback: in the very first that is known of the key"
@@ -585,7 +585,7 @@ tests:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
               summary: 'k: runs use the fallback store'
-              description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'
+              description: 'The fallback store provides no fencing token, and hosts that do not share it can run the job concurrently. Run lockrun doctor on the affected host.'
       - {eval_time: 45m, alertname: LockrunFallback, exp_alerts: []}
 
   - name: "LockrunFallback: many, long ago"
@@ -606,8 +606,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: renewals of the lease go unanswered'
-              description: 'When they do so for long enough the job is stopped. See lockrun doctor --key k.'
+              summary: 'k: lease renewals are failing'
+              description: 'If renewals keep failing, lockrun stops the job. Check the store with lockrun doctor --key k.'
       - {eval_time: 40m, alertname: LockrunRenewalsFail, exp_alerts: []}
 
   - name: "one renewal fails"
@@ -740,7 +740,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: the job has been paused for six hours'
-              description: 'lockrun status k tells by whom and why. lockrun resume ends the pause.'
+              description: 'Run lockrun status k to see who paused the job and why, and lockrun resume to end the pause.'
 
   - name: "hosts go, and ticks are missed, made up for, or leave the history"
     interval: 1m
@@ -758,8 +758,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: no host has started 2 of its ticks'
-              description: 'lockrun history --outcome missed k tells which. lockrun retry KEY --run-id TIME runs one of them.'
+              summary: 'k: the job missed 2 of its scheduled runs'
+              description: 'List the missed runs with lockrun history --outcome missed k, and start one with lockrun retry KEY --run-id TIME.'
       - {eval_time: 75m, alertname: LockrunMissedTicks, exp_alerts: []}
       - {eval_time: 30m, alertname: LockrunFewerHosts, exp_alerts: []}
       - eval_time: 45m
@@ -767,8 +767,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: the job has lost hosts, and has 1 left'
-              description: 'lockrun hosts tells which are silent or drained. Retire one with lockrun forget --host NAME.'
+              summary: 'k: the number of hosts that can run the job has dropped to 1'
+              description: 'Run lockrun hosts to see which hosts are silent or drained. Remove a retired host with lockrun forget --host NAME.'
 
   - name: "an unresolved run alerts across a missed scrape, until it is resolved"
     interval: 1m
@@ -781,6 +781,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
-              summary: 'k: 1 of its runs may be half done, with no attempt left'
+              summary: 'k: 1 of its runs may be incomplete and will not be retried automatically'
               description: 'lockrun check lists each unresolved run, with the commands to retry it or mark it as done.'
       - {eval_time: 51m, alertname: LockrunUnresolved, exp_alerts: []}

@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: the job has failed, is late or is slow'
-          description: 'lockrun check says which. If the job is retired, remove it with lockrun forget.'
+          description: 'Run lockrun check for details. If the job is retired, remove it with lockrun forget.'
 
       - alert: LockrunPaused
         # A paused job counts as healthy, so no other alert detects a forgotten pause.
@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: the job has been paused for six hours'
-          description: 'lockrun status {{ $labels.key }} tells by whom and why. lockrun resume ends the pause.'
+          description: 'Run lockrun status {{ $labels.key }} to see who paused the job and why, and lockrun resume to end the pause.'
 
       - alert: LockrunFewerHosts
         # The alert resolves after a day, so that hosts can be retired. A short drain does not trigger it.
@@ -73,8 +73,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: the job has lost hosts, and has {{ $value }} left'
-          description: 'lockrun hosts tells which are silent or drained. Retire one with lockrun forget --host NAME.'
+          summary: '{{ $labels.key }}: the number of hosts that can run the job has dropped to {{ $value }}'
+          description: 'Run lockrun hosts to see which hosts are silent or drained. Remove a retired host with lockrun forget --host NAME.'
 
       - alert: LockrunMissedTicks
         # The count decreases when --catch-up runs a missed tick, and when old gaps expire from the history.
@@ -82,8 +82,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: no host has started {{ $value }} of its ticks'
-          description: 'lockrun history --outcome missed {{ $labels.key }} tells which. lockrun retry KEY --run-id TIME runs one of them.'
+          summary: '{{ $labels.key }}: the job missed {{ $value }} of its scheduled runs'
+          description: 'List the missed runs with lockrun history --outcome missed {{ $labels.key }}, and start one with lockrun retry KEY --run-id TIME.'
 
       - alert: LockrunUnresolved
         # The delay leaves time for a host to report a success after an outage of the store.
@@ -91,7 +91,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: {{ $value }} of its runs may be half done, with no attempt left'
+          summary: '{{ $labels.key }}: {{ $value }} of its runs may be incomplete and will not be retried automatically'
           description: 'lockrun check lists each unresolved run, with the commands to retry it or mark it as done.'
 
       - alert: LockrunContention
@@ -107,8 +107,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: {{ $value | humanizePercentage }} of the runs find the lease held'
-          description: 'A run takes longer than its interval. lockrun history --outcome skipped {{ $labels.key }} tells who holds it.'
+          summary: '{{ $labels.key }}: {{ $value | humanizePercentage }} of runs are skipped because the lock is held'
+          description: 'The job takes longer than the interval between its runs. Run lockrun history --outcome skipped {{ $labels.key }} to see who held the lock.'
 
       - alert: LockrunHeldTooLong
         expr: |
@@ -124,28 +124,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: a run holds the lease for {{ $value | humanizeDuration }} on average'
-          description: 'Compare with lockrun history {{ $labels.key }}, and the TTL with lockrun doctor --key {{ $labels.key }}.'
+          description: 'Compare recent run times in lockrun history {{ $labels.key }}, and check the TTL with lockrun doctor --key {{ $labels.key }}.'
 
       - alert: LockrunUnlocked
         expr: count by (key) (lockrun:recent_trouble{outcome="unlocked"})
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: an operator broke the lease'
-          description: 'lockrun history --outcome unlocked {{ $labels.key }} tells who.'
+          summary: '{{ $labels.key }}: an operator forcibly released the lease'
+          description: 'Run lockrun history --outcome unlocked {{ $labels.key }} to see who released the lease.'
 
       - alert: LockrunLeaseLost
         expr: count by (key) (lockrun:recent_trouble{outcome="lost"})
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: a run lost its lease and was stopped'
-          description: 'What it was doing is half done. lockrun history --outcome lost {{ $labels.key }} tells which run, and why.'
+          description: 'The job may have left incomplete work. Run lockrun history --outcome lost {{ $labels.key }} to see which run lost its lease and why.'
 
       - alert: LockrunCrashed
         expr: count by (key) (lockrun:recent_trouble{outcome="crashed"})
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.key }}: a run vanished without giving its lease back'
-          description: 'Its host or lockrun died, or could not reach the store. Its work may be half done. lockrun history --outcome crashed {{ $labels.key }} tells where.'
+          summary: '{{ $labels.key }}: a run disappeared without releasing its lease'
+          description: 'lockrun or its host either crashed or lost contact with the store, so the job may have left incomplete work. Run lockrun history --outcome crashed {{ $labels.key }} to find the host.'
 
       - alert: LockrunTakeover
         # In a metrics file, a counter that first appears above 0 indicates a new event. If lockrun_held is also present, the
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: another run took over after a crash'
-          description: 'It may meet what the crashed run left half done: its LOCKRUN_ATTEMPT is above 1.'
+          description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
 
       - alert: LockrunFailed
         # Exclude a service that another host has taken over: it is healthy and running, although its last exit code is not 0.
@@ -172,14 +172,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: a run failed'
-          description: 'lockrun history --outcome failed,timeout,not-started {{ $labels.key }} tells its exit code.'
+          description: 'Run lockrun history --outcome failed,timeout,not-started {{ $labels.key }} to see the exit code.'
 
       - alert: LockrunUnavailable
         expr: count by (key) (lockrun:recent_trouble{outcome="unavailable"})
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.key }}: a run did not start because the store of leases did not answer'
-          description: 'Run lockrun doctor on that host.'
+          summary: '{{ $labels.key }}: a run did not start because the store was unavailable'
+          description: 'Run lockrun doctor on the affected host.'
 
       - alert: LockrunNoSuccess
         expr: |
@@ -188,31 +188,31 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: no success for {{ $value | humanizeDuration }}'
-          description: 'lockrun history {{ $labels.key }} tells what happened instead. Is it paused? lockrun status {{ $labels.key }}'
+          description: 'Run lockrun history {{ $labels.key }} to see recent runs, and lockrun status {{ $labels.key }} to see whether the job is paused.'
 
       - alert: LockrunNeverSucceeded
         expr: lockrun:expected_interval_seconds unless on (key) lockrun_last_success_timestamp_seconds
         for: 2h
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.key }}: no success is known at all'
-          description: 'Either it never ran, or the metrics of its store do not reach Prometheus.'
+          summary: '{{ $labels.key }}: no successful run has been recorded'
+          description: 'Either the job has never succeeded, or Prometheus is not receiving metrics from its store.'
 
       - alert: LockrunWaitersQueueing
         expr: max by (key) (lockrun_waiters) > 3
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: {{ $value }} runs wait for the lease'
-          description: 'lockrun status {{ $labels.key }} tells who holds it.'
+          summary: '{{ $labels.key }}: {{ $value }} runs are waiting for the lease'
+          description: 'Run lockrun status {{ $labels.key }} to see who holds the lease.'
 
       - alert: LockrunMetricsMissing
         expr: absent(lockrun_runs_total)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'no metrics of lockrun reach Prometheus'
-          description: 'While that is so, no other alert of lockrun can come.'
+          summary: 'Prometheus is not receiving any lockrun metrics'
+          description: 'Job failures will go unnoticed until the metrics return. Check the scrape target.'
 
       # These events are not recorded in the store, so the alerts require --metrics-file or --pushgateway.
       - alert: LockrunReleaseFailed
@@ -222,15 +222,15 @@ groups:
                  unless lockrun_release_failures_total <= last_over_time(lockrun_release_failures_total[1d] offset 10m))
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: a lease could not be given back'
-          description: 'It ends by itself, one TTL later at most; until then runs are skipped. See lockrun doctor.'
+          summary: '{{ $labels.key }}: a lease could not be released'
+          description: 'Runs are skipped until the lease expires, which takes at most one TTL. Check the store with lockrun doctor.'
 
       - alert: LockrunRenewalsFail
         expr: sum by (key) (increase(lockrun_renew_failures_total[10m])) > 3
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.key }}: renewals of the lease go unanswered'
-          description: 'When they do so for long enough the job is stopped. See lockrun doctor --key {{ $labels.key }}.'
+          summary: '{{ $labels.key }}: lease renewals are failing'
+          description: 'If renewals keep failing, lockrun stops the job. Check the store with lockrun doctor --key {{ $labels.key }}.'
 
       - alert: LockrunFallback
         expr: |
@@ -240,4 +240,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.key }}: runs use the fallback store'
-          description: 'It keeps apart only those who share it, and gives no fencing token. Run lockrun doctor on that host.'
+          description: 'The fallback store provides no fencing token, and hosts that do not share it can run the job concurrently. Run lockrun doctor on the affected host.'

@@ -36,23 +36,23 @@ metadata: {name: refuse}
 prefix: unused
 fieldSpecs:
   - kind: CronJob
-    path: lockrun/command/the container has no command; write the image's entry point there
+    path: lockrun/command/the container has no command; set command to the image's entry point
   - kind: CronJob
-    path: lockrun/twice/it is wrapped already; add the component only once
+    path: lockrun/twice/the CronJob already runs under lockrun; add the component only once
   - kind: CronJob
     path: >-
-      lockrun/sidecar/only the first container is locked, and the others may wait for it for ever;
+      lockrun/sidecar/only the first container runs under the lock, so the other containers may wait forever if the job is skipped;
       move them to initContainers with restartPolicy Always, or add the label lockrun=first-container
   - kind: CronJob
-    path: lockrun/pods/only one pod of each tick would run; use completionMode Indexed, or add the label lockrun=skip
+    path: lockrun/pods/the Job has several pods, but the lock would let only one of them run; use completionMode Indexed, or add the label lockrun=skip
   - kind: CronJob
     path: >-
-      lockrun/schedule/lockrun cannot name the ticks of this schedule; write five plain fields and put a zone into timeZone,
-      or set LOCKRUN_SCHEDULE to "" for a lock without ticks
+      lockrun/schedule/lockrun does not support this schedule syntax; use five standard cron fields and put the time zone in timeZone,
+      or set LOCKRUN_SCHEDULE to "" to only prevent overlapping runs
   - kind: CronJob
-    path: lockrun/days/lockrun would choose other days than Kubernetes; write a range like 1-31 before each step in the day fields
+    path: lockrun/days/lockrun and Kubernetes disagree on which days this schedule matches; write a range like 1-31 before each step in the day fields
   - kind: CronJob
-    path: lockrun/ttl/a retry must outwait the lease of a crashed pod; set LOCKRUN_WAIT above LOCKRUN_TTL
+    path: lockrun/ttl/a replacement pod must wait until the lease of a crashed pod expires; set LOCKRUN_WAIT above LOCKRUN_TTL
   - kind: CronJob
     path: lockrun/windows/lockrun does not run on Windows; add the label lockrun=skip
 ---

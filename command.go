@@ -87,7 +87,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
 
 	if shellline.DetachesImmediately(c.path, c.Cfg.Command) {
-		c.UI.Alarm("setsid exits immediately here, so the lock is released while the job is still running; use setsid -w, or remove setsid")
+		c.UI.Alarm("setsid exits immediately without waiting for the job, so the lock is released while the job is still running; use setsid -w, or remove setsid")
 	}
 	if c.Cfg.Retries > 0 {
 		c.input = input.NewCheckpoint(c.In)
@@ -291,7 +291,7 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 		return false
 	}
 
-	c.UI.Notice("the command exited with %d; trying again in %s (%d of %d)", last.Code, ui.Duration(delay), last.number, c.Cfg.Retries)
+	c.UI.Notice("the command exited with %d; trying again in %s (retry %d of %d)", last.Code, ui.Duration(delay), last.number, c.Cfg.Retries)
 
 	last.Signal = c.signals.Await(c.over.Done(), time.After(delay))
 	if last.Signal == 0 {

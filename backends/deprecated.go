@@ -63,7 +63,7 @@ func (g Grant) Check(r Request) error {
 	case g.Token <= 0 || g.Token >= 1<<53:
 		return fmt.Errorf("the store granted token %d, which is not between 1 and 2^53-1", g.Token)
 	case g.Slot < 0 || g.Slot >= r.Slots:
-		return fmt.Errorf("the store granted slot %d of %d", g.Slot, r.Slots)
+		return fmt.Errorf("the store granted slot %d, which is out of range for a key with %d slots", g.Slot, r.Slots)
 	case g.Attempt < 1:
 		return fmt.Errorf("the store returned invalid attempt number %d", g.Attempt)
 	case g.TTL <= 0 || g.TTL > r.TTL+time.Millisecond || g.Drift < 0:

@@ -69,7 +69,7 @@ var outcomeTable = []Traits{
 	{Outcome: Unlocked, Kind: KindCutOff, Phrase: "was unlocked",
 		Explanation: "An operator forcibly released the lease, so the command was stopped."},
 	{Outcome: Crashed, Kind: KindCutOff, Phrase: "crashed",
-		Explanation: "This run never reported a result: its host or lockrun died, or could not reach the store. " +
+		Explanation: "This run never reported a result: lockrun or its host either crashed or lost contact with the store. " +
 			"The job could run again once the lease had expired."},
 	{Outcome: Stopped, Kind: KindStop, Released: true, Conclusive: true, Phrase: "was stopped",
 		Explanation: "The command was stopped by lockrun stop or by a run with --replace. The lease was held until the command exited."},
@@ -78,7 +78,7 @@ var outcomeTable = []Traits{
 	{Outcome: Skipped, Kind: KindSkip, Refusal: true, Phrase: "was skipped",
 		Explanation: "The command was not started, because another run held the lease or the job was paused."},
 	{Outcome: Done, Kind: KindSkip, Refusal: true, Phrase: "was already done",
-		Explanation: "The command was not started, because this run had already succeeded."},
+		Explanation: "The command was not started, because a run with the same scheduled time or run id had already succeeded."},
 	{Outcome: Missed, Kind: KindNote, Phrase: "was missed",
 		Explanation: "The job was due, but no host started it."},
 	{Outcome: WasPaused, Kind: KindNote, Phrase: "was paused",

@@ -59,7 +59,7 @@ type Item struct {
 }
 
 // ErrConflict means that the document definitely has another version.
-var ErrConflict = errors.New("the document was modified concurrently")
+var ErrConflict = errors.New("another client modified the stored document concurrently")
 
 // Watcher is implemented by stores that can report changes. On other stores, waiting runs poll.
 type Watcher interface {

@@ -71,7 +71,7 @@ func ParseURL(raw string) (*URL, error) {
 	decoded := u.decode(login, path, query)
 	strayAt := strings.Contains(hosts, "@") || authority != "" && strings.Contains(path+query, "@")
 	if !decoded || strayAt || strings.ContainsFunc(rest, neverRaw) {
-		return nil, u.wrong("a special character is not encoded",
+		return nil, u.wrong("a special character is not percent-encoded",
 			"use %40 for '@', %23 for '#', %2F for '/' and %25 for '%' in the user name, password and path, or keep the password in a password_file")
 	}
 

@@ -66,7 +66,7 @@ func TestUnderCron(t *testing.T) {
 	command := strings.SplitN(line, " ", 6)[5]
 
 	// The recipe may list what it does, and --adopt advises on numbered keys and on a job's own log. Any other warning is an error.
-	const expected = "-e '^lockrun: installed' -e 'the generated key' -e 'redirects to its own log'"
+	const expected = "-e '^lockrun: installed' -e 'the generated key' -e 'redirects to a file'"
 	recipe := regexp.MustCompile(`(?m)^crontab -l .*\n.*`).FindString(readRepo(t, "README.md"))
 	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v " + expected + " || true"
 

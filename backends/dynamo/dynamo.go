@@ -76,7 +76,7 @@ const notOurs = "use another table, because this table does not have lockrun's s
 func (s *Store) help(_ int, code string) string {
 	_, code, _ = strings.Cut(code, "#")
 	if code == "ResourceNotFoundException" {
-		return "check the table, the region (" + s.region + ") and the account; run lockrun init only if no other host uses the table yet"
+		return "check the table name, the region (" + s.region + ") and the AWS account; if this is a new installation, create the table with lockrun init"
 	}
 
 	return map[string]string{

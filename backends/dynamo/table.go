@@ -83,7 +83,7 @@ func (s *Store) createIfMissing(ctx context.Context) (ready bool, err error) {
 	case table.TableStatus != "ACTIVE" && table.TableStatus != "UPDATING":
 		return false, nil
 	case !slices.Equal(table.KeySchema, keySchema):
-		return false, backends.Permanent("the table's primary key does not consist of the attributes kind and name", notOurs)
+		return false, backends.Permanent("the table's primary key is not the one that lockrun needs (partition key \"kind\", sort key \"name\")", notOurs)
 	}
 
 	return true, nil

@@ -118,9 +118,9 @@ func (s *Store) explain(err error) error {
 	case strings.Contains(text, "authentication failed"):
 		better.Err = backends.InWords(text, backends.ErrLogin)
 	case strings.Contains(text, "CommonName"):
-		better.Remedy = "use a client certificate without a common name, and authenticate with a user name and password"
+		better.Remedy = "etcd's JSON gateway rejects client certificates that have a common name (CN); use a certificate without a common name, and authenticate with a user name and password"
 	case s.TLS != nil && strings.Contains(text, "returned 503") && !strings.Contains(text, "etcdserver:"):
-		better.Remedy = "etcd's gateway cannot connect to its own server; " +
+		better.Remedy = "etcd's built-in JSON gateway cannot connect to etcd; " +
 			"with mTLS, the server's certificate must allow the clientAuth usage and be signed by a trusted CA"
 	}
 
@@ -136,9 +136,9 @@ func (s *Store) help(status int, _ string) string {
 	case http.StatusPreconditionFailed:
 		return "remove the user from the URL, or enable authentication in etcd"
 	case http.StatusNotFound:
-		return "lockrun needs etcd 3.4 or later, with its JSON gateway; in a config file, set enable-grpc-gateway: true"
+		return "lockrun needs etcd 3.4 or later with the JSON gateway enabled; if etcd uses a config file, set enable-grpc-gateway: true there"
 	case http.StatusTooManyRequests:
-		return "if the etcd database is full, compact and defragment it, and disarm the alarm"
+		return "if the etcd database is full, compact and defragment it, then run etcdctl alarm disarm"
 	}
 	return "check that a majority of the servers are running and can reach each other"
 }

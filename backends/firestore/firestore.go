@@ -120,7 +120,7 @@ func server(u *backends.URL) (endpoint string, emulator bool, err error) {
 func (s *Store) help(emulator bool, status int, code string) string {
 	switch {
 	case emulator:
-		return "check that Firestore's emulator is at " + strings.TrimSuffix(s.url, "/v1/") + ", and unset FIRESTORE_EMULATOR_HOST to use Google's service"
+		return "check that the Firestore emulator is running at " + strings.TrimSuffix(s.url, "/v1/") + ", or unset FIRESTORE_EMULATOR_HOST to use the real Firestore service"
 	case code == "SERVICE_DISABLED":
 		return "run gcloud services enable firestore.googleapis.com --project " + s.project
 	case code == "ACCESS_TOKEN_SCOPE_INSUFFICIENT":

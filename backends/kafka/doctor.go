@@ -89,7 +89,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 
 	return append(checks,
 		backends.Checked(s, "in sync", inSync, nil),
-		backends.Checked(s, "size", "not checked: monitor the brokers' disk space", nil),
+		backends.Checked(s, "size", "not checked: lockrun does not measure the brokers' free disk space, so monitor it separately", nil),
 		s.checkWrite(ctx, l))
 }
 

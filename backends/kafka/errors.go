@@ -63,7 +63,7 @@ var advice = map[code]struct {
 	errEmpty:    {"the response is incomplete", "", false},
 	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", "set message.timestamp.type=LogAppendTime on the topic", true},
 	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "use another topic that is dedicated to lockrun", true},
-	errImpostor: {"the server does not know the user's password, so it may be an impostor", "check host and port", true},
+	errImpostor: {"the server could not prove its identity during SCRAM authentication, so it may be an impostor", "check host and port", true},
 }
 
 func (c code) Error() string {

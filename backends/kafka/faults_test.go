@@ -182,7 +182,7 @@ func TestErrorCodes(t *testing.T) {
 		56: "cannot use its disk", 999: "error 999; check the broker's log", errEmpty: "incomplete"} {
 		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Temporary, want)
 	}
-	for c, want := range map[code]string{31: "not authorised to create", 33: "sasl=", errOwnTimes: "LogAppendTime", errForeign: "another topic", errImpostor: "does not know the"} {
+	for c, want := range map[code]string{31: "not authorised to create", 33: "sasl=", errOwnTimes: "LogAppendTime", errForeign: "another topic", errImpostor: "could not prove its identity"} {
 		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Permanent, want)
 	}
 }

@@ -75,7 +75,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 	}
 	_, err := s.Ask(ctx, "GET", s.cluster.Server+"/api/v1/namespaces/"+s.namespace+"/resourcequotas", nil, nil, &quotas)
 	if err != nil {
-		return s.passed("quota", "not checked: lockrun cannot list resourcequotas", "")
+		return s.passed("quota", "not checked: lockrun cannot list the namespace's resource quotas", "")
 	}
 
 	cause := "the namespace has no quota on Leases"

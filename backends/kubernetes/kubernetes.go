@@ -130,7 +130,7 @@ func (s *Store) help(status int, _ string) string {
 		return s.remedy(status)
 	}
 
-	return "the pod's service account was used, not KUBECONFIG: add ?context=NAME to the URL to use that file, or " + s.remedy(status)
+	return "lockrun ignored KUBECONFIG and used the pod's service account; add ?context=NAME to the URL to use KUBECONFIG, or " + s.remedy(status)
 }
 
 func (s *Store) remedy(status int) string {

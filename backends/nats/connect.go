@@ -209,7 +209,7 @@ func explain(ctx context.Context, server string, err error) error {
 			Remedy: "check the user name, password and credentials file; a user name without a password is treated as a token"}
 	case errors.Is(err, nats.ErrPermissionViolation):
 		_, what, _ := strings.Cut(err.Error(), "violation: ")
-		err = backends.Permanent(what, "grant the user this permission")
+		err = backends.Permanent(what, "grant the user this permission in the NATS server's configuration")
 	}
 
 	return backends.Unreachable(ctx, server, err)

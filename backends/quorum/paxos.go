@@ -24,7 +24,7 @@ type cell struct {
 	at                string // the version of the cell itself
 }
 
-var errForeign = backends.Permanent("the stored data was not written in quorum mode", "use another prefix")
+var errForeign = backends.Permanent("this prefix already holds data that was not written through a quorum URL", "use another prefix")
 
 func parseCell(it backends.Item) (cell, error) {
 	c := cell{Is: backends.Item{Name: it.Name}, at: it.Version}

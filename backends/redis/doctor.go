@@ -104,7 +104,7 @@ func (e *exam) checkRights(ctx context.Context) error {
 	case needed != nil:
 		cause = "the user lacks permission to run jobs"
 	case slices.Contains(useful, "+asking"):
-		cause = "jobs may be stopped while their hash slot migrates to another node"
+		cause = "the user lacks permission for ASKING, so jobs may be stopped while the cluster is resharded"
 	case useful != nil:
 		cause = "waiting runs are not notified when a lock is released, so they start later"
 	}
@@ -152,8 +152,8 @@ func (e *exam) checkScheme(ctx context.Context) {
 	answers, _ := e.store.servers.send(ctx, e.addr, commands...)
 	for _, answer := range answers {
 		if names, _ := answer.([]any); len(names) > 0 {
-			e.add("scheme", true, false, "the server also has locks created through "+e.store.otherScheme()+", which are separate",
-				"use the same scheme on all hosts")
+			e.add("scheme", true, false, "the server also has locks created with the URL scheme "+e.store.otherScheme()+", which do not block runs that use this URL",
+				"use the same URL scheme on all hosts")
 			return
 		}
 	}

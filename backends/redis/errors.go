@@ -60,7 +60,7 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		hungUp := backends.IsHangUp(err) && !errors.As(err, new(*dial.Error))
 		err = backends.Unreachable(ctx, addr, err)
 		if e, ok := errors.AsType[*backends.Error](err); ok && hungUp {
-			e.Remedy += "; a proxy must support the TIME command, which twemproxy does not"
+			e.Remedy += "; if you connect through a proxy, it must support the TIME command (twemproxy does not)"
 		}
 		return err
 	}

@@ -241,7 +241,7 @@ func TestQuorum(t *testing.T) {
 	for _, r := range q.Servers {
 		r.Must("SET", "lockrun:k/refused", "42")
 	}
-	backendtest.Refuses(t, s, backendtest.Permanent, "not written in quorum mode")
+	backendtest.Refuses(t, s, backendtest.Permanent, "not written through a quorum URL")
 	l := backendtest.Acquire(t, s, "k")
 	reachAll := func() { // one heartbeat may leave the slowest server out
 		backendtest.Await(t, "all servers to have the lease", func() bool { backendtest.Renew(t, l); return agree(q.Servers) })

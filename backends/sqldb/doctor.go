@@ -73,7 +73,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}
 
 	if s.portHint != "" {
-		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "the port in use differs from PGPORT", Remedy: s.portHint})
+		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "lockrun is not using the port set in PGPORT", Remedy: s.portHint})
 	}
 
 	return found
@@ -91,7 +91,7 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 
 	check := backends.Checked(s, "schema", used, nil)
 	if len(others) > 0 {
-		check.Cause += "; other users may have separate locks in " + strings.Join(others, ", ")
+		check.Cause += "; other database users may have separate locks, because the lock table also exists in " + strings.Join(others, ", ")
 		check.Remedy = "specify the schema on all hosts, with table=SCHEMA." + s.tableName
 	}
 

@@ -97,7 +97,7 @@ var remedies = []struct {
 	{wrongLogin, "check the user name and password; if the account requires TLS, add tls=true", true},
 	{"1130 28000 3159", "allow the user to connect from this host; if the server requires TLS, add tls=true", true},
 	{string(noTLS), "enable TLS on the server, or disable it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
-	{string(weakLogin), "use TLS and a SCRAM password, or change channel_binding or require_auth", true},
+	{string(weakLogin), "enable TLS and SCRAM authentication on the server, or relax the client's channel_binding or require_auth setting", true},
 	{string(clearPassword), "add tls=true, and ca=FILE if the server's certificate is from a private CA", true},
 	{string(poolerDenies), "check the user name and password; some connection poolers require the project ID in the user name", true},
 	{string(poolerRefuses), "check the log and the limits of the connection pooler", false},
@@ -105,7 +105,7 @@ var remedies = []struct {
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
 	{"1820 1862 3118 3955 4150 4151", "unlock the account, or change its password", true},
 	{isReadOnly, "point the URL at the primary server, or turn off read-only mode", false},
-	{"1047 08S01", "restore the missing cluster nodes", false},
+	{"1047 08S01", "restart or reconnect the database cluster nodes that are down", false},
 	{"1040 1203 1226 53300", "allow more connections on the server", false},
 	{"1021 1030 1114 53100", "free some space on the server's disk", false},
 	{"1205 1213 55P03", "end the transaction that locks the table", false},
@@ -141,7 +141,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or another store", true
 	} else if r.code.in(notOurs) {
 		e.Err = backends.InWords("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
-		e.Remedy, e.Permanent = "the table was not modified; choose another name with ?table=NAME and run lockrun init", true
+		e.Remedy, e.Permanent = "lockrun left the existing table unchanged; choose another name with ?table=NAME and run lockrun init", true
 	}
 	return e
 }

@@ -117,7 +117,7 @@ func (d *database) testErrors(t *testing.T) {
 		d.as(table, "nobody"): "check the user name and password",
 		d.as(table, "reader"): "grant the user",
 		newTable(d.url):       "run lockrun init",
-		foreign:               "the table " + name + " does not have lockrun's schema.*not modified",
+		foreign:               "the table " + name + " does not have lockrun's schema.*table unchanged",
 		other:                 "does not have lockrun's schema",
 		table + "&tls=true":   "does not offer TLS",
 	} {
@@ -328,5 +328,5 @@ func TestGalera(t *testing.T) {
 	g.Nodes[1].Kill()
 	backendtest.Renew(t, held)
 	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
-	backendtest.Refuses(t, all[2], backendtest.Temporary, "missing cluster nodes")
+	backendtest.Refuses(t, all[2], backendtest.Temporary, "cluster nodes that are down")
 }

@@ -132,7 +132,7 @@ func setMySQLTLS(c *mysql.Config, u *backends.URL) (err error) {
 		return nil
 	}
 	if c.Net == "unix" && !c.TLS.InsecureSkipVerify {
-		return u.Wrong("TLS over a Unix socket has no host name to verify", "server_name=NAME, or disable TLS")
+		return u.Wrong("the server's certificate cannot be verified, because a Unix socket has no host name", "server_name=NAME, or disable TLS")
 	}
 
 	c.TLS.ServerName, _, _ = net.SplitHostPort(c.Addr)

@@ -48,7 +48,7 @@ func testSchemas(t *testing.T, p *testserver.Postgres) {
 	}
 
 	backendtest.Findings(t, driver.Init(t, shop+"?table=shop.lockrun"), "^$")
-	backendtest.Findings(t, first, "^advice schema: billing; .*separate locks in shop")
+	backendtest.Findings(t, first, "^advice schema: billing; .*separate locks, .* also exists in shop")
 
 	scope, err := first.(backends.Scoped).Scope(t.Context())
 	if err != nil || !strings.HasSuffix(scope, "database lockrun, schema billing, table lockrun") {

@@ -71,7 +71,7 @@ func (s *Store) explain(err error) error {
 		if why := s.denied(); why != nil {
 			e.Err = why
 		}
-		e.Remedy = "make the file and its directory writable by the group that runs the jobs (chgrp GROUP, chmod 660 and 2770), or use another file"
+		e.Remedy = "make the file and its directory writable by the group that runs the jobs (chgrp GROUP on both, chmod 660 on the file, chmod 2770 on the directory), or use another file"
 	}
 	return e
 }

@@ -163,7 +163,7 @@ func checkLocation(path string) error {
 			Remedy: "specify a file on a local disk with --backend sqlite:///PATH or XDG_STATE_HOME, or use a database server", Permanent: true}
 	}
 	if mountedAlone(path) {
-		return backends.Permanent("the file is mounted without its directory, where SQLite keeps the write-ahead log",
+		return backends.Permanent("the database file is mounted without its directory, so SQLite's write-ahead log is not shared with other containers",
 			"mount the whole directory")
 	}
 	return nil

@@ -101,7 +101,7 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 }
 
 func (s *Store) checkDeadHolders() backends.Check {
-	check := backends.Checked(s, "dead holders", "the next run detects a crashed lock holder immediately", nil)
+	check := backends.Checked(s, "dead holders", "if a process crashes while holding a lock, the next run detects the crash immediately", nil)
 	if !s.hasProofs() {
 		check.Cause = "on this system, the lease of a crashed process is held until it expires"
 		check.Remedy = "keep --ttl short"

@@ -39,11 +39,11 @@ type client struct {
 
 // newClient begins with any of the hosts, so that not all clients crowd on the first one.
 func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
-	c := &client{hosts: hosts, dialer: dial.Dialer{TLS: config}, hint: "need TLS (tls=true)", greeting: greeting, timeout: timeout,
+	c := &client{hosts: hosts, dialer: dial.Dialer{TLS: config}, hint: "requires TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
 	c.turns.Limit = underWay
 	if config != nil {
-		c.hint = "not use TLS on this port (see its secureClientPort)"
+		c.hint = "does not use TLS on this port (check secureClientPort in zoo.cfg)"
 	}
 	return c
 }

@@ -52,7 +52,7 @@ func (s *Store) stuck(name string) error {
 func (c *client) unreachable(ctx context.Context, host string, err error) error {
 	if backends.IsHangUp(err) {
 		return &backends.Error{Err: fmt.Errorf("%s: the server closed the connection", host),
-			Remedy: "the server may have lost quorum, be at its connection limit (maxClientCnxns), require SASL, or " + c.hint}
+			Remedy: "check whether the server has lost quorum, has reached its connection limit (maxClientCnxns), requires SASL, or " + c.hint}
 	}
 	return backends.Unreachable(ctx, host, err)
 }

@@ -22,7 +22,7 @@ func ForRequests(connections int) int {
 }
 
 // ErrTooMany means that a watch was not begun. Package lease polls after any error of a watch.
-var ErrTooMany = errors.New("too many documents are already being watched")
+var ErrTooMany = errors.New("cannot watch the store for changes: the limit on concurrent watches was reached")
 
 // Watches bounds the watches that cost the server a connection or a consumer each. If they keep failing, as on a full
 // server, they are tried less and less often.

@@ -83,7 +83,7 @@ func (c *Call) autoTTL(ctx context.Context, store full.Backend) time.Duration {
 	if err != nil {
 		c.UI.Warn("cannot read the history, so --ttl auto falls back to %s: %v", ui.Duration(ttl), err)
 	} else {
-		c.UI.Info("--ttl auto is %s, from %d successful runs", ui.Duration(ttl), len(runs))
+		c.UI.Info("--ttl auto is %s, based on the duration of %d successful runs", ui.Duration(ttl), len(runs))
 	}
 
 	return ttl

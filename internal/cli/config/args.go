@@ -46,7 +46,7 @@ func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
 	case w.verb != Run:
 		w.args = append(rest, tail...)
 	case !named && w.options["key"] != nil && reserved(verbs.Find(rest[0])):
-		return w, fmt.Errorf("%q is also a lockrun command; to run it as a job, put -- before it; to use lockrun's command, start with lockrun %[1]s", rest[0])
+		return w, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
 	case !named && w.options["key"] == nil && verbs.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
 		return parseArgs(verbs, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
@@ -108,7 +108,7 @@ func (w *commandLine) reword(err error) error {
 		return fmt.Errorf("%s needs a value: %s %s", flag, flag, o.Arg)
 	}
 	if name == "lockfile" {
-		return fmt.Errorf("%s is an option of another program called lockrun; name the lock with --key KEY", flag)
+		return fmt.Errorf("%s is an option of an unrelated tool that is also called lockrun; name the lock with --key KEY", flag)
 	}
 	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(w.verb, flag))
 }

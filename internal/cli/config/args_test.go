@@ -75,7 +75,7 @@ func TestParseArgsRefuses(t *testing.T) {
 		{"status --ttl 5s", "unknown option --ttl; see lockrun help status"},
 		{"--key -- x", "--key needs a value: --key KEY"},
 		{"-k", "-k needs a value: -k KEY"},
-		{"--key k status", `"status" is also a lockrun command; to run it as a job, put -- before it`},
+		{"--key k status", `"status" is also a lockrun command; put -- before it if you meant your own program`},
 		{"unlock k --token", "--token needs a value: --token N"},
 	} {
 		_, err := parseArgs(AllVerbs, strings.Fields(c.line))

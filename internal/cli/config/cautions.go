@@ -25,7 +25,7 @@ func (s *resolver) cautionEmbedded() {
 	}
 
 	if why, remedy := s.signOfSharedStore(); why != "" {
-		s.caution("using the embedded store, whose locks apply only to this host and user, but %s; %s", why, remedy)
+		s.caution("using the embedded store (a local SQLite file), whose locks apply only to this host and user, even though %s; %s", why, remedy)
 	}
 }
 
@@ -44,14 +44,14 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 	}
 
 	if outer := Variable(s.env, "LOCKRUN_STORE"); outer != "" && nested(s.env) && !isEmbedded(outer) {
-		return "the outer lockrun uses " + outer, "pass --backend to this nested lockrun too"
+		return "the outer lockrun uses " + outer, "a lockrun call inside another lockrun job does not inherit the store, so pass --backend to both"
 	}
 
 	for _, f := range s.files {
 		for _, name := range slices.Sorted(maps.Keys(f.backends)) {
 			if !s.secondary(name) {
 				return fmt.Sprintf("%s defines [backends.%s]", f.path, name),
-					fmt.Sprintf(`select that store with -b %s or backend = %[1]q, or set backend = "" to keep using the local store`, name)
+					fmt.Sprintf(`select the configured store with -b %s or backend = %[1]q, or set backend = "" to keep using the local store`, name)
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func (s *resolver) userFile() string {
 
 	if _, err := os.Stat(named); err == nil {
 		s.ignoredFile = named
-		s.caution("%s is ignored because its home directory belongs to another user; pass the file with --config, or correct the environment", named)
+		s.caution("%s is ignored because it is in another user's home directory; pass the file with --config, or correct HOME and XDG_CONFIG_HOME", named)
 	}
 	return own
 }
@@ -97,7 +97,7 @@ func readHint(err error) string {
 	case errors.Is(err, secret.ErrTooLarge):
 		return "; check the path"
 	case os.IsTimeout(err):
-		return "; check the process or file system that provides the file, or raise --backend-timeout"
+		return "; check whether the file is on a stalled mount or is a pipe with no writer, or raise --backend-timeout"
 	}
 	return ""
 }

@@ -35,7 +35,7 @@ func tooCostly(text string) (line int, why string) {
 		case s.at.depth > maxDepth:
 			why = "tables or lists are nested too deeply; write settings like ttl = \"45m\", at the top or under [jobs.KEY]"
 		case s.names > maxNameBytes:
-			why = "the table names are too long for a file with this many settings; shorten the names"
+			why = "the file is too large to parse, because it has many settings under very long [table] names; shorten the names"
 		default:
 			rest = rest[n:]
 			continue

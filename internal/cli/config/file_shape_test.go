@@ -24,7 +24,7 @@ func TestCostlyConfigFilesAreRefused(t *testing.T) {
 	// Enough to see the cost, and little enough that a failure does not exhaust the machine.
 	deep := func(part string) string { return strings.Repeat(part, 2000) }
 	long := strings.Repeat("a", 100_000)
-	const nested, named = "f.toml:2: tables or lists are nested too deeply; ", "the table names are too long"
+	const nested, named = "f.toml:2: tables or lists are nested too deeply; ", "the file is too large to parse"
 
 	for text, want := range map[string]string{
 		"a = " + deep("{a="):                         nested,

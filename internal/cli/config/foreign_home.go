@@ -21,7 +21,7 @@ func (s *resolver) checkForeignHome() {
 	}
 
 	if s.ignoredFileSetsBackend() {
-		s.reject(exitConfig, "%s sets a backend, but is ignored because its home directory belongs to another user; "+
+		s.reject(exitConfig, "%s sets a backend, but is ignored because it is in another user's home directory; "+
 			"pass the file with --config, or choose a store with --backend", s.ignoredFile)
 		return
 	}
@@ -34,7 +34,7 @@ func (s *resolver) checkForeignHome() {
 	own, ignored := home.StateDir(home.Own(s.getenv, uid)), home.StateDir(s.getenv)
 	database := filepath.Join(ignored, home.DatabaseName)
 	if own != "" && ignored != "" && own != ignored && unix.Access(database, unix.W_OK) == nil {
-		s.caution("using the default store in %s, so this run does not share locks with %s in another user's home directory; "+
+		s.caution("using the default store in %s instead of %s, which is in another user's home directory; the two do not share locks, so "+
 			"choose a store with --backend sqlite:///PATH", own, database)
 	}
 }

@@ -23,12 +23,12 @@ var Translations = []Translation{
 	{"flock", "-x -e --exclusive", "omit the option, because a lock is exclusive by default"},
 	{"flock", "-s --shared", "use `--slots N` to let N runs share the lock"},
 	{"flock", "-u --unlock", "use `lockrun release`, after `lockrun acquire`"},
-	{"flock", "-o --close -F --no-fork", "omit the option, because the lockrun process itself holds the lock"},
+	{"flock", "-o --close -F --no-fork", "omit the option, because the command never inherits the lock from lockrun"},
 
 	{"ShedLock", "name", "use `--key NAME`"},
 	{"ShedLock", "lockAtMostFor defaultLockAtMostFor", "use `--ttl D` to limit how long a dead host blocks the job, " +
 		"or `--timeout D` to limit the job's run time"},
-	{"ShedLock", "lockAtLeastFor defaultLockAtLeastFor", "use `--hold-at-least D`, or `--schedule` to run each tick once"},
+	{"ShedLock", "lockAtLeastFor defaultLockAtLeastFor", "use `--hold-at-least D`, or use `--schedule` to run the job once per scheduled time"},
 	{"ShedLock", "cron", "use `--schedule CRON`"},
 	{"ShedLock", "usingDbTime", "omit the option, because lockrun always uses the store's clock"},
 }
@@ -126,7 +126,7 @@ func optionAdvice(v *Verb, flag string) string {
 	case near != "" && !isElsewhere:
 		return "did you mean " + near + "?"
 	case v == Run && lists(otherWords["--print"], strings.TrimLeft(flag, "-")):
-		return "for a dry run that only checks the options, pass them to lockrun doctor"
+		return "to check the options without running the job, pass them to lockrun doctor"
 	}
 	return "see lockrun help " + v.Name
 }

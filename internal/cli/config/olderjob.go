@@ -25,8 +25,8 @@ func (s *resolver) keepOlderJob(verbs Verbs, argv []string) (kept bool) {
 	}
 	s.commandLine = run
 
-	s.cfg.Warnings = append(s.cfg.Warnings, "running the program "+name+", because an environment variable or config file sets a key; "+
-		"put -- before the program name, or unset the key to use lockrun's built-in command "+name)
+	s.cfg.Warnings = append(s.cfg.Warnings, "running the program "+name+" as a job, because an environment variable or config file sets a key; "+
+		"if you meant the program, put -- before its name; otherwise unset the key to run lockrun "+name)
 	return true
 }
 

@@ -161,13 +161,13 @@ func (s *resolver) store(option, raw string) Store {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
 	if s.ignoredFile != "" {
-		known = s.ignoredFile + " is ignored because its home directory belongs to another user; pass the file with --config"
+		known = s.ignoredFile + " is ignored because it is in another user's home directory; pass the file with --config"
 	}
 	shown := ui.Quoted(raw)
 	if strings.ContainsAny(raw, "=@") { // another tool's connection string, which may have a password
 		shown = "the value"
 	}
-	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME]; %s", set.from, shown, known)
+	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME] section in a config file; %s", set.from, shown, known)
 	return Store{URL: raw}
 }
 

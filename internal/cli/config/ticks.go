@@ -48,10 +48,10 @@ func (s *resolver) validateBackfill() {
 
 	switch t, isTime := TimeOfTick(c.RunID); {
 	case !isTime:
-		s.conflict("with --schedule, --run-id must be the time of a tick, but %s is not a valid time; use a value such as %s, or remove one of the options",
+		s.conflict("with --schedule, --run-id must be one of the scheduled times, but %s is not a valid time; use a value such as %s, or remove one of the options",
 			both, ui.Quoted(c.RunID), cron.Tick(time.Now()).Format(time.RFC3339))
 	case !cron.Has(t):
-		s.conflict("--schedule %s, evaluated in %s, has no tick at %s; the nearest are %s and %s", both, ui.Quoted(c.Schedule), cron.Zone(),
+		s.conflict("--schedule %s, evaluated in %s, is not due at %s; the nearest scheduled times are %s and %s", both, ui.Quoted(c.Schedule), cron.Zone(),
 			c.RunID, cron.Before(t).Format(time.RFC3339), cron.After(t).Format(time.RFC3339))
 	default:
 		c.RunID, c.BackfillZone = nameOfTick(t), cron.Zone()
@@ -67,7 +67,7 @@ func (s *resolver) cautionSpelling() {
 	}
 
 	if cron, err := schedule.Parse(c.Schedule); err == nil && cron.Has(t) {
-		s.caution("the run id %s overrides the schedule set by %s, so this run does not count as the scheduled tick at that time; "+
+		s.caution("the run id %s overrides the schedule set by %s, so the job could run twice for that scheduled time; "+
 			"write the run id as %s, or pass --schedule too",
 			c.RunID, s.chosen["schedule"].from, nameOfTick(t))
 	}

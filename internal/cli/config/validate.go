@@ -111,7 +111,7 @@ func (s *resolver) validateStandby() {
 	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.verb.RunOptions != WrapsRuns {
 		c.Standby = 0
 		if s.flagged("standby") {
-			s.conflict("--standby requires a tick or run id; add --schedule or --run-id", []string{"standby"})
+			s.conflict("--standby needs a way to recognise the same run on another host; add --schedule or --run-id", []string{"standby"})
 		}
 	}
 
@@ -132,12 +132,12 @@ func (s *resolver) validateAttempts() {
 	namedElsewhere := forCrontab || (s.verb.RunOptions == ExaminesRun && !s.flagged("attempts"))
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
-		s.conflict("%s requires a tick or run id; add --schedule or --run-id", []string{"attempts"}, from)
+		s.conflict("%s needs a way to recognise attempts at the same run; add --schedule or --run-id", []string{"attempts"}, from)
 	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
-		s.conflict("%s cannot count runs started by --on-unavailable %s; use --on-unavailable fail, and add --wait to tolerate a store outage",
+		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; use --on-unavailable fail, and add --wait to tolerate a store outage",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)
 	case c.Attempts == 1 && c.Retries > 0:
-		s.conflict("%s 1 means at most once, but --retries %d would run the command again; use --retries 0, or allow more attempts",
+		s.conflict("%s 1 allows the command to start only once, but --retries %d would run the command again; use --retries 0, or allow more attempts",
 			[]string{"attempts", "retries"}, from, c.Retries)
 	}
 }

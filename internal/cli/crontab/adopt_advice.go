@@ -34,7 +34,7 @@ func uncapturedLogs(plans []*plan) []Finding {
 	if slices.ContainsFunc(logging, func(p *plan) bool { return !p.script.appendsBoth }) {
 		remedy += ", and write the job as a single command that ends in >>/PATH/NAME.log 2>&1"
 	}
-	return adviseOnce(logging, "--keep-output does not store what the job redirects to its own log; to see it in lockrun logs, "+remedy)
+	return adviseOnce(logging, "--keep-output does not store output that the job redirects to a file; to see that output in lockrun logs, "+remedy)
 }
 
 // adviseOnce returns one finding for the first job, which lists the lines of the others.

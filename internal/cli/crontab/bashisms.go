@@ -91,7 +91,7 @@ func otherDialect(p *plan, _ *others) string {
 
 		switch {
 		case shell == "dash" && b.text == allOutput:
-			return "dash reads &> as &, so the job runs in the background, and lockrun would release the lock and record a success too early; " +
+			return "dash reads &> as \"run in the background\", so lockrun would release the lock and record a success while the job is still running; " +
 				"write >FILE 2>&1, or " + remedy
 		case shell == "dash", among("busybox ash", shell) && among("<<< |& (( {a,b}", b.text):
 			return fmt.Sprintf("this host runs the line with %s, which does not interpret %s as bash does; %s", shell, b.text, remedy)

@@ -14,7 +14,7 @@ func withoutFlags() Options {
 }
 
 func TestCheckSaysWhatALineLacks(t *testing.T) {
-	const store, late = "specifies a shared store", "would run it again"
+	const store, late = "specifies a shared store", "could run twice"
 
 	for text, want := range map[string][]string{
 		shortLine: {store, late + "; add --schedule '0 2 * * *'"},

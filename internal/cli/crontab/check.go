@@ -63,19 +63,19 @@ func (f *filter) checkWrapped(j *job) {
 
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !f.Host.Cron.literal():
-		f.note(j.line, `%v; cron ends the command at the first %%, so write \%%`, sh.err)
+		f.note(j.line, `%v; cron ends the command at the first %%, so escape each one as \%%`, sh.err)
 	case sh.err != nil:
 		f.note(j.line, "%v", sh.err)
 	case sh.acquires: // the script decides what is under the lock
 	case len(sh.outside) > 0:
 		f.note(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
 	case sh.truncates != "":
-		f.note(j.line, "a host that skips the job still truncates %s; %s", ui.Quoted(sh.truncates), remedy)
+		f.note(j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
 	}
 
 	for _, call := range j.shell.calls {
 		if len(call.Command) > 0 && needsShell(call.Command[0]) {
-			f.note(j.line, "the command starts with a shell builtin or a variable assignment; %s", remedy)
+			f.note(j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
 		}
 
 		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))

@@ -108,7 +108,7 @@ func (f *filter) wrap(p *plan) string {
 	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(f.Host.Cron), `\`):
 		f.fail(p.line, "the fish shell would change the backslashes in this command; move it into a script")
 	case p.flags["backend"] == nil && p.vars.get("LOCKRUN_BACKEND") == "":
-		f.doubtOnce(p.line, "the jobs specify no store, so a host without a config file would lock locally and run them a second time; add -b NAME")
+		f.doubtOnce(p.line, "the jobs specify no store, so a host without a config file would use its own local locks and duplicate the other hosts' runs; add -b NAME")
 	}
 	return p.head + command
 }

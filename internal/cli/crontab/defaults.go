@@ -34,7 +34,7 @@ func defaultsIn(comment string) (config.Flags, error) {
 
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		if config.IsPerJob(name) {
-			return nil, fmt.Errorf(`jobs cannot share --%s, so it is not allowed in the defaults; write "# lockrun: --%[1]s ..." above each job`, name)
+			return nil, fmt.Errorf(`--%s is specific to one job, so it is not allowed in the defaults; write "# lockrun: --%[1]s ..." above each job`, name)
 		}
 	}
 	return flags, nil

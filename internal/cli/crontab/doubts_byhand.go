@@ -51,14 +51,14 @@ func noSharedStore(p *plan, _ *others) string {
 	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil { // keepsOptions speaks of the last
 		return ""
 	}
-	return "neither the line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
+	return "neither this crontab line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
 }
 
 func lateHost(p *plan, _ *others) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("a host whose cron fires after the job has finished elsewhere would run it again; add --schedule '%s'", p.ownSchedule())
+	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add --schedule '%s'", p.ownSchedule())
 }
 
 func (p *plan) ownSchedule() string {
@@ -88,7 +88,7 @@ func beyondDefaults(p *plan, _ *others) string {
 	if mark := p.markInPlaceOfCall(); mark != "" {
 		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, mark)
 	}
-	return fmt.Sprintf("the defaults do not apply to a line that already calls lockrun, and this line has no %s, so %s; %s",
+	return fmt.Sprintf("this line already calls lockrun, so the crontab's default options are not added to it; it has no %s, so %s; %s",
 		strings.Join(lacks, " and no "), harm, remedy)
 }
 

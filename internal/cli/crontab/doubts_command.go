@@ -144,8 +144,8 @@ func picksHost(p *plan, _ *others) string {
 
 	switch {
 	case s.runs("pgrep pidof ps"):
-		return "the job searches the local process list, where it may also match lockrun's own command line, " +
-			"and with a lock only one host would run it; " + skipOrOK
+		return "the job searches the local process list and may mistake lockrun for the process that it is looking for; " +
+			"also, with a lock only one host would run the job; " + skipOrOK
 	case s.namesHost:
 		return "the job uses the local host name, " + effect + skipOrOK
 	case slices.ContainsFunc(s.commands, func(c command) bool { return testsFlagFile(c, s) }):

@@ -71,7 +71,7 @@ func percentSign(p *plan, _ *others) string {
 		return fmt.Sprintf("%s treats %% as literal text, "+
 			"but other cron implementations treat it as the start of standard input; %s", p.Host.Cron, useScript)
 	case !literal && isText:
-		return `most cron implementations end the command at the %, and under BusyBox or supercronic the rest would run outside the lock; ` +
+		return `the command has an unescaped %: most cron implementations cut the command off there, while BusyBox and supercronic would run the rest outside the lock; ` +
 			`write \% outside of quotes, or ` + useScript
 	}
 	return ""
@@ -101,7 +101,7 @@ func dayFields(p *plan, _ *others) string {
 	both := ofMonth != "*" && ofWeek != "*" && (stepped(ofMonth) || stepped(ofWeek))
 
 	if both || p.Host.Cron == BusyBox && stepped(ofMonth) { // it counts from day 0
-		return fmt.Sprintf("%s starts the job on different days than lockrun expects; list the days instead of */N", p.Host.Cron)
+		return fmt.Sprintf("%s and lockrun disagree on which days */N matches; list the days explicitly, such as 1,11,21", p.Host.Cron)
 	}
 	return ""
 }
@@ -142,7 +142,7 @@ func randomDelay(p *plan, _ *others) string {
 	if time.Duration(minutes)*time.Minute <= limit {
 		return ""
 	}
-	return "RANDOM_DELAY can start the job too long after its scheduled time; remove it and use --splay instead"
+	return "RANDOM_DELAY can start the job so late that lockrun may mistake it for another scheduled run; remove RANDOM_DELAY and use --splay instead"
 }
 
 // foreignShell finds a SHELL that would get the call of lockrun, and may not understand its quotes.

@@ -70,7 +70,7 @@ func TestDoubts(t *testing.T) {
 		}},
 		{system, `1: php is a program, not a user`, []string{"@daily php cron.php"}},
 		{system, `1: python3 is a program, not a user`, []string{"@daily python3 cron.py"}},
-		{debian, `\d: dash reads &> as &, so the job runs in the background`, []string{
+		{debian, `\d: dash reads &> as .run in the background., so lockrun would release`, []string{
 			"@daily a &>/dev/null", "@daily a &>>log", "SHELL=/bin/bash\n@daily sh -c 'a &>log'", "@daily flock l -c 'a &>log'",
 		}},
 		{debian, `1: this host runs the line with dash, which does not interpret .*SHELL=/bin/bash`, []string{
@@ -78,13 +78,13 @@ func TestDoubts(t *testing.T) {
 			"@daily set -o pipefail; a | b", "@daily if [[ $A ]]; then a; fi", "@daily a ${A:0:3}",
 		}},
 		{on(Host{Sh: "busybox"}), `1: this host runs the line with busybox`, []string{"@daily a <<<b"}},
-		{debian, `1: most cron implementations end the command at the %`, []string{
+		{debian, `1: the command has an unescaped %`, []string{
 			"@daily a $(date +%F)", "@daily date +%F >f; upload", "@daily curl http://h/a%20b", "@daily a --below 5%", "@daily a 5% >log",
 		}},
 		{busyBox, `1: BusyBox's cron treats % as literal text`, []string{"@daily mail ops%hello"}},
 		{busyBox, `1: .* at the first #`, []string{"0 2 * * * curl http://h/#top", "0 0 * * * lockrun -b prod -k k --schedule @daily -c 'a # why'"}},
-		{busyBox, `1: .* on different days`, []string{"0 2 */2 * * a", "0 2 1 * */2 a"}},
-		{supercronic, `1: .* on different days`, []string{"0 2 */2 * 1 a"}},
+		{busyBox, `1: .* disagree on which days`, []string{"0 2 */2 * * a", "0 2 1 * */2 a"}},
+		{supercronic, `1: .* disagree on which days`, []string{"0 2 */2 * 1 a"}},
 		{busyBox, `2: .*LOCKRUN_ environment variables.*\(also line 3\)`, []string{"LOCKRUN_TTL=5m\n@daily a\n@daily b"}},
 		{debian, `2: the schedule follows CRON_TZ`, []string{"CRON_TZ=Asia/Tokyo\n@daily a"}},
 		{options, `2: RANDOM_DELAY`, []string{"RANDOM_DELAY=45\n@daily a", "RANDOM_DELAY=5\n*/5 * * * * a"}},
@@ -116,7 +116,7 @@ func TestDoubts(t *testing.T) {
 		{options, `1: the "# lockrun:" comment follows the non-ASCII space`, []string{"@daily a\u00a0# lockrun: skip"}},
 		{options, `3: (Puppet|Chef) manages this line`, []string{"# Puppet Name: a\nMAILTO=ops\n@daily a\n@daily b", "# Chef Name: a\nA=1\n@daily a"}},
 		{options, `1: .* kernel`, []string{"@daily echo 3 >/proc/sys/vm/drop_caches"}},
-		{options, `1: .* may also match lockrun`, []string{"* * * * * pgrep -f '[w]orker' || worker"}},
+		{options, `1: .* may mistake lockrun`, []string{"* * * * * pgrep -f '[w]orker' || worker"}},
 		{options, `1: the job uses the local host name`, []string{"@daily a >/backup/$(hostname).tar", `@daily [ "$HOSTNAME" != db ] || a`}},
 		{options, `1: the job tests for a local file`, []string{"@daily test -e /etc/standby || a", "@daily [[ -f /etc/primary ]] && a"}},
 

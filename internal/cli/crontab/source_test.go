@@ -47,7 +47,7 @@ func TestDefaults(t *testing.T) {
 func TestBadDefaults(t *testing.T) {
 	for comment, want := range map[string]string{
 		"# lockrun: defaults":                 "has no options",
-		"# lockrun: defaults --key a":         "cannot share --key",
+		"# lockrun: defaults --key a":         "--key is specific to one job",
 		"# lockrun: defaults --ttl soon":      "not a duration",
 		"# lockrun: defaults --rerun":         "cannot contain --rerun",
 		"# lockrun: default -b a":             "unrecognised",

@@ -124,7 +124,7 @@ func (a *googleAccount) failed(err error) error {
 			Text  string `json:"error_description"`
 		}
 		_ = json.Unmarshal(refused.Body, &said)
-		remedy := "check that the account still exists and that this host's clock is correct"
+		remedy := "check that the Google service account still exists and that this host's clock is correct"
 		if a.Type == string(google.AuthorizedUser) {
 			remedy = "run gcloud auth application-default login"
 		}
@@ -146,10 +146,10 @@ func (a *googleAccount) failed(err error) error {
 		return cloudauth.Mistake(cause, "check the file named by credential_source in the credentials")
 	}
 	if cloudauth.IsRefusal(status) {
-		return cloudauth.Failure(cause, "check the rules of the identity pool, and the permission to impersonate the service account", true)
+		return cloudauth.Failure(cause, "check that the workload identity pool accepts this identity, and that the identity may impersonate the service account", true)
 	}
 
-	return cloudauth.Failure(cause, "run gcloud auth application-default print-access-token as this user", false)
+	return cloudauth.Failure(cause, "to test the credentials, run gcloud auth application-default print-access-token as this user", false)
 }
 
 // machineToken asks the metadata server. Google's library would first find out whether there is one, which takes longer than ctx.

@@ -51,7 +51,7 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		c.From = "the pod's service account"
 		remedy = "set automountServiceAccountToken: true for the pod, or add ?context=NAME to use a kubeconfig"
 		if os.Getenv("KUBECONFIG") != "" {
-			c.Warning = "KUBECONFIG is set, but the lock is stored in this pod's own cluster; " +
+			c.Warning = "KUBECONFIG is set, but lockrun ignores it inside a pod and stores the lock in this pod's own cluster; " +
 				"add ?context=NAME to the URL to use the kubeconfig, or set KUBECONFIG only for the job's command"
 		}
 	} else {

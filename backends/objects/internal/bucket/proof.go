@@ -124,10 +124,10 @@ func (s *Store) checkLostObject(ctx context.Context, name string) backends.Check
 
 	_, err := s.write(ctx, name, s.never, nil, s.bareETags.Load())
 	if errors.Is(err, backends.ErrConflict) {
-		return backends.Checked(s, what, "renewing a lease fails if the lease was deleted", nil)
+		return backends.Checked(s, what, "the server correctly rejects the renewal of a deleted lease", nil)
 	}
 
-	check := backends.Checked(s, what, "the server ignores If-Match for a missing object", err)
+	check := backends.Checked(s, what, "the server ignores If-Match for a missing object, so a deleted lease can still be renewed", err)
 	if check.OK {
 		check.Remedy = "upgrade the server; otherwise a job keeps running after its lease is deleted"
 	}

@@ -32,7 +32,7 @@ func openS3(s *Store, u *backends.URL, logins Logins) error {
 	s.encryption, s.kmsKey = u.Param("sse"), u.Param("sse_kms_key_id")
 	switch {
 	case !slices.Contains([]string{"", "AES256", "aws:kms", "aws:kms:dsse"}, s.encryption):
-		return u.Wrong("sse is not a valid encryption type", "sse=AES256, sse=aws:kms or sse=aws:kms:dsse")
+		return u.Wrong("the sse parameter is not a valid server-side encryption type", "sse=AES256, sse=aws:kms or sse=aws:kms:dsse")
 	case s.kmsKey != "" && !strings.HasPrefix(s.encryption, "aws:kms"):
 		return u.Wrong("sse_kms_key_id requires KMS encryption", "sse=aws:kms as well")
 	}

@@ -80,8 +80,8 @@ func (o *owners) attend(r backends.Request) string {
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
 	if r.LockDelay > 0 {
-		// With --lock-delay, let the lease expire instead of ending it as soon as its holder dies. The delay could not
-		// be counted from the holder's death, because the store can detect only that a holder has died, not when.
+		// Disable detection of the holder's death, and let the lease expire instead. --lock-delay must keep the key
+		// locked for some time after a crash, but the store cannot tell when the holder died.
 		return ""
 	}
 	return proof

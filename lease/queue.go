@@ -103,8 +103,8 @@ func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]
 	return names, err
 }
 
-// listFront lists the queue at least as far as w. When w is near the front, only the first few entries are listed, so
-// that a long queue does not delay the handover.
+// listFront returns the names of the queue entries from the front of the queue up to waiter w, and possibly beyond. If
+// w is near the front, it lists only the first few entries, so that a long queue does not delay w's start.
 func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	const front = 8
 
@@ -121,9 +121,9 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
-// findObstacle determines whether the waiters named in ahead block r. It loads their queue entries in batches of
-// increasing size, and stops early once it has found enough waiters to block r even if the key were free. It also
-// returns the entries that it loaded.
+// findObstacle determines whether earlier waiters block request r. The slice ahead holds the names of their queue
+// entries. findObstacle loads the entries in growing batches, and stops once the loaded waiters alone are enough to
+// block r. It also returns the loaded entries.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
 	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {

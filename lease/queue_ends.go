@@ -48,11 +48,11 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 	return back, front, err
 }
 
-// listBack returns the names of the last entries of a queue, oldest first. The parameter need is the minimum number of
-// entries wanted. The parameter after names the entry at which the search starts, and the caller must have seen at
-// least that many entries behind it.
+// listBack returns the names of the last entries of a queue, oldest first. Stores can only list forwards, so it finds
+// them by a binary search on the timestamps in the names.
 //
-// Stores can only list forwards, so listBack finds the tail by a binary search on the timestamps in the entry names.
+// The parameter need is the minimum number of names to return. The search starts at the entry given by the parameter
+// after, which must be followed by at least that many entries.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
 	page, tooLate := need+3, at.Now.UnixMicro()
 

@@ -17,7 +17,8 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 		return err
 	}
 	if r.Outcome.Note() {
-		// Use the audit log, because older versions would mistake this record for a failed run.
+		// This record describes an event between runs. Write it to the audit log, because older versions of lockrun
+		// would mistake it for a failed run if it were in the key's history.
 		return b.RecordAct(ctx, r)
 	}
 	if r.Outcome.Refusal() {

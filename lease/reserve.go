@@ -12,23 +12,24 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// A standby is a run that waits to take over if the host that is running the same run id fails. Only one standby can
-// take over, so to limit the load from a large fleet, only the first two are "ready": they have queue entries and watch
-// the key. The others are "in reserve": they poll the key occasionally and need no connection in between. A reserve
-// standby joins the queue when it finds that a ready one has left.
+// A standby is a run that waits to take over a job if the job's host fails. Only one standby can take over, so to limit
+// the load on the store, only the first two join the queue and watch the key. These are called "ready". The others are
+// "in reserve": they poll occasionally, need no connection in between, and join the queue when a ready standby leaves.
+// Both kinds acquire the lease like any other run, so mutual exclusion is unaffected.
 //
-// Mutual exclusion is unaffected, because a reserve standby acquires the lease like any other run. However, it may not
-// notice a store outage between two polls, which could have kept the job's host from reporting its result. The standby
-// must allow time for that report before taking over. This is the caller's responsibility, because only the caller
-// knows how long the store has been reachable. A run is therefore put in reserve only if the caller opts in by setting
-// full.Request.OnReserve.
+// A reserve standby can miss a store outage between two polls. The outage may have delayed the job's result, so the
+// standby must allow time for the result to arrive before taking over. The caller must add this delay, because only the
+// caller knows how long the store has been reachable. A run is therefore put in reserve only if the caller opts in by
+// setting full.Request.OnReserve.
 
 const (
 	readyStandbys = 2
 
-	// A reserve standby's polling delay starts short and doubles, so that the standby exits soon after a short job. The
-	// maximum delay, plus the extra wait that follows a store outage (backends.Caution), must stay within the 30
-	// seconds that docs/large-fleets.md promises.
+	// These are the bounds of the polling delay for a standby that waits outside the queue. The delay starts short, so
+	// that the end of a short job is noticed quickly, and then doubles.
+	//
+	// docs/large-fleets.md promises that a standby notices the end of a job within 30 seconds. The maximum is lower, to
+	// leave room for the extra wait after a store outage (backends.Caution).
 	firstReserveDelay = 4 * time.Second
 	maxReserveDelay   = 25 * time.Second
 )
@@ -39,9 +40,11 @@ type reserve struct {
 	delay time.Duration // the most recent polling delay
 }
 
-// planWakeup chooses how long a standby that is outside the queue sleeps before it polls the key again. The delay
-// normally doubles each time. It drops back to the minimum if the key is free (no is nil) or only briefly blocked. In
-// that case one of the queued standbys should take over, but they may have died, so this standby checks again soon.
+// planWakeup chooses how long a standby outside the queue sleeps before it polls again. The parameter no is the reason
+// why the key is unavailable, or nil if the key is free.
+//
+// The delay normally doubles each time. If the key is free or only briefly blocked, a queued standby should be about to
+// take over. The delay is then reset to the minimum, in case that standby has died.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {
@@ -56,8 +59,10 @@ func mayBeReserve(r full.Request) bool {
 }
 
 // keepInReserve reports whether a standby (a run waiting to take over if the holder fails) can stay out of the queue
-// because enough other standbys are queued. It first checks the standbys that the previous poll found, whose queue
-// entries the caller has loaded into v.Extra, and searches the queue only if too few of them remain.
+// because enough other standbys are queued.
+//
+// v.Extra must hold the queue entries of the standbys found by the previous poll. The queue is searched only if too few
+// of those are still waiting.
 func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
 	if !mayBeReserve(r) {
 		return false, nil
@@ -75,11 +80,11 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 	return s.ready != nil, err
 }
 
-// moveToReserve removes a standby from the queue if enough other standbys are ahead of it, and reports whether it did.
+// moveToReserve removes a standby (a run waiting to take over if the holder fails) from the queue if enough other
+// standbys are ahead of it. It reports whether it did.
 //
-// Checking before joining is not enough, because standbys that start simultaneously all find the queue empty and all
-// join it. Each standby therefore repeats the check after writing its queue entry, and again during its first few
-// refreshes of the entry, by which time the other standbys' entries are visible.
+// Standbys that start simultaneously all find the queue empty, so too many of them join. Each one therefore checks
+// again a few times shortly after joining, when the others have become visible.
 func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2
@@ -98,8 +103,8 @@ func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Req
 	return true, nil
 }
 
-// findReady returns the entry names of the first standbys for r.RunID that are ahead of w. If w is nil, it searches the
-// whole queue.
+// findReady searches the queue ahead of w for standbys, which are runs waiting to take over r.RunID. It returns the
+// names of their queue entries, up to a maximum of readyStandbys. If w is nil, it searches the whole queue.
 func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (ready []string, _ error) {
 	after := ""
 	for n := 2 * readyStandbys; len(ready) < readyStandbys; n *= 8 {

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosters maintains each scheduled key's roster, a summary of its runs per host. Runs update it only occasionally,
-// during cleanup.
+// rosters maintains a roster for each scheduled job. A roster summarises the job's runs per host. It is updated during
+// occasional cleanup, not after every run.
 type rosters struct {
 	client  *storage.Client
 	history *history.Reports

@@ -52,8 +52,8 @@ func (b *backend) SnapshotTokens(ctx context.Context, key string) (tokens []int6
 	return tokens, nil
 }
 
-// maxSnapshotConflicts is the number of write conflicts to retry: one caused by an earlier write whose response was
-// lost, and one by a write still in flight.
+// maxSnapshotConflicts is how many times a snapshot write is retried after a conflict. A run can conflict with two of
+// its own earlier writes: one whose response was lost, and one that is still in flight.
 const maxSnapshotConflicts = 2
 
 // SaveSnapshot implements snapshot.Store. Every write is conditional, so a delayed one cannot replace a newer snapshot.

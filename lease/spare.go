@@ -39,7 +39,8 @@ func (s *spare) get() (*backend, error) {
 	return s.backend, nil
 }
 
-// put closes the spare backend after its last use, because an idle connection could be dead when it is next needed.
+// put releases the backend that get returned. When no users remain, the backend is closed rather than kept, because an
+// idle connection could be dead by the time it is needed again.
 func (s *spare) put() {
 	var unused *backend
 

@@ -12,9 +12,10 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stopRequest is the document that requests a holder to stop, named after the holder's token. The request is not stored
-// in the key's document, because an older version of lockrun would drop it from there. The holder deletes the request
-// after releasing its lease, and cleanup deletes requests that arrive later.
+// stopRequest is a stored request for a lease holder to stop its job. Its document name contains the lease's token. It
+// is separate from the key's document, because older versions of lockrun would drop it when rewriting that document.
+//
+// The holder deletes the request after releasing its lease. Requests that arrive later are deleted during cleanup.
 type stopRequest struct {
 	Reason string `json:"reason"`
 }
@@ -62,9 +63,10 @@ func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.R
 	return nil
 }
 
-// stoppedEarly returns a final refusal if run r was asked to stop before it could start its job. This happens if r was
-// granted a lease, the response was lost, and a stop was then requested for that lease. Once the lease has expired, the
-// requester believes that the job has stopped, so the job must not start under a new lease.
+// stoppedEarly returns a non-retryable error if run r was asked to stop before it could start its job.
+//
+// For example, r is granted a lease but the response is lost. An operator then requests a stop, sees the lease expire,
+// and concludes that the job has stopped. When r retries, it must not start the job under a new lease.
 func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if !b.owners.has(r.Owner) { // the run has sent no write, so it cannot have had a lease
 		return nil
@@ -111,8 +113,10 @@ func (l *held) StopRequested(ctx context.Context) bool {
 }
 
 // awaitCreation waits for a notification that the named document has been created. It can return early, so the caller
-// must check whether the document exists. It returns immediately if the store does not support watching. It also does
-// so on SQLite, where Watch is implemented by polling far more often than is needed here.
+// must check whether the document exists.
+//
+// It does not wait at all on stores without notifications. That includes SQLite, whose Watch method only simulates
+// notifications by polling, far more often than is needed here.
 func (b *backend) awaitCreation(ctx context.Context, name string) {
 	can := b.store.Can
 	for quiet := can.Watcher != nil && can.Witness == nil; quiet && backends.Ended(ctx) == nil; {

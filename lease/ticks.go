@@ -9,11 +9,12 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TickTime implements full.TickKeeper. It returns the time from which the current tick is determined.
+// TickTime implements full.TickKeeper. Given the time shown by the store's clock, it returns the time to use for
+// determining the current tick.
 //
-// This is normally the store's time (the parameter shown), so that all hosts agree on the tick. For SQLite, which
-// serves only one host, it is the system time instead. The reason is that cron follows changes to the system clock,
-// whereas the SQLite store's clock ignores them while a job is running.
+// Normally it returns the store's time, so that all hosts agree on the tick. For SQLite, which serves only one host, it
+// returns the system time in order to agree with cron. The two can differ, because the SQLite store ignores changes to
+// the system clock while a job is running.
 func (b *backend) TickTime(shown time.Time) time.Time {
 	if b.store.Can.Witness != nil {
 		return state.Micros(time.Now())

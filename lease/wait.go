@@ -22,19 +22,21 @@ type wakeup struct {
 	w       *waiter
 	v       storage.View
 	watched backends.Item
-	enough  bool          // a notification for watched can end the wait without a read; see freed
+	enough  bool          // true if a change notification alone can show that the lease is available; see freed
 	longest time.Duration // maximum sleep if no notification arrives
 	poll    time.Duration // polling interval if the store does not support notifications
 
-	inReserve bool // the run polls instead of queueing; of the other fields, only longest is set
+	inReserve bool // true if the run polls from outside the queue; the only other field set is then longest
 }
 
 // stall is the read latency above which a waiter assumes that the store had a brief outage.
 const stall = time.Second
 
-// errStalled reports a store outage that was too short to cause a timeout. A lease may have expired during the outage
-// only because its holder could not reach the store to report the job's result. A waiter that is about to rerun such a
-// job gets this error instead, so that the holder has time to report. See backends.Caution.
+// errStalled reports a store outage that was too short to cause a timeout.
+//
+// A job may have finished during the outage without being able to report its result, so that it appears to have
+// crashed. A waiter that is about to rerun the job gets this error instead, which allows time for the result to arrive.
+// See backends.Caution.
 var errStalled = errors.New("the store was briefly unavailable")
 
 // Wait blocks until the caller should try Acquire again. It returns nil in three cases:
@@ -56,9 +58,9 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// This standby has just joined the queue. Until now it polled only occasionally and could have missed a
-			// store outage. Return so that the caller can start measuring how long the store has been continuously
-			// reachable.
+			// This run has just joined the queue. Until now it polled only occasionally, so it may have missed a store
+			// outage. Before it takes over a job, the store must have been reachable for a while. Return so that the
+			// caller can start timing that period.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -157,8 +159,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 		if err != nil {
 			return nil, err
 		}
-		// The code below expects v.Extra to hold the queue entries ahead of w. Because w has only just joined, v.Extra
-		// instead holds the entries of other standbys, which may be anywhere in the queue, so discard them.
+		// Discard the queue entries that were loaded before w joined the queue. They may come from anywhere in the
+		// queue, but the code below assumes that every entry in v.Extra is ahead of w.
 		v.Extra = nil
 	}
 
@@ -189,8 +191,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// maintainEntry refreshes w's queue entry and the key's queue summary, and returns the waiters that block w. It
-// normally sends no requests if w is first and the key is free.
+// maintainEntry keeps waiter w in the queue, by renewing its queue entry and d.Queue before they expire. The result
+// says whether earlier waiters block w. If w is first in the queue and the key is free, it normally sends no requests.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -254,10 +256,10 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 // reorder refreshes w.ahead, the list of waiters ahead of w, if other runs may have joined the queue in front of w.
 // That can happen in two situations:
 //
-//   - After a store outage, runs join the queue in the order of their start times. reorder refreshes the list once,
-//     after they have had time to join.
-//   - Runs that need several keys keep their position when they move from one key's queue to another. If r is such a
-//     run, reorder refreshes the list on every call.
+//   - After a store outage, runs are queued by start time rather than by arrival. The list is refreshed once, after
+//     they have had time to join.
+//   - A run that needs several keys keeps its original arrival time when it moves to another key's queue. If r needs
+//     several keys, the list is refreshed on every call.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -272,9 +274,10 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepEntryAlive refreshes w's queue entry from within Acquire, so that the entry does not expire. Wait normally does
-// this. However, a run that finds the key only briefly blocked keeps retrying Acquire even after its wait timeout, and
-// by then it no longer calls Wait.
+// keepEntryAlive refreshes w's queue entry so that the entry does not expire while the run retries Acquire.
+//
+// Normally Wait refreshes the entry. After the wait timeout, however, a run no longer calls Wait, although it still
+// retries Acquire if the key is only briefly blocked.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {
@@ -307,7 +310,8 @@ func (w *waiter) announceIn(d *state.Document) error {
 	return nil
 }
 
-// planWakeup chooses what to watch, and for how long.
+// planWakeup decides when waiter w should next check the store. It chooses a document to watch for changes (the key's
+// document or the queue entry of an earlier waiter), and the longest time to sleep.
 func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
 	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, slices.Concat(w.ahead, w.front))}
 	o.enough = len(w.ahead) == 0 && (w.entry.RunID == "" || !d.Archived)

@@ -50,16 +50,15 @@ type waiter struct {
 
 	entry state.QueueEntry // the queue entry as last written
 	ahead []string         // names of the earlier entries as last listed, nearest first
-	front []string         // the head of a long queue, if ahead is incomplete; see listEnds
+	front []string         // names of the first entries, if only the ends of the queue were listed; see listEnds
 	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered is true if the field ahead may be incomplete, because other runs may since have joined the queue in
-	// front of this one. This happens after a store outage, when runs are queued by their start time instead of the
-	// time at which they join.
+	// unordered is true if other runs may have joined the queue in front of this one since it was last listed. That can
+	// happen after a store outage, when runs are queued by start time rather than by arrival.
 	unordered bool
 
 	seen           time.Time // the store's time at the last check
-	frozen, thawed time.Time // after an outage, asOf returns frozen until the clock reaches thawed
+	frozen, thawed time.Time // time of the last check before an outage, and end of the grace period after it; see asOf
 	counted        time.Time // when moveToReserve last counted the standbys ahead
 
 	token int64     // the key's token at the last check
@@ -122,7 +121,8 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	case r.Ticket != 0:
 		ticket, ahead = state.Ticket(r.Ticket, r.Owner), nil
 	case r.Caution.Unordered:
-		// After an outage, backdate the ticket to the run's start. The entries ahead are listed later, by reorder.
+		// The store has just recovered from an outage, so queue the run by the time at which it began waiting.
+		// queue.reorder later finds out which waiters are ahead of it.
 		ticket, ahead = state.Ticket(at.Now.Add(-r.Waited).UnixMicro(), r.Owner), nil
 	}
 
@@ -174,10 +174,12 @@ func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) er
 	}
 }
 
-// asOf returns the time against which other waiters' queue entries are checked for expiry, normally the current time.
+// asOf returns the time that w should use to decide whether other waiters' queue entries have expired. This is normally
+// the current time.
 //
-// After an outage all entries have expired, so the first waiter to reconnect would jump the queue. To prevent that,
-// asOf returns the time of the last check before the outage until the others have had time to refresh their entries.
+// All entries expire during a long store outage, so the first waiter to reconnect would jump the queue. For a short
+// period after an outage, asOf therefore returns the time of w's last check before the outage. This lets the other
+// waiters refresh their entries.
 func (w *waiter) asOf(at state.Moment) time.Time {
 	if w == nil {
 		return at.Now
@@ -205,8 +207,8 @@ func (w *waiter) giveTurn(v storage.View) {
 	w.turn, w.turnAt = v, time.Now()
 }
 
-// takeTurn returns and clears the store response that showed that it is w's turn to acquire the lease. It returns false
-// unless giveTurn saved such a response within the last second.
+// takeTurn returns the store response that giveTurn saved when the lease became available to w. The response can be
+// used only once, and only within one second. Otherwise takeTurn returns false.
 func (w *waiter) takeTurn() (storage.View, bool) {
 	if w == nil || time.Since(w.turnAt) > time.Second {
 		return storage.View{}, false

@@ -19,14 +19,14 @@ import (
 //     delay it would wrongly consider itself the newest.
 type waiterMemory struct {
 	ticket string // for a run with --replace, the ticket assigned at its first request
-	born   int64  // the Born field of the document in which leases were seen
+	born   int64  // first revision of the key's document (Document.Born) when the leases below were seen
 	leases []seenLease
 	pause  *backends.HeldError
 
 	reserve reserve
 
-	// crashes holds the crashed runs that this run tried to flag as reported, in a write that got no response. They are
-	// remembered because, if that write was applied, the retry will not find them again.
+	// crashes holds crashes of other runs that this run may still have to report. It tried to mark them as reported in
+	// the store, but the write got no response. If that write succeeded, a retry would no longer find them.
 	crashes []backends.Record
 }
 

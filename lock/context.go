@@ -66,8 +66,8 @@ func Token(ctx context.Context) int64 {
 	return 0
 }
 
-// Held returns the fencing token and slot number with which the run that ctx belongs to holds key.
-// The key can be the main key passed to [Client.Run], or an additional key from [With] or
+// Held returns the fencing token and slot number of the current run's lease on key. ctx must come
+// from [Client.Run]. The key can be the main key passed to Run, or an additional key from [With] or
 // [WithSlot]. For any other key, the token is 0.
 func Held(ctx context.Context, key string) (token int64, slot int) {
 	if s := scopeOf(ctx); s != nil {

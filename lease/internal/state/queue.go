@@ -20,10 +20,11 @@ import (
 // The queue only determines order. Mutual exclusion depends on the key's document alone, so it is safe for an older
 // version to bypass the queue.
 
-// QueueNote is the summary of the queue in the key's document. Waiters restore it if it is lost.
+// QueueNote summarises a key's queue of waiting runs. It is stored in the key's document. If the summary is lost, the
+// waiting runs write it again.
 type QueueNote struct {
 	Until    time.Time       `json:"until,omitzero"`     // all queue entries expire by this time
-	Served   string          `json:"served,omitempty"`   // the last ticket that got a lease
+	Served   string          `json:"served,omitempty"`   // ticket (queue position) of the last waiter that got a lease
 	Replacer string          `json:"replacer,omitempty"` // the newest ticket of a run with --replace
 	First    waitingReplacer `json:"first,omitzero"`
 	unknown  unknown
@@ -116,7 +117,8 @@ func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 	l := d.LeaseOf(owner, at)
 
 	hasWholeKey := l != nil && l.Limit == 1 && !l.Provisional && ticket == d.Queue.Served
-	// A run with --replace bypasses the queue, and so can a nested run while the key is paused.
+	// Return false if the holder may have jumped the queue. A run with --replace can always do that, and a run nested
+	// inside another run can do it while the key is paused.
 	return hasWholeKey && ticket > d.Queue.Replacer && !d.Paused(at)
 }
 
@@ -135,8 +137,11 @@ type Obstacle struct {
 	Sufficient bool
 }
 
-// ObstacleTo determines whether a slot would remain for r if every waiter ahead of it acquired one. ahead is ordered
-// nearest first. Entries that had expired at asOf are ignored.
+// ObstacleTo determines whether earlier waiters block request r. They do if no slot would be left for r after each of
+// them had acquired one.
+//
+// The slice ahead holds their queue entries, starting with the one directly in front of r. Entries that had expired by
+// the time asOf are ignored.
 func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.Time, at Moment) Obstacle {
 	if r.Replace || d.passesPause(r, at) {
 		return Obstacle{}
@@ -169,9 +174,11 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 
 // HeldError returns the error that refuses request r because waiter p is ahead of it in the queue.
 //
-// The error is marked as transient, so that r is retried, in two cases. The first is that r has a run id. Because p may
-// be dead, giving up could leave the work undone, so r is retried until p starts or its queue entry expires. The second
-// is that p needs several keys, because p will leave this queue if it has to wait for another key.
+// The error is marked as transient, so that r is retried, in two cases:
+//
+//   - r has a run id. If r gave up and p turned out to be dead, the work might never be done. r is therefore retried
+//     until p starts or p's queue entry expires.
+//   - p needs several keys. p will leave this queue if it has to wait for one of the other keys.
 func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
@@ -179,8 +186,8 @@ func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 	return cause.With(no, cause.Cause{Kind: cause.Waiter})
 }
 
-// RefusalInQueue returns the reason why r cannot be granted now, ignoring earlier waiters, or nil. own is r's queue
-// entry, or nil if it has none.
+// RefusalInQueue returns an error if request r cannot be granted now. It does not check whether other runs are ahead in
+// the queue. The parameter own is the run's queue entry, or nil if the run is not queued.
 func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
@@ -201,16 +208,21 @@ func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment
 	return err
 }
 
-// NextTicket returns a new ticket for owner. newest is the highest ticket listed in the queue, or "". The result
-// exceeds every known ticket, even if the store's clock has a resolution of one second.
+// NextTicket returns a ticket (queue position) that puts owner at the back of the queue. The parameter newest is the
+// last ticket in the queue, or "".
+//
+// Tickets are based on the store's clock, which may advance only once per second, so the new ticket is raised above
+// every known ticket if necessary.
 func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	number, _ := splitTicket(max(d.Queue.Served, d.Queue.Replacer, newest))
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether waiter p needs to call Announce to update d.Queue, the queue summary in the key's
-// document. Newly arriving runs read the summary to find out that a run is waiting. If p uses --replace, earlier
-// --replace runs also read the summary to find out that p has superseded them.
+// Unannounced reports whether d.Queue, the summary of the key's queue, is out of date for waiter p. If so, p must call
+// Announce.
+//
+// New runs rely on the summary to see that a run is waiting. Runs with --replace also rely on it to see that a newer
+// --replace run has superseded them.
 func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)

@@ -12,11 +12,11 @@ import (
 
 // overtaken reports whether waiter p is a --replace run that must give up because a newer --replace run has arrived.
 //
-// A replacer is a run with --replace, which stops the current holders and then runs. Replacers are ordered by ticket,
-// and the key's document stores the highest ticket, even if that replacer never had to wait.
+// A run with --replace stops the current holders and then starts its own job. Only the newest such run may proceed.
+// d.Queue.Replacer stores that run's ticket (queue position), even if the run never had to wait.
 //
-// A replacer has priority over all other waiters, because it would stop them as soon as they started. Waiters do not
-// watch the entries behind them, so a waiting replacer is also recorded in the key's document.
+// The newest --replace run also goes before all ordinary waiters, because it would stop them as soon as they started.
+// They learn about it from the key's document, because they do not watch the queue behind them.
 func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
 // replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil otherwise.
@@ -29,11 +29,11 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
-// ReplacerTicket returns the ticket (queue position) for a run with --replace. Tickets order such runs by start time,
-// so any time that the run has already spent waiting, even in another store, is subtracted from the current time.
+// ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based on when the run
+// began waiting, even if it waited in another store.
 //
-// If the document already holds this run's ticket, that ticket is reused. This happens when a run that uses several
-// stores releases its lease because one of them is down, and then retries.
+// A run that retries keeps its ticket if the document still has it. For example, a run that uses several stores
+// releases its lease and retries when one of the stores is down.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -80,9 +80,9 @@ const (
 
 // stopSupportOf returns whether the holder of l honours stop requests.
 //
-// A slot without Terms is ambiguous. Either its holder runs version 0.2.0, which ignores stop requests, or another host
-// running 0.2.0 dropped the Terms when rewriting the document. If the holder made the last write, the holder must be
-// running 0.2.0.
+// Version 0.2.0 ignores stop requests, and also drops l.Stoppable and l.Limit whenever it writes the document. If those
+// fields are missing and the holder made the last write, the holder must be running 0.2.0. If another host made the
+// last write, the holder's version is unknown.
 func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	switch {
 	case l.Stoppable:
@@ -93,8 +93,10 @@ func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	return ignores
 }
 
-// ToReplace returns the holders that must stop before r can run: any holder with the same run id, and then as many
-// others as necessary, preferring the oldest that honour stop requests.
+// ToReplace returns the leases whose holders must stop before the --replace request r can be granted.
+//
+// A holder with the same run id as r is chosen first. More holders are then added until there is room for r. Holders
+// that honour stop requests are preferred, oldest first.
 func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	if d.pauseFor(r, at) != nil {
 		return nil

@@ -44,14 +44,15 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		// leaseOver is the latest time at which the lease can have expired, because renewals stopped when the job
-		// ended.
+		// The result arrived late, so the lease outlived the job. Correct the ticks that appeared to be blocked in the
+		// meantime. Renewals stopped when the job ended, so the lease expired by leaseOver at the latest.
 		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}
 }
 
-// recordEnd adds rec to the log, and updates the attempt counters and the run id's state.
+// recordEnd adds rec, the record of a finished run, to the key's history. It also updates the attempt counters and the
+// state of the run id. The parameter live is true if the run still holds its lease.
 func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backends.Keep, at Moment) {
 	l := &r.Lease
 	isLastAttempt := live || !d.RepeatedAfter(l)
@@ -72,7 +73,7 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	}
 
 	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
-	// Once a later attempt has started, only a success may still change the counters.
+	// A result can arrive after the next attempt has already started. Count such a late result only if it is a success.
 	if isLastAttempt || rec.Outcome == backends.Succeeded {
 		d.countOutcome(l, rec.Outcome, at)
 	}
@@ -88,8 +89,8 @@ func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, output
 	d.Log.add(d.Log.completed(r.Known, rec), d.Retention(k), at)
 }
 
-// completed merges rec with known, the archived record for the same token. If that record is still in Recent, rec is
-// returned unchanged, because Log.add merges it.
+// completed merges rec with known, an earlier record of the same run, which may be nil. The merge is needed only if the
+// earlier record has been archived. If it is still in g.Recent, Log.add does the merge, so rec is returned unchanged.
 func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
 	if known != nil && g.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)

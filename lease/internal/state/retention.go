@@ -13,8 +13,8 @@ import (
 // A key's document stores the retention settings of its runs, so that a host or command without those settings does not
 // delete data early.
 
-// AdoptRetention stores a run's retention settings in the document, and returns the effective retention. A zero field
-// means "not set" and never shortens the retention.
+// AdoptRetention stores a run's retention settings in the document, and returns the effective retention. For any
+// setting that the run leaves at zero, it uses the stored value or the default, whichever is larger.
 func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	usual := backends.DefaultKeep
 	k := backends.Keep{
@@ -29,9 +29,10 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	return k
 }
 
-// Retention returns the effective retention for operations other than starting a run. The parameter own holds the
-// caller's settings. They override the key's stored settings, except that a stored retention longer than the default is
-// never shortened.
+// Retention returns how much history to keep during any operation other than starting a run.
+//
+// The caller's settings (the parameter own) normally override those stored with the key. However, if the key is set to
+// keep more than the default, the caller can only increase that amount.
 func (d *Document) Retention(own backends.Keep) backends.Keep {
 	usual := backends.DefaultKeep
 	return backends.Keep{
@@ -56,8 +57,8 @@ func unless[T int | time.Duration](v, usual T) T {
 	return v
 }
 
-// Retains reports whether runState is still valid: it has not expired, and the key has not been forgotten since it was
-// written.
+// Retains reports whether runState is still valid. It becomes invalid when it is older than k.DoneAge, or when the
+// key's data is erased, as by "lockrun forget".
 func (d *Document) Retains(runState RunState, k backends.Keep, at Moment) bool {
 	return !d.Forgot.covers(runState) && !runState.At.Before(at.Early.Add(-k.DoneAge))
 }
@@ -87,9 +88,8 @@ func (d *Document) LastUse() time.Time {
 	return schedule.Latest(append(times, d.Used)...)
 }
 
-// noteLastUse keeps a maintenance write from making an idle key look recently used, and must be called before such a
-// write. For a key without runs or pauses, LastUse falls back to the time of the last write, so noteLastUse saves the
-// current result of LastUse in d.Used.
+// noteLastUse saves the time of the key's last use in d.Used. Call it before a maintenance write, or an idle key could
+// look recently used: if a key has no runs or pauses, LastUse falls back to the time of the last write.
 func (d *Document) noteLastUse() {
 	if len(d.uses()) == 0 {
 		d.Used = d.LastUse().UTC()

@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// DecodeRoster parses the key's host roster. It returns an empty roster if data is invalid, or was left behind when an
-// older version forgot the key.
+// DecodeRoster parses the key's roster, the summary of its runs per host. It returns an empty roster if data is invalid
+// or predates the key. Such stale data can exist because older versions of lockrun leave the roster behind when they
+// delete a key.
 func (d *Document) DecodeRoster(data []byte) *backends.Roster {
 	r := &backends.Roster{}
 	if json.Unmarshal(data, r) != nil || r.Noted.Before(d.Beginning()) {
@@ -17,8 +18,8 @@ func (d *Document) DecodeRoster(data []byte) *backends.Roster {
 	return r
 }
 
-// Beginning returns when the key was created or last forgotten, or the zero time if an older version has dropped those
-// fields.
+// Beginning returns when the key was created, or when its data was last erased, whichever is later. It returns the zero
+// time if both times are missing because an older version of lockrun rewrote the document.
 func (d *Document) Beginning() time.Time {
 	if rev := max(d.Born, d.Forgot.Rev); rev > 0 {
 		return time.UnixMicro(rev).UTC()

@@ -23,7 +23,8 @@ func (d *Document) LeaseOf(owner string, at Moment) *Slot {
 	return d.FindSlot(func(l *Slot) bool { return l.Owner == owner && l.Live(at) })
 }
 
-// RunsJob reports whether a job may be running under this token, meaning that its lease is live and not provisional.
+// RunsJob reports whether a job may be running under the lease with this token. The lease must be live. It must also
+// not be provisional (awaiting confirmation), because the job starts only after confirmation.
 func (d *Document) RunsJob(token int64, at Moment) bool {
 	return d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) && !l.Provisional }) != nil
 }
@@ -60,7 +61,7 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	l.begin(r, at)
 
 	l.Takeover = d.evict(l.N, r, k, at)
-	// Evict leases that never started the job, so that they do not inflate the attempt number.
+	// Remove earlier leases for this run id that expired before their job could start. They must not count as attempts.
 	for old := d.findUnused(r, at); old != nil; old = d.findUnused(r, at) {
 		d.evict(old.N, r, k, at)
 	}
@@ -124,8 +125,8 @@ func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) 
 	return crashed
 }
 
-// refusal returns the reason why r cannot be granted now, ignoring the queue, or nil. "Already done" takes precedence
-// over "held", so that the run does not wait needlessly.
+// refusal returns an error if request r cannot be granted now. It does not check the queue. If the run id is already
+// done and the key is also held, the error is "already done", so that the run does not wait needlessly.
 func (d *Document) refusal(r backends.Request, at Moment) error {
 	if err := d.Rules.drainRefusal(r, at); err != nil {
 		return err
@@ -153,7 +154,8 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 	return d.cautionRefusal(r, at)
 }
 
-// fullError returns the refusal for a key with no free slot. first is the slot that will become free soonest.
+// fullError returns the error that refuses r because the key already has its maximum number of holders. The parameter
+// first is the slot that will become free soonest.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
 	no := cause.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
 
@@ -203,9 +205,10 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
-// AbandonIfDone prevents a duplicate run when r is retried after a lost response. If r already holds a lease, but an
-// earlier attempt has since reported success for r.RunID, the lease is undone before its job can start. AbandonIfDone
-// reports whether it undid a lease.
+// AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports whether it did.
+//
+// This prevents a duplicate run when the response that granted the lease is lost. By the time r is retried, an earlier
+// attempt may have reported success, so the job must not start again.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
 	if !isDone || d.LeaseOf(r.Owner, at) == nil {
@@ -257,7 +260,8 @@ func (d *Document) Release(owner string, token int64, end backends.End, k backen
 	return nil
 }
 
-// vacate marks l as released and recorded, and frees the slot unless a minimum hold still applies.
+// vacate marks lease l as released and its run as recorded, and frees the slot. If the job was started, however, the
+// slot stays occupied until l.Hold, for example to honour --hold-at-least.
 func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	l.Released, l.Recorded = true, true
 	if end.Outcome == backends.NotStarted || !at.Now.Before(l.Hold) {
@@ -270,8 +274,9 @@ const maxBroken = 16
 
 // Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// The holder later finds the "unlocked" record, and its job's result is then not counted. A lease on an additional key
-// (--with) has no record, so its token is added to d.Broken instead.
+// Unlock records the run as "unlocked". The holder finds that record when it reports its job's result, and the result
+// is then not counted. If the holder acquired this key as an additional key (--with), it has no run record here, so
+// Unlock adds its token to d.Broken instead.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token
@@ -300,8 +305,8 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 // ExpireLease ends the lease of an owner whose processes are all known to be dead, and records the crash. It reports
 // whether the owner had a live lease.
 //
-// The slot is left as an expired lease, which all versions understand: the minimum hold still applies, the next run
-// sees a takeover, and standbys do not treat the crash as a job failure.
+// The lease is marked as expired rather than removed, so that every version of lockrun treats it as an ordinary crash:
+// --hold-at-least still applies, the next run sees that it is taking over, and standby runs may retry the job.
 func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 	l := d.LeaseOf(owner, at)
 	if l == nil {
@@ -328,7 +333,8 @@ func IsFinal(err error) bool {
 	return isDone || (isHeld && no.Final)
 }
 
-// AddRecord records a run without releasing a lease. old is the archived record with the same token, or nil.
+// AddRecord adds r to the key's history without releasing a lease. If the same run already has an archived record, the
+// caller passes it as old, and the two are merged.
 func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
 	k = d.AdoptRetention(k, at)
 	d.Log.NoteUnmarked()

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// RunState is the stored state of a run id: its attempt count, and whether it has succeeded. A non-zero Done is called
-// a done-mark.
+// RunState is the stored state of a run id: how often it was attempted, and whether it has succeeded. Other comments
+// refer to a non-zero Done field as a "done-mark".
 type RunState struct {
 	Rev      int64     `json:"rev"`
 	Attempts int       `json:"n"`
@@ -23,9 +23,10 @@ type RunState struct {
 	Zone     string `json:"zone,omitempty"`
 	Failed   int    `json:"failed,omitempty"` // number of the last attempt that failed and must not be retried by a standby
 
-	// Declared records that Done was set by an operator ("lockrun done") after at least one attempt, rather than by a
-	// successful run. It is a copy of Done, and is valid only while the two are equal. A boolean could become stale,
-	// because older versions of lockrun change Done without updating this field.
+	// Declared equals Done if an operator, rather than a successful run, marked the run id as done ("lockrun done"). It
+	// is set only if the run id had been attempted.
+	//
+	// A boolean would not work, because older versions of lockrun would change Done and leave the boolean set.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -33,7 +34,8 @@ type RunState struct {
 
 func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
-// Started reports whether the run id is done or has at least one attempt. Either can prevent it from running again.
+// Started reports whether the run id has been attempted or marked as done. In both cases, this state may be needed to
+// refuse a later run with the same id.
 func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
 
 // RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free slots.
@@ -52,9 +54,10 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
 		no.SameRun = true
 
-		// --replace normally stops a holder that has the same run id, but two cases get a final refusal instead. If the
-		// job is scheduled, all hosts request the same tick, so each would stop the previous host's run. If the run id
-		// has no attempts left, the holder would be stopped although its replacement could not start.
+		// Another run holds a lease for the same run id. --replace normally stops that run, but gives up in two cases:
+		//
+		//   - The job is scheduled. All hosts request the same tick, so they would keep stopping each other.
+		//   - The run id has no attempts left, so the replacement could not start.
 		mustNotReplace := r.Schedule != "" || spent != nil
 		no.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
 		return no
@@ -71,13 +74,15 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	return d.lockDelayRefusal(r.RunID, at)
 }
 
-// standbyRefusal refuses a run id whose last attempt failed in a way that a standby must not retry. It also checks the
-// attempt's record, because older versions do not set RunState.Failed.
+// standbyRefusal returns an error if a standby (a run waiting to take over from a failed host) must not retry this run
+// id, for example because the job itself failed. It checks the run history as well as RunState.Failed, because older
+// versions of lockrun do not set that field.
 func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts
 	if runState.Attempts == 0 || (d.running(id) && !markedFailed) {
-		// Return early to avoid parsing the records on every renewal.
+		// The run id has not started or is still running, so there is no failure to look up. Returning here avoids
+		// parsing the run history on every lease renewal.
 		return nil
 	}
 
@@ -137,8 +142,8 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	return nil
 }
 
-// hasStarted reports whether a command with this run id may have started. A provisional lease does not count, because
-// the command starts only after confirmation.
+// hasStarted reports whether a job with this run id may have started. An attempt does not count while its lease is
+// provisional, that is, while the run is still waiting for other stores to grant the lease too.
 func (d *Document) hasStarted(id string) bool {
 	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
@@ -147,8 +152,8 @@ func (d *Document) hasStarted(id string) bool {
 	return runState.Started()
 }
 
-// conclusive reports whether the run was unsuccessful because of the job itself or an operator, rather than a problem
-// with its host.
+// conclusive reports whether the run failed because of the job itself, or was ended by an operator. It returns false
+// for host problems, such as a crash or a shutdown.
 func conclusive(r backends.Record) bool {
 	shutDown := r.Outcome == backends.Failed && r.Signal != ""
 	return r.Outcome.Traits().Conclusive && !shutDown
@@ -257,8 +262,8 @@ func (d *Document) newestRunIDs() []string {
 const (
 	// RecentRunStates is the number of run ids that stay in the key's document when the rest are archived.
 	RecentRunStates = 8
-	// recentSchedules is the number of schedules whose latest tick is never archived, because older versions cannot
-	// read archived tick ranges.
+	// recentSchedules is how many of a key's schedules keep their latest tick in the key's document instead of the
+	// archive. Older versions of lockrun need the tick there, because they cannot read archived ticks.
 	recentSchedules = 4
 )
 
@@ -293,8 +298,8 @@ func (d *Document) DropArchived(old *Document, ids []string) {
 	}
 }
 
-// RestoreRunState copies an archived state into the document, unless the document has a newer one. A state that is done
-// always takes precedence over one that is not.
+// RestoreRunState copies a run id's state from the archive into the document. If the document already has a state for
+// that id, a state marked as done wins over an unfinished one. Otherwise the newer state wins.
 func (d *Document) RestoreRunState(id string, runState RunState) {
 	have, known := d.Runs[id]
 	better := runState.Rev > have.Rev
@@ -314,8 +319,8 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is how long after its tick (scheduled time) a run is assumed to end at the latest. When a run's state does
-// not include its schedule, lockrun has to infer which tick the run belonged to, and looks back no further than this.
+// LatestEnd is the longest time that is assumed to pass between a tick and the end of its run. It limits how far back
+// lockrun searches for a run's tick when the run's schedule was not stored.
 const LatestEnd = 25 * time.Hour
 
 // Schedules returns the schedules that occur in d.Runs and in the recent records.
@@ -342,12 +347,15 @@ func (d *Document) Schedules() (all Schedules) {
 	return all
 }
 
-// Foldable reports whether a run id's state may be archived in the compact tick ranges, which older versions do not
-// read.
+// Foldable reports whether a run id's state may be archived in the compact format for ticks (see ticks.go). Older
+// versions of lockrun cannot read that format.
 //
-// If the state has no schedule, either an older version dropped the field or the run id merely looks like a tick. The
-// run id is then treated as a tick only if it matches a known schedule, ran within LatestEnd of that time, and is no
-// longer the current tick.
+// The run id must be a tick. If runState has no schedule, that is uncertain: an older version may have dropped the
+// schedule, or the id may be just a timestamp. Such an id qualifies only if all of these are true:
+//
+//   - It is a tick of a known schedule.
+//   - It ran within LatestEnd of that tick.
+//   - It is no longer the current tick.
 func (all Schedules) Foldable(id string, runState RunState, at Moment) bool {
 	tick, isTick := TickOf(id)
 	tooManyAttempts := runState.Done.IsZero() && runState.Attempts > maxAttemptsInRanges

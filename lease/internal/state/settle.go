@@ -10,15 +10,18 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle updates the key's incomplete ticks (d.Ledger) and last permitted attempts (d.FinalAttempts). It must be called
-// both before and after each change to the document. The first call is needed because the change may remove leases and
-// pauses that explain why a tick did not run.
+// Settle brings two lists up to date: d.Ledger, the ticks that have no completed run, and d.FinalAttempts, the runs
+// that used the last attempt allowed by --attempts.
 //
-// Older versions do not update the ledger, so their runs are added from whichever records remain in the document.
+// Call it both before and after each change to the document. The first call is needed because the change may remove a
+// lease or pause that explains why a tick did not run.
+//
+// Older versions of lockrun do not update d.Ledger, so Settle adds their runs from the document's recent records.
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)
 
-	// A ledger is created only for a scheduled key, and only if the store-wide pauses have been loaded.
+	// Start tracking ticks only if the key has a schedule and the store-wide pause rules have been loaded. The rules
+	// are needed to tell a paused tick from a missed one.
 	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) {
 		d.Ledger = Ledger{}
 		return
@@ -56,7 +59,8 @@ func (d *Document) namesSchedule() bool {
 	return d.Token > 0 && (slices.ContainsFunc(d.Log.Recent, scheduled) || d.FindSlot(func(l *Slot) bool { return l.Schedule != "" }) != nil)
 }
 
-// bookkeeper updates a document's ledger as of a fixed time.
+// bookkeeper updates a document's Ledger, the list of ticks that have no completed run. It uses its field at as the
+// current time.
 type bookkeeper struct {
 	*Ledger
 	d      *Document
@@ -83,7 +87,8 @@ func (b *bookkeeper) records() []backends.Record {
 	return b.parsed
 }
 
-// newRuns returns the runs that the ledger may not have processed yet, in start order.
+// newRuns returns the finished and running runs that may not yet be reflected in b.Ledger, the list of incomplete
+// ticks. They are sorted in the order in which they started.
 func (b *bookkeeper) newRuns() []backends.Record {
 	runs := b.newRecords()
 	for i := range b.d.Slots {
@@ -96,11 +101,10 @@ func (b *bookkeeper) newRuns() []backends.Record {
 	return runs
 }
 
-// newRecords returns the run records that have not yet been applied to the ledger of incomplete ticks.
+// newRecords returns the run records that were added since b.Ledger, the list of incomplete ticks, was last updated.
 //
-// If even the oldest record in the document is new to the ledger, earlier records may have been archived before they
-// were applied. It is then unknown which ticks ran before that record, so newRecords advances the ledger past those
-// ticks rather than report them as missed.
+// If all the records in the document are new, other new records may already have been moved to the archive. To avoid
+// reporting their ticks as missed, newRecords makes the ledger skip all ticks up to the oldest remaining record.
 func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
@@ -114,12 +118,12 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether the ledger of incomplete ticks must be updated for the run that holds lease l.
+// needsProcessing reports whether the list of incomplete ticks must be updated for the run that holds lease l.
 //
-// A lease with a schedule is processed once. A lease without a schedule is a manual run, and is processed on every
-// update, which is harmless because the processing is idempotent. However, a manual run is ignored while its lease is
-// provisional (unconfirmed), because a run that uses several stores can acquire many provisional leases while one store
-// is down.
+// A scheduled run is processed once. A manual run (one without a schedule) is processed every time, which is harmless.
+//
+// A manual run is skipped while its lease is provisional, that is, while other stores have yet to grant it. If one of
+// those stores is down, a single run can acquire many such leases.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -130,7 +134,8 @@ func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	return l.Token > b.Token
 }
 
-// follow updates the ledger's active schedule based on run r.
+// follow checks whether run r shows that the job's schedule has changed or been removed, and updates the schedule that
+// is used to detect missed ticks.
 func (b *bookkeeper) follow(r backends.Record) {
 	tick, isTick := TickOf(r.RunID)
 	c := b.current()
@@ -166,11 +171,11 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	}
 }
 
-// change activates r's schedule starting at tick, and returns its calendar, or nil if it was not activated.
+// change switches to the schedule of run r, so that missed ticks are detected for that schedule from tick onwards. It
+// returns the Calendar that tracks the schedule, or nil if it did not switch.
 //
-// A backfill (a run of a past tick) does not prove that the schedule has been in use since that tick. A backfill
-// therefore never replaces an active schedule. If none is active, it activates its own schedule from the run's start
-// time.
+// If r is a backfill (a run of a past tick), its schedule may not have been in use since that tick. change then
+// switches only if no schedule is being tracked, and starts from r's start time instead.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
 	if cron == nil || !cron.Has(tick) {
@@ -198,12 +203,11 @@ func punctual(cron *schedule.Schedule, r backends.Record, tick time.Time) bool {
 	return cron.OnTime(tick, r.StartedAt, r.Waited)
 }
 
-// endCurrent stops tracking the ticks of the active schedule as of when. It is called once the key is being run with a
-// different schedule, or without one.
+// endCurrent stops expecting ticks of the current schedule after the given time. It is called when the job's schedule
+// appears to have been changed or removed.
 //
-// Ticks that were already reported as missed stay missed, because they may really have been expected: lockrun cannot
-// know when the crontab changed, or whether two jobs simply share the key. The latest tick is dropped if it was not yet
-// late enough to count as missed.
+// Ticks that were already missed stay missed, because lockrun cannot know when the crontab changed, or whether two jobs
+// share the key. The latest tick is dropped if it is not yet late enough to count as missed.
 func (b *bookkeeper) endCurrent(when time.Time) {
 	c := b.current()
 	if c == nil {
@@ -220,8 +224,8 @@ func (b *bookkeeper) endCurrent(when time.Time) {
 	c.Over, c.Until, c.ManualTicks = true, until, nil
 }
 
-// enterUntil adds the ticks up to now to the ledger, classifying each by whether the key was paused, held or free at
-// the time.
+// enterUntil records the ticks that have passed since the last update, up to now (in Unix seconds). For each tick, it
+// notes whether the key was paused, held or free at the time.
 func (b *bookkeeper) enterUntil(now int64) {
 	c := b.current()
 	if c == nil || now <= c.Until {
@@ -246,7 +250,8 @@ func (b *bookkeeper) enterUntil(now int64) {
 	}
 }
 
-// enterRun updates the status of the tick that the run id names. over reports whether a run of that tick has completed.
+// enterRun updates the status of a tick, given its run id. The parameter started is true if a run of the tick has
+// started, and the callback over reports whether one has completed.
 func (b *bookkeeper) enterRun(id string, started bool, over func() bool) {
 	t, isTick := TickOf(id)
 	if !isTick {

@@ -27,22 +27,22 @@ type Slot struct {
 	Expires     time.Time     `json:"expires"`
 	For         time.Duration `json:"for"`              // the TTL requested by the last renewal
 	Proof       string        `json:"proof,omitempty"`  // lets the store check that the holder is alive; see backends.Witness
-	Hold        time.Time     `json:"hold,omitzero"`    // end of the minimum hold or the lock delay
+	Hold        time.Time     `json:"hold,omitzero"`    // the slot stays occupied until then, for --hold-at-least or --lock-delay
 	Attachable  bool          `json:"loose,omitempty"`  // any process with the token may renew and release the lease
 	AutoRenewed bool          `json:"minded,omitempty"` // renewed by a heartbeat, so other renewals must not shorten TTL
 	Takeover    bool          `json:"takeover,omitempty"`
 	Released    bool          `json:"released,omitempty"` // the lease was released, but the slot stays occupied until Hold
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log, or none is needed
 
-	Provisional   bool `json:"provisional,omitempty"` // not yet confirmed by a renewal; see backends.Request
+	Provisional   bool `json:"provisional,omitempty"` // other stores have yet to grant the lease; cleared by the first renewal
 	CrashReported bool `json:"told,omitempty"`        // a later run has reported that this run crashed
 
 	Terms
 	unknown unknown
 }
 
-// Terms holds the slot fields that older versions drop when they rewrite the document. The holder restores them on each
-// write.
+// Terms holds the lease settings that older versions of lockrun do not know about. Those versions drop the settings
+// when they rewrite the key's document, so the lease holder restores them on each write.
 type Terms struct {
 	// Limit is the maximum number of concurrent holders that this holder allows. It is 0 if an older version of lockrun
 	// dropped the field. That is treated as no limit, because assuming a limit of 1 would wrongly skip runs.
@@ -54,14 +54,17 @@ type Terms struct {
 
 	MaxAttempts int `json:"max_attempts,omitempty"` // copied from backends.Request.Attempts
 
-	// LockDelay is how long the slot stays occupied after the job is killed or crashes. It is enforced by extending
-	// Slot.Hold, which overwrites the end of the requested minimum hold time. HoldAtLeast saves that minimum so that a
-	// release can restore Slot.Hold, and is stored only if LockDelay is set.
+	// LockDelay is how long the slot stays occupied after the job is killed or crashes. HoldAtLeast is how long it
+	// stays occupied after being acquired, even if the job ends sooner.
+	//
+	// Both are enforced through one deadline, Slot.Hold. HoldAtLeast is stored only if LockDelay is set, so that a
+	// normal release can recompute the deadline without the delay.
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
 
-	// With and Job are copied from backends.Request. A lease on an additional key (Job is set) is created with Recorded
-	// set, so that no run record is ever written for it.
+	// With and Job link the leases of a run that holds additional keys (--with). With lists the additional keys, one
+	// per line. Job is set in the lease on an additional key, and names the run's main key. Such a lease must leave no
+	// run record, so it is created with Slot.Recorded already set.
 	With string `json:"with,omitempty"`
 	Job  string `json:"job,omitempty"`
 }
@@ -93,11 +96,12 @@ func (l *Slot) Live(at Moment) bool {
 	return !l.Released && at.Early.Before(l.Expires) && !l.Died(at)
 }
 
-// Died reports whether the store knows that the holder has exited; see backends.Witness.
+// Died reports whether the store has detected that the process holding the lease has exited. Only stores that implement
+// backends.Witness can detect this.
 func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
 
-// occupied reports whether the slot has a live lease or is within its minimum hold time. The hold does not apply to a
-// provisional lease, which never started a job.
+// occupied reports whether the slot is unavailable to other runs, either because its lease is live or because it is
+// reserved until l.Hold. l.Hold is ignored for a provisional (unconfirmed) lease, whose job never started.
 func (l *Slot) occupied(at Moment) bool {
 	onHold := !l.Provisional && at.Now.Before(l.Hold)
 	return l.Live(at) || onHold
@@ -111,8 +115,8 @@ func (l *Slot) until(at Moment) time.Time {
 	return l.Hold
 }
 
-// left returns the duration from now to the given time. If that time is the lease's expiry, the result is capped at the
-// requested TTL, because the expiry includes a margin for clock uncertainty.
+// left returns the time remaining to a deadline. For the lease's own expiry time, which is padded to allow for clock
+// error, it returns at most the requested TTL.
 func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(l.Expires) {
 		return min(until.Sub(at.Now), l.For)
@@ -163,8 +167,8 @@ func (l Slot) Record(key string) backends.Record {
 		About: l.About, TraceID: l.TraceID}
 }
 
-// endRecord returns the record of a run that has reported its result. outputName returns the name of the document that
-// holds the run's output.
+// endRecord builds the history record for a run that ended with the result end. If the run has output, endRecord calls
+// outputName to get the name under which the output is saved.
 func (l *Slot) endRecord(key string, end backends.End, ended time.Time, outputName func(backends.Record) string) backends.Record {
 	rec := l.Record(key)
 	rec.Outcome, rec.Reason, rec.ExitCode, rec.Signal = end.Outcome, end.Reason, end.ExitCode, end.Signal

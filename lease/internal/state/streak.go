@@ -46,8 +46,9 @@ func limitOf(r backends.Request) int {
 	return r.PauseAfter
 }
 
-// AdoptLimit stores the --pause-after limit of the newly granted request r. A request without a limit clears the stored
-// limit, unless another run still holds a lease.
+// AdoptLimit saves r's --pause-after limit, the number of consecutive failures after which the key is paused. It is
+// called when r is granted a lease. If r has no limit, the saved limit is cleared, provided that r is the only holder
+// and this is its main key.
 func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 	hasOtherHolders := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
 	onlyHolds := r.Job != "" // this is an additional key (--with) of another job
@@ -55,7 +56,8 @@ func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 		d.Streak.Limit = limitOf(r)
 	}
 
-	// Do not count this run's own expired lease as a failure: the run never received that grant, so no job was started.
+	// This run may have had an earlier lease that expired because the response granting it was lost. No job started
+	// under that lease, so do not count it as a failure.
 	d.Log.added = slices.DeleteFunc(d.Log.added, func(a addedRecord) bool { return a.Owner == r.Owner })
 }
 
@@ -118,9 +120,9 @@ func (g *Log) lastSuccessToken() int64 {
 
 // restartStreak resets the count of consecutive failures after a successful run.
 //
-// A success can reach the store after the run has already been recorded as crashed, for example after an outage. In
-// that case, failures of runs that started later still count. If --pause-after has paused the key and the corrected
-// count is below the limit, the key is resumed.
+// The success may be reported late, for example after a store outage, and replace a record that showed the run as
+// crashed. The count is then recomputed from the runs that started after this one. If --pause-after has paused the key
+// and the new count is below the limit, the key is resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -144,8 +146,8 @@ func (d *Document) restartStreak(success addedRecord, at Moment) {
 	}
 }
 
-// pauseSelf pauses the key indefinitely. It resets the failure count now, because an older version would not do so when
-// resuming the key.
+// pauseSelf pauses the key indefinitely because too many runs in a row have failed. The failure count is reset now
+// rather than on resume, because the key may be resumed by an older version of lockrun, which would not reset it.
 func (d *Document) pauseSelf(at Moment) {
 	why := fmt.Sprintf("%d runs in a row have not succeeded", d.Streak.Count)
 	if d.Streak.Count == 1 {
@@ -154,7 +156,7 @@ func (d *Document) pauseSelf(at Moment) {
 	d.Streak.Count = 0
 
 	own, _ := d.ownPauses()
-	// Add the pause only if it does not overwrite an operator's indefinite pause.
+	// If an operator has already paused this key indefinitely, keep that pause instead of overwriting it.
 	if !slices.ContainsFunc(own, func(p Pause) bool { return p.byName() && p.Until.IsZero() }) {
 		d.addPause(Pause{By: reason.PauseAfter, Reason: why, At: at.Now}, at)
 	}
@@ -194,9 +196,9 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 // CountCrashes makes crashed runs count towards --pause-after, which pauses a key after a number of consecutive
 // failures. It reports whether the document changed.
 //
-// A crash is normally recorded when the next request, r, takes over the crashed run's slot. A paused key refuses r, so
-// no takeover happens. CountCrashes therefore records the crashes itself if they bring the failure count to the limit,
-// or if --pause-after has already paused the key.
+// Normally a crash is recorded by the next run that acquires the lease, but no run can acquire a paused key.
+// CountCrashes therefore records the crashes itself if they will cause --pause-after to pause the key, or if it has
+// already done so.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()

@@ -75,8 +75,10 @@ func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) 
 	return runState, found
 }
 
-// Add merges the state of tick into the line for its day. A line written before the key was forgotten is discarded
-// first, because updating its revision would make its other ticks valid again.
+// Add merges the state of tick into the line for its day.
+//
+// The parameter forgot says when the key's data was last erased. A line written before then is obsolete and is deleted
+// first, because updating it would make its erased ticks look current again.
 func (lines TickLines) Add(tick time.Time, runState RunState, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
@@ -191,8 +193,8 @@ func (day *tickDay) encode() string {
 	return string(text)
 }
 
-// position returns a pointer to the element of day.states for tick. It reduces day.step if the tick falls between two
-// elements.
+// position returns a pointer to the element of day.states for tick. The slice has one element every day.step seconds.
+// If tick falls between two elements, position first rebuilds the slice with a smaller step.
 func (day *tickDay) position(tick time.Time) *byte {
 	second := int(tick.Unix() % daySeconds)
 
@@ -225,7 +227,8 @@ func (day *tickDay) runState(tick time.Time) (runState RunState, found bool) {
 	return runState, true
 }
 
-// add merges runState into the day. Values only ever increase, so hosts can archive in any order.
+// add merges runState into the stored state of tick. The higher attempt count wins, and a tick that is done stays done,
+// so the order in which hosts add states does not matter.
 func (day *tickDay) add(tick time.Time, runState RunState) {
 	old, _ := day.runState(tick)
 	letter := byte('A')

@@ -18,8 +18,8 @@ type object = map[string]any
 
 // extensible is a stored struct that keeps unknown fields.
 type extensible interface {
-	// visit calls f for this struct and each nested struct, passing the corresponding part of tree (nil if it is
-	// absent).
+	// visit calls f for this struct and for each struct nested in it. The parameter tree is this struct's parsed JSON.
+	// Each call of f receives the JSON object for its own struct, or nil if tree has none.
 	visit(tree object, f visitor)
 }
 

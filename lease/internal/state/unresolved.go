@@ -10,21 +10,23 @@ import (
 	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
-// The last attempt that --attempts permits is added to Document.FinalAttempts when its lease is granted or confirmed,
-// and removed when it reports a normal exit. This needs no extra writes. An entry without a live lease is therefore an
-// interrupted attempt, even if an older version recorded the crash.
+// Document.FinalAttempts is used to report runs that were interrupted and cannot be retried because they reached the
+// --attempts limit.
 //
-// Older versions preserve the list without updating it. They do update the RunState, so the RunState determines whether
-// an entry is still unresolved. Version 0.2.0 drops the list, which removes the interrupted runs from reports but
-// permits no additional attempt.
+// An entry is added by the write that grants or confirms the last attempt's lease, and removed by the write that
+// reports a normal exit. An entry without a live lease therefore means that the attempt was interrupted, whichever
+// version of lockrun recorded the crash.
+//
+// Older versions do not update the list, so each entry is checked against its RunState, which they do update. Version
+// 0.2.0 drops the list altogether. The runs then disappear from reports, but still cannot be retried.
 
 const (
-	maxUnresolved    = 20 // run ids per key
+	maxUnresolved    = 20 // maximum number of interrupted run ids remembered per key
 	maxUnresolvedAge = 30 * 24 * time.Hour
 
-	// maxEntriesPerRunID is how many attempts of one run id Document.FinalAttempts keeps. One is not enough, because
-	// the newest attempt may appear to have crashed and then report a normal exit once its host can reach the store.
-	// Its entry is then removed, and the entry of the previous interrupted attempt is needed again.
+	// maxEntriesPerRunID is how many interrupted attempts of one run id are remembered. Two are needed because the
+	// newest may only appear to have crashed while its host cannot reach the store. If it later reports a normal exit,
+	// the previous interrupted attempt must be shown again.
 	maxEntriesPerRunID = 2
 )
 
@@ -43,24 +45,26 @@ type FinalAttempt struct {
 	Signal  string           `json:"signal,omitempty"`
 	EndedAt time.Time        `json:"ended,omitzero"`
 
-	// Done is true while the run id is marked as done. Such an entry is kept if there is room, because an operator can
-	// remove the mark.
+	// Done is true while the run id is marked as done. The FinalAttempt is still kept, space permitting, because it is
+	// needed again if an operator removes the mark.
 	Done bool `json:"done,omitempty"`
 
 	unknown unknown
 }
 
-// hasSlot reports whether l is the lease of this attempt. It does not compare tokens, because a key's first lease can
-// be given a new token; see CreationTooSlow.
+// hasSlot reports whether l is the lease of this attempt. Comparing fencing tokens would not work, because a lease gets
+// a new token if the write that created its key was slow; see CreationTooSlow.
 func (a *FinalAttempt) hasSlot(l *Slot) bool {
 	return l.RunID == a.RunID && l.Attempt == a.Attempt && l.At.Equal(a.StartedAt)
 }
 
 func (a *FinalAttempt) outcome() backends.Outcome { return cmp.Or(a.Outcome, backends.Crashed) }
 
-// voidedBy reports whether runState, the current state of the run id, shows that this attempt should no longer be
-// listed as interrupted. That is so if the attempt count has dropped below a.Attempt, for example because the count was
-// reset. It is also so if the attempt appeared to have crashed, but has since reported an ordinary failure.
+// voidedBy reports whether the attempt should no longer be listed as interrupted, given the current state of its run id.
+// There are two cases:
+//
+//   - The attempt seemed to have crashed, but has since reported an ordinary failure.
+//   - The attempt no longer counts, for example because the attempt counter was reset.
 func (a *FinalAttempt) voidedBy(runState RunState) bool {
 	failedUnseen := a.outcome() == backends.Crashed && runState.Failed == a.Attempt
 	return runState.Attempts < a.Attempt || failedUnseen
@@ -104,7 +108,8 @@ func (d *Document) enterFinalAttempt(l *Slot) {
 	slices.SortStableFunc(d.FinalAttempts, func(a, b FinalAttempt) int { return cmp.Compare(a.Token, b.Token) })
 }
 
-// updateEnded updates an entry whose lease has ended, and reports whether to keep it.
+// updateEnded fills in the outcome of an attempt whose lease has ended. It reports whether the attempt should stay in
+// d.FinalAttempts, which keeps recently interrupted attempts.
 func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	rec := d.Log.Find(a.Token)
 	if l := d.FindSlot(a.hasSlot); l != nil && !l.Recorded {
@@ -147,16 +152,16 @@ func (d *Document) trimFinalAttempts(at Moment) {
 	}
 }
 
-// removeFinalAttempts removes the entry of a lease that started no job, or all entries of a run id that has succeeded.
+// removeFinalAttempts updates d.FinalAttempts after lease l has ended with outcome o. If the job never started, it
+// removes only that lease's attempt. If the job succeeded, it removes all attempts with the same run id.
 func (d *Document) removeFinalAttempts(l *Slot, o backends.Outcome) {
 	d.FinalAttempts = slices.DeleteFunc(d.FinalAttempts, func(a FinalAttempt) bool {
 		return (o == backends.NotStarted && a.hasSlot(l)) || (o == backends.Succeeded && a.RunID == l.RunID)
 	})
 }
 
-// finalAttemptRecord builds a run record for attempt n of a run id from its entry in d.FinalAttempts, or returns nil if
-// there is no entry. An attempt that has ended has an entry only if it was the last one that --attempts permitted and
-// it was interrupted.
+// finalAttemptRecord builds a run record for attempt n of a run id, or returns nil if that attempt is not in
+// d.FinalAttempts. That list holds only running or interrupted attempts that reached the --attempts limit.
 func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	for _, a := range slices.Backward(d.FinalAttempts) {
 		if a.RunID == id && a.Attempt == n {

@@ -13,7 +13,7 @@ type Abilities struct {
 	Watcher  backends.Watcher  // if nil, waiters poll
 	Notifier backends.Notifier // if nil, waiters read the document after each change
 	Pager    backends.Pager    // if nil, directories are listed in full
-	Remover  backends.Remover  // if nil, a forgotten key leaves a minimal document behind
+	Remover  backends.Remover  // if nil, deleting a key leaves a placeholder document behind
 	Syncer   backends.Syncer   // if nil, every write is assumed to be durable
 	Witness  backends.Witness  // if nil, the store cannot detect that a holder has died
 	Doctor   backends.Doctor

@@ -61,17 +61,17 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 	return c.ChangeFrom(ctx, key, runID, v, decide)
 }
 
-// ChangeFrom is like Change, but starts from an existing view v, which may be stale.
+// ChangeFrom is like Change, but starts from v, the result of an earlier read, which may be out of date.
 //
-// A stale view is safe for a write, because the store checks the version. A refusal has no such check: the blocking
-// lease may since have been released, or a script may have renewed the caller's own lease. The store is therefore read
-// again before a refusal based on a stale view is returned.
+// Writing is still safe, because the store rejects the write if the document has changed. ChangeFrom then retries with
+// the newer document that the store returns. It reads the store again in these cases:
 //
-// A conflict returns the newer document, which normally saves a read. With a run id the read is still needed, because
-// the other writer may have archived the run id's state after v was read.
+//   - decide refused the request based on an old read. The blocking lease may since have been released, or a script may
+//     have renewed the caller's own lease.
+//   - The write conflicted and runID is set. The other writer may have moved that run id's state to the archive.
 //
-// The version check does not cover the store-wide pause rules. However, every change to the rules is followed by a
-// write to the key's document, which NeedsCurrentRules detects.
+// The store-wide pause rules are a separate document, so changing them causes no conflict by itself. However, every
+// such change is followed by a write to the key's document, which NeedsCurrentRules detects.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
@@ -125,9 +125,9 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.writeKey(ctx, v, d, at)
 	c.updateCache(d, is, err == nil)
 
-	// The checks below may return ErrConflict after a successful write, which makes the caller repeat the operation.
-	// That is safe only for acquisitions and renewals, which are idempotent, so skip the checks unless this process now
-	// holds a lease. A repeated release, for example, would report that the lease does not exist.
+	// Return now unless the write succeeded and this process holds a lease. The checks below can make the caller repeat
+	// the operation, which is safe only when acquiring or renewing. A repeated release, for example, would fail because
+	// the lease no longer exists.
 	if err != nil || !c.hasLeaseIn(d) {
 		return is, err
 	}
@@ -136,7 +136,8 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 		return is, backends.ErrConflict // retry to give the lease a newer token
 	}
 	if c.Moment(is).Early.After(at.Late.Add(is.received - began + 100*time.Millisecond)) {
-		// The server's clock jumped forward, so the lease would expire too early. Retry with the new time.
+		// The store's clock jumped forward after the lease's expiry was computed, so the lease would expire too early.
+		// Return ErrConflict to make the caller retry with the new time.
 		return is, backends.ErrConflict
 	}
 	return is, nil

@@ -22,8 +22,8 @@ type Client struct {
 	// BeforeRead is an optional hook called by Ready. It must be set before the first request.
 	BeforeRead func(context.Context) error
 
-	// Owns reports whether owner is a run in this process. Only keys held by such runs are cached, and none if Owns is
-	// nil. It must be set before the first request, and must not call the Client.
+	// Owns reports whether owner is a run in this process. The Client caches a key only while such a run holds it. If
+	// Owns is nil, nothing is cached. Owns must be set before the first request, and must not call the Client.
 	Owns func(owner string) bool
 
 	closed atomic.Bool

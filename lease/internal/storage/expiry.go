@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// minLifetime applies to stores whose server deletes old documents, such as Kafka. It is how long the server must keep
-// a document for lockrun to rely on it to remember completed run ids and indefinite pauses. A week is enough for a
-// daily job, because these stores rewrite the documents that runs read, which restarts the retention period.
+// minLifetime is the shortest server retention that is safe on stores that delete old documents, such as Kafka. With a
+// shorter retention, completed run ids and indefinite pauses could be lost. A week is enough for a daily job, because
+// these stores keep a document alive by rewriting it when runs read it.
 const minLifetime = 7 * 24 * time.Hour
 
 // CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the

@@ -17,8 +17,8 @@ func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	return c.Raw.List(ctx, directory)
 }
 
-// ListFrom returns up to limit names in directory that sort after the given name, in order, using the caller's
-// deadline. It skips the Ready check, because callers have just read the key.
+// ListFrom returns, in sorted order, up to limit names in directory that come after the given name. It adds no timeout
+// to ctx. Unlike List, it does not call c.Ready, because its callers have just read from the store.
 func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
 	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
 }
@@ -26,8 +26,9 @@ func (c *Client) ListFrom(ctx context.Context, directory, after string, limit in
 // ListSize is the number of names to request per batch when listing.
 const ListSize = 4096
 
-// Batches yields the names under prefix in sorted batches of at most size. Each request is limited by Timeouts.Request.
-// On a store without pagination that limit covers the whole listing, which is sufficient for queues.
+// Batches yields the names under prefix in sorted batches of at most size names. Each request must finish within
+// Timeouts.Request. If the store cannot paginate, the whole listing must finish in that time, so use Batches only for
+// small directories such as queues.
 func (c *Client) Batches(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	return backends.Batches(ctx, c.Raw, prefix, size, c.Timeouts.Request)
 }

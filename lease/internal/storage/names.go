@@ -43,7 +43,8 @@ func (k Kind) Has(name string) bool { return strings.HasPrefix(name, string(k)) 
 // Dir returns the directory that contains the key's documents of this kind, with a trailing slash.
 func (k Kind) Dir(key string) string { return k.Prefix(key) + "/" }
 
-// Prefix returns the document name prefix shared by all keys that start with prefix.
+// Prefix converts a key prefix to a document name prefix. For example, Keys.Prefix("db") returns "k/db", which matches
+// the documents of all keys that start with "db".
 func (k Kind) Prefix(prefix string) string { return string(k) + escape(prefix) }
 
 // KeyName is the name of a key's document.
@@ -115,14 +116,15 @@ const Period = 400 * 24 * time.Hour
 
 const periodSeconds = int64(Period / time.Second)
 
-// PeriodOf returns the start of the time bucket in the name of an archived run id.
+// PeriodOf parses a document name of the form "r/KEY/PERIOD/HASH", which holds the archived state of a run id, and
+// returns the time at which PERIOD starts.
 func PeriodOf(name string) time.Time {
 	n, _ := strconv.ParseInt(path.Base(path.Dir(name)), 10, 64)
 	return time.Unix(n*periodSeconds, 0)
 }
 
-// RunStateNames returns the possible names of a run id's archive document if it was written between since and now,
-// newest first.
+// RunStateNames returns the document names under which a run id's state may be archived. The name depends on when the
+// state was written, so there is one name for each Period between since and now, newest first.
 func RunStateNames(key, id string, since, now time.Time) (names []string) {
 	for p := now.Unix() / periodSeconds; p >= since.Unix()/periodSeconds; p-- {
 		names = append(names, fmt.Sprintf("%s%04d/%x", RunStates.Dir(key), p, sha256.Sum256([]byte(id))))
@@ -130,8 +132,8 @@ func RunStateNames(key, id string, since, now time.Time) (names []string) {
 	return names
 }
 
-// ArchiveNames returns the names of all documents that could contain the run id's state if it was archived no more than
-// age ago.
+// ArchiveNames returns the names of the documents to read in order to find a run id's archived state. The parameter age
+// limits how far back to look.
 func ArchiveNames(key, id string, age time.Duration, at state.Moment) []string {
 	// Add an hour to allow for clock skew between the store's servers.
 	names := RunStateNames(key, id, at.Early.Add(-age), at.Late.Add(time.Hour))

@@ -14,9 +14,11 @@ import (
 // A program that uses a new key for every lock, such as one per order, gains nothing from reading each key first. After
 // consecutive new keys, the client assumes that the next key is also new, and writes without reading.
 //
-// The write is conditional on the key not existing, and on no change to the store-wide pause rules, which also hold the
-// minimum for new fencing tokens. The store's time is extrapolated from a recent response, as for a renewal. If a
-// condition fails or the lease would not be granted, the client falls back to a normal read.
+// The write succeeds only if the key does not exist and the store-wide pause rules are unchanged. The second condition
+// also protects the lower bound for new fencing tokens, which is stored with those rules. Because there is no read, the
+// store's time is estimated from a recent response.
+//
+// If either condition fails, or the lease would be refused, the client falls back to a normal read.
 
 // clockFreshFor is how long the store's time may be extrapolated from one response.
 const clockFreshFor = time.Second
@@ -44,7 +46,8 @@ func (p *newKeyPredictor) note(key string, v View) {
 	p.key, p.last = key, v
 }
 
-// predict returns a synthetic view in which key does not exist, and reports whether that prediction should be used.
+// predict reports whether key is likely to be new, so that reading it can be skipped. It also returns a View that
+// simulates a read in which the key was not found.
 func (p *newKeyPredictor) predict(key string) (View, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,7 +59,8 @@ func (p *newKeyPredictor) predict(key string) (View, bool) {
 	return v, p.streak && !p.unable && boottime.Now()-v.sent < clockFreshFor
 }
 
-// learn updates the predictor with the result of a write that skipped the read.
+// learn updates the predictor after an attempt to create a key without reading it first. Its arguments are the store's
+// response to that attempt.
 func (p *newKeyPredictor) learn(is View, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -67,8 +71,10 @@ func (p *newKeyPredictor) learn(is View, err error) {
 	}
 }
 
-// write creates the key's document, given a view from predict. The returned view keeps d, so that releasing the lease
-// need not decode it again. This is safe because a new key needs no cleanup, so nothing else uses d after the grant.
+// write stores d as the document of a key that is assumed to be new. v must come from predict.
+//
+// The returned View caches d, so that the document need not be decoded when the lease is released. No copy is needed:
+// only cleanup would use d after the lease is granted, and a new key has nothing to clean up.
 func (p *newKeyPredictor) write(ctx context.Context, store backends.Creator, v View, d *state.Document, at state.Moment) (View, error) {
 	data := d.Encode(at)
 

@@ -26,7 +26,7 @@ func (r Reader) WithCopies(copies *Copies) Reader {
 	return r
 }
 
-// Bound returns the context for one request.
+// Bound returns ctx with the Reader's per-request timeout applied, if it has one.
 func (r Reader) Bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	if r.timeout == 0 {
 		return ctx, func() {}

@@ -7,12 +7,14 @@ import (
 
 // Timeouts holds the time limits for store requests.
 //
-// Acquiring, renewing and releasing are not covered, because the holder derives those deadlines from the lease.
-// Waiting, reporting, cleanup and migration can take hours, so Request applies to each of their requests. The short
-// limits are for optional work, mostly done while a run is exiting.
+// Long operations, such as waiting, reporting, cleanup and migration, have no overall limit. Instead, Request limits
+// each of their requests. Optional work, mostly done while a run exits, has its own short limits.
+//
+// These limits do not apply to acquiring, renewing or releasing a lease. The holder derives those deadlines from the
+// lease.
 type Timeouts struct {
 	Request   time.Duration // one request or document update; set by --backend-timeout
-	Listing   time.Duration // a full listing on a store without pagination, in case a response is lost
+	Listing   time.Duration // listing a whole directory without pagination; ends the wait for a lost response
 	Liveness  time.Duration // the interval between health probes during a full listing
 	ForgetRun time.Duration // erasing a run id's state from the key's document and the archive
 	StopWatch time.Duration // one watch for a stop request, in case the connection has silently died
@@ -20,7 +22,7 @@ type Timeouts struct {
 	Refusal   time.Duration // recording a refusal
 	Roster    time.Duration // updating a key's host roster
 	Output    time.Duration // saving a run's output
-	Leave     time.Duration // deleting a queue entry, which would otherwise expire
+	Leave     time.Duration // deleting a queue entry; on timeout, the entry is left to expire
 	Takeover  time.Duration // cleaning up after a crash, before the job starts
 	OldLayout time.Duration // the initial check for 0.1.0 data; short, to avoid waiting twice for a locked file
 }

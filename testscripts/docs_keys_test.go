@@ -7,7 +7,7 @@ func (d *document) severalKeys() {
 
 	const busy = "touch started; exec sleep 600"
 	for name, text := range map[string]string{
-		"purge.sh": busy, "export.sh": busy, "reindex.sh": busy, "vacuum.sh": busy, "deploy.sh": "echo deploying",
+		"purge.sh": busy, "deploy.sh": "echo deploying",
 	} {
 		write(d.t, filepath.Join(d.dir, "work", name), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
 	}

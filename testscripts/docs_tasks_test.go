@@ -20,7 +20,6 @@ func (d *document) program(name, text string) {
 
 func (d *document) choosing() {
 	d.withProd()
-	d.program("pay", "echo the bank did not answer; exit 1")
 	d.run()
 }
 
@@ -31,8 +30,6 @@ func (d *document) waiting() {
 	d.program("deploy", `test $1 = v41 || exec echo deployed $1
 touch started
 until lockrun status -b prod --json deploy 2>&1 | grep -q '"waiters":1'; do sleep 0.05; done`)
-	d.program("preview", "test $1 = v41 || exec echo showing $1\ntouch started; exec sleep 600")
-	d.program("import", "echo importing $1 in slot $LOCKRUN_SLOT; touch started; exec sleep 600")
 
 	d.run()
 }
@@ -55,11 +52,7 @@ func (d *document) scripts() {
 	need(d.t, "sqlite3")
 	d.withProd()
 
-	d.program("migrate", "echo migrating")
-	d.program("switch", "echo switching over")
-	for _, name := range []string{"deploy.sh", "report.sh"} {
-		d.program(name, d.block("shell "+name))
-	}
+	d.program("report.sh", d.block("shell report.sh"))
 	d.run()
 }
 

@@ -103,8 +103,11 @@ func (t *timetable) judgeEachTick(history []backends.Record) {
 		}
 		finished := func(r *run) bool { return r.job.outcome == backends.Succeeded || r.job.conclusive() }
 
+		// --catch-up does not run a tick that was due during a pause. The history must still account for that tick.
+		droppedByPause := t.surelyPaused(tick) && !t.surelyStarted(tick)
+
 		switch {
-		case last.CatchUp > 0 && !t.any(tick, finished):
+		case last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished):
 			t.w.violateUnless(t.limits(tick), EachTick, "the tick %s was not made up for", nameOf(tick))
 		case !t.surelyStarted(tick) && !slices.ContainsFunc(history, tells):
 			limits := append(t.limits(tick), limitIf(t.w.plan.Keep > 0, retention))

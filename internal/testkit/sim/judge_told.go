@@ -24,7 +24,10 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 			continue
 		}
 
-		unheardLease := o.troubled() && !o.started() // it counts as an attempt, although no job ran
+		// A lease that its host never used counts as an attempt, because other hosts cannot distinguish it from a crash. That
+		// also applies if the host later starts its job without the store (--on-unavailable).
+		startedLaterWithoutStore := o.outage && o.grantedAt > r.asking().to
+		unheardLease := o.troubled() && (!o.started() || startedLaterWithoutStore)
 		isClear = isClear && !unheardLease && !o.Old && !o.Script && o.job.outcome != backends.Succeeded
 
 		if o.started() && o.grantedAt < r.asking().to && (last == nil || o.grantedAt > last.grantedAt) {

@@ -104,10 +104,10 @@ func TestTwoSchemesDoNotSplitALock(t *testing.T) {
 	plain, cluster := driver.Open(t, server.URL()), driver.Open(t, "redis+cluster://"+server.Addr())
 
 	backendtest.Acquire(t, plain, "a")
-	backendtest.Fails(t, backendtest.Try(t.Context(), cluster, "a"), backendtest.Permanent, "through redis://; use that")
+	backendtest.Fails(t, backendtest.Try(t.Context(), cluster, "a"), backendtest.Permanent, "URL scheme redis://; use the same")
 	backendtest.Findings(t, cluster, "advice scheme: .*redis://")
 
 	backendtest.Acquire(t, cluster, "b")
-	backendtest.Fails(t, backendtest.Try(t.Context(), plain, "b"), backendtest.Permanent, "through redis.cluster://; use that")
+	backendtest.Fails(t, backendtest.Try(t.Context(), plain, "b"), backendtest.Permanent, "URL scheme redis.cluster://; use the same")
 	backendtest.Findings(t, plain, "advice scheme: .*redis.cluster://")
 }

@@ -124,7 +124,7 @@ var Options = []Option{
 	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, scope: ofStore, Arg: "D", Def: backends.DefaultTimeout.String(),
 		Help: "timeout for each store request"},
 	{Group: "Reporting", Name: "exit-code", at: func(c *Config) any { return &c.ExitCodes }, scope: ofStore, Many: true, Arg: "NAME=N",
-		Help: "change one of lockrun's exit codes, as in `skipped=0`. Repeatable"},
+		Help: "remap an exit code, as in `skipped=0`. Repeatable"},
 	{Name: "keep-output", at: func(c *Config) any { return &c.KeepOutput }, scope: ofRun, Arg: "SIZE", Def: "0",
 		Help: "store the last SIZE bytes (at most 64KB) of a failed run's output, for `lockrun logs`"},
 	{Name: "live-output", at: func(c *Config) any { return &c.LiveOutput }, scope: ofRun, outer: true,

@@ -14,7 +14,7 @@ func withoutFlags() Options {
 }
 
 func TestCheckSaysWhatALineLacks(t *testing.T) {
-	const store, late = "specifies a shared store", "could run twice"
+	const store, late = "specifies a shared store", "could run twice if one host finishes it before another host's cron starts it"
 
 	for text, want := range map[string][]string{
 		shortLine: {store, late + "; add --schedule '0 2 * * *'"},

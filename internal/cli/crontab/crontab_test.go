@@ -199,7 +199,7 @@ func TestCheck(t *testing.T) {
 		run + "-- MODE=x a":                         "a shell builtin or a variable assignment",
 		run + "-- (a; b)":                           "cannot parse the shell command",
 		run + "-c 'date +%F'":                       `escape each one as \%`,
-		run + "--lockfile=x -- a":                   "another program",
+		run + "--lockfile=x -- a":                   "an unrelated tool",
 		run + "--schedule @hourly -- a":             "differs from the line's time fields",
 		"TZ=UTC\n" + run + "--schedule @daily -- a": "uses the time zone UTC",
 	} {

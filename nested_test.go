@@ -97,10 +97,10 @@ func TestAPauseThatEndsSoonerThanTheOneItReplacesSaysSo(t *testing.T) {
 		}
 
 		warns("--holder anna --reason bad-data")
-		if said := warns("--for 10m"); !regexp.MustCompile(`ends sooner .* anna.* until resumed.*bad-data`).MatchString(said) {
+		if said := warns("--for 10m"); !regexp.MustCompile(`replaces a longer .* anna.* until resumed.*bad-data`).MatchString(said) {
 			t.Errorf("%s: a shorter pause said %q", what, said)
 		}
-		if said := warns("--for 1h") + warns(""); strings.Contains(said, "sooner") {
+		if said := warns("--for 1h") + warns(""); strings.Contains(said, "replaces a longer") {
 			t.Errorf("%s: a longer pause said %q", what, said)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // errMustRead means that the cached document is not sufficient to record a job's result.
-var errMustRead = errors.New("cached document is insufficient; the store must be read")
+var errMustRead = errors.New("cannot record the job's result from cached state; the key must be read from the store")
 
 // reportCall holds the state of one attempt to report a job's result.
 type reportCall struct {

@@ -115,7 +115,7 @@ func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
 	client, _ := newClient(t)
 
 	for want, option := range map[string]lock.Option{
-		"the run's own key":                lock.With("k"),
+		"the job's main key":               lock.With("k"),
 		"specified twice":                  lock.With("db", "db"),
 		"0 is not a valid number of slots": lock.WithSlot("db", 0),
 		"Schedule or RunID":                lock.Attempts(1),

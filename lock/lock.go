@@ -52,7 +52,7 @@ var (
 	// ErrUnrecorded means that the function has returned, but the store did not confirm the release
 	// of the lease. The key remains held until the lease expires, after which the same scheduled
 	// time or run id may run again.
-	ErrUnrecorded = errors.New("the release was not confirmed")
+	ErrUnrecorded = errors.New("the store did not confirm that the lock was released")
 )
 
 // Skipped reports whether err means that [Client.Run] returned [ErrHeld] or [ErrDone] without

@@ -41,7 +41,7 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	apply(lostKey, 1, "compared with /etc/cron.d/shop.cron", "warning")
 
 	check(t, os.Mkdir(h.file("etc/cron.d/folder"), 0o755))
-	apply(lostKey, 1, "warning: cannot compare with /etc/cron.d/folder", "nothing to compare with")
+	apply(lostKey, 1, "warning: cannot compare the new crontab with /etc/cron.d/folder", "nothing to compare with")
 }
 
 func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {

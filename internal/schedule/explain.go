@@ -75,7 +75,7 @@ func forInterval(text string) string {
 	case divides(time.Hour, time.Minute):
 		return fmt.Sprintf("write '*/%d * * * *' in both lockrun and your scheduler", d/time.Minute)
 	}
-	return "use */N, or --hold-at-least instead of a schedule"
+	return "use a cron expression like '*/10 * * * *', or replace the schedule with --hold-at-least to set a minimum interval between runs"
 }
 
 // withoutYear translates the seven fields of Quartz and the six of EventBridge. Both count Sunday as 1.

@@ -16,7 +16,7 @@ func answersByExitCode(p *plan, _ *others) string {
 		case among(filters, c.name()):
 			return fmt.Sprintf(`%s can exit 1 in normal operation, which counts as a failed run; end the command with "|| test $? = 1"`, c.name())
 		case isTest(c) && !checksInstallation(c) && !strings.Contains(p.command, "$?"):
-			return `a run counts as failed if the command's shell test is false; write "if TEST; then COMMAND; fi"`
+			return `this line exits 1 whenever its condition is false, which counts as a failed run; write "if TEST; then COMMAND; fi"`
 		}
 	}
 	return ""
@@ -47,7 +47,7 @@ func hidingPipe(p *plan, _ *others) string {
 	text := `a pipeline returns the exit code of its last command, so the failure of an earlier command counts as a success; ` +
 		`set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
 	if i := slices.IndexFunc(pipes, func(joint pipe) bool { return among(filters, joint.from.name()) }); i >= 0 {
-		text += fmt.Sprintf(`; because %[1]s can exit 1 in normal operation, also write it as "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
+		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, so to keep that from failing the job, write "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
 	}
 	return text
 }
@@ -57,7 +57,8 @@ func optionalProgram(p *plan, _ *others) string {
 	if !slices.ContainsFunc(p.script.guards, asksForProgram) {
 		return ""
 	}
-	return "a host that lacks the program would record a success, so no other host would run the job; remove the test for the program"
+	return "this line exits 0 if its program is not installed, so a host without the program would record a success " +
+		"and no other host would run the job; remove the test for the program"
 }
 
 func asksForProgram(c command) bool {

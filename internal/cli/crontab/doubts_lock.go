@@ -57,8 +57,8 @@ func hiddenEnvironment(p *plan, _ *others) string {
 			continue
 		}
 		if notProduction().MatchString(value) || !p.System && inAccount().MatchString(p.command) {
-			return fmt.Sprintf("the key does not depend on %s, so a crontab with a different value of that variable would share this job's lock; "+
-				"add --prefix NAME/", name)
+			return fmt.Sprintf("crontabs that differ only in the variable %s (such as staging and production) would share this job's lock; "+
+				"add --prefix NAME/ with a different name for each crontab", name)
 		}
 	}
 	return ""
@@ -98,7 +98,7 @@ func quotedMark(p *plan, _ *others) string {
 	if _, tail := cutMark(p.command); p.locked == nil || tail == "" {
 		return ""
 	}
-	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; use --undo, then convert the crontab again`
+	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; run lockrun crontab --undo, then convert the crontab again`
 }
 
 func stillLocked(p *plan, _ *others) string {
@@ -114,7 +114,7 @@ func keepsOptions(p *plan, _ *others) string {
 		return ""
 	}
 
-	asked, remedy := p.asked, "edit the line, or use --undo and convert the crontab again"
+	asked, remedy := p.asked, "edit the line, or run lockrun crontab --undo and convert the crontab again"
 	if p.byHand {
 		asked, remedy = p.mark.flags, "edit the line"
 	}
@@ -174,8 +174,8 @@ func shortStandby(p *plan, _ *others) string {
 		return ""
 	}
 
-	return fmt.Sprintf("--standby %s does not exceed --timeout %s plus the time for a lease to expire, "+
-		"so no host would take over after a crash late in a run; "+
+	return fmt.Sprintf("--standby %s is too short for --timeout %s: if a host crashes late in a run, "+
+		"the other hosts stop waiting before its lease expires, and none takes over; "+
 		"use --standby %s", ui.Duration(s.Standby), ui.Duration(s.Timeout), ui.Duration(standbyFor(s.Timeout, blocked)))
 }
 
@@ -190,7 +190,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 	if p.Host.Cron != Supercronic || !p.hasStandby() {
 		return ""
 	}
-	return "when supercronic shuts down, it waits for any lockrun process on standby, which may still start the job; " +
+	return "this job may still start while supercronic is shutting down, because supercronic does not stop a run that is waiting with --standby; " +
 		"run lockrun pause --host NAME before you stop supercronic"
 }
 

@@ -161,7 +161,7 @@ func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurther
 func unprefixedKey(p *plan, o *others) string {
 	for _, further := range p.settings.With {
 		if other := o.byKey.beside(p.prefix+further.Name, p, nil); other != nil && p.prefix != "" {
-			return fmt.Sprintf("--prefix does not apply to the additional key %s, so it does not match the key of line %d; write %s",
+			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix is added only to a job's own key; write %s",
 				ui.Quoted(further.Name), other.line, ui.Quoted(other.key()))
 		}
 	}
@@ -195,7 +195,7 @@ func sharedData(p *plan, o *others) string {
 		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == folder })
 		if writer != nil && !makesIt && file != unknown {
 			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
-				`combine them, or add "# lockrun: ok" if the file is on shared storage`,
+				`combine the two jobs into one, or add "# lockrun: ok" if the file is on shared storage`,
 				writer.line, ui.Quoted(file))
 		}
 	}
@@ -218,7 +218,7 @@ func twinCommand(p *plan, o *others) string {
 		return ""
 	}
 	return fmt.Sprintf("line %d has the same command, "+
-		"so the generated key would differ on a host that has only one of the two lines; %s", other.line, nameKey)
+		"so this job's generated key could change if that line is removed, or is missing on another host; %s", other.line, nameKey)
 }
 
 func sharedReport(p *plan, o *others) string {

@@ -21,8 +21,8 @@ func frameworkScheduler(p *plan, _ *others) string {
 	if p.byHand {
 		remedy = "--slots 60"
 	}
-	return "this scheduler starts different tasks each minute, " +
-		"so a minute's tasks are lost if the previous run still holds the lock; " +
+	return "this command is itself a scheduler, " +
+		"so tasks that become due while its previous run still holds the lock would never start; " +
 		"let runs overlap with " + remedy
 }
 

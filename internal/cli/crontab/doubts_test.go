@@ -127,44 +127,44 @@ func TestDoubts(t *testing.T) {
 			"0 1 * * * dump >/tmp/a.sql\n0 2 * * * upload /tmp/a.sql", "0 1 * * * a >>/var/a.log\n0 2 * * * mail ops </var/a.log",
 			"0 1 * * * cd /b && pg_dump -f $(date).sql\n0 2 * * * rsync /b/ vault:",
 		}},
-		{options, `3: --prefix does not apply to the additional key "a", so it does not match the key of line 2; write "eu/a"`, []string{
+		{options, `3: the additional key "a" does not match the key of line 2, because --prefix is added only to a job's own key; write "eu/a"`, []string{
 			"# lockrun: defaults --prefix eu/\n@daily a # lockrun: --key a\n@daily b # lockrun: --with a",
 		}},
-		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h does not exceed`, []string{"@daily a"}},
+		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h is too short for`, []string{"@daily a"}},
 		{options, `1: line 2 has the same key.*\n2: line 1 `, []string{"@daily a # lockrun: --key k\n0 * * * 3 b # lockrun: --key k"}},
 
 		{options, `1: a pipeline .* pipefail.* "\{ grep \.\.\. \|\| test`, []string{
 			"@daily ./backup 2>&1 | grep -v INFO | logger", "@daily mysqldump shop | sed 1d | grep -v DEFINER | gzip >x",
 		}},
-		{options, `1: this scheduler .*--slots 60`, []string{
+		{options, `1: this command is itself a scheduler.*--slots 60`, []string{
 			"* * * * * cd app && php artisan schedule:run >> /dev/null 2>&1", "* * * * * php8.3 /srv/artisan --env prod schedule:run",
 			"* * * * * sh -c 'vendor/bin/crunz schedule:run'", "* * * * * php yii schedule/run", "* * * * * php spark tasks:run",
 			"* * * * * lockrun -b prod -k app --schedule '* * * * *' -c 'php artisan schedule:run'",
 		}},
 		{options, `1: (grep|diff) can exit 1`, []string{"@daily a | grep -v fine >>log", "@daily diff a b && c", "@daily sh -c 'a; (b | grep c)'"}},
-		{options, `1: a run counts as failed if the command's shell test is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
+		{options, `1: this line exits 1 whenever its condition is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
 		{options, `1: the job runs in the background.*--descendants wait`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},
 		{options, `1: a pipeline returns the exit code of its last command.*set -o pipefail`, []string{
 			"@daily pg_dump shop | gzip >f", "@daily a 2>&1 | logger", "@daily bash -c 'a | tee log'", "@daily a | b || alert",
 			"@daily for d in a b; do dump $d | gzip; done", "@daily (cd d && a) | sort | b",
 		}},
-		{options, `1: a host that lacks the program would record a success`, []string{
+		{options, `1: this line exits 0 .* a host without the program would record a success`, []string{
 			"@daily if [ -x ./report ]; then ./report; fi", "@daily test -x a || exit 0; a", "@daily [ ! -x a ] || a",
 			"@daily command -v a >/dev/null && a || true", "@daily if [ -f a.php ]; then php a.php; else echo none; fi",
 			"@daily if ! which a; then exit 0; fi; a", "@daily [ ! -d /srv/a ] && exit 0; a",
 		}},
-		{given(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h does not exceed --timeout 1h.*use --standby 2h \(also line 2\)`,
+		{given(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h is too short for --timeout 1h.*use --standby 2h \(also line 2\)`,
 			[]string{"@daily a\n@daily b"}},
-		{options, `3: --standby 2h does not exceed --timeout 6h`, []string{
+		{options, `3: --standby 2h is too short for --timeout 6h`, []string{
 			"# lockrun: defaults --standby 2h --timeout 1h\n@daily a\n@daily b # lockrun: --timeout 6h",
 		}},
-		{supercronic, `2: when supercronic shuts down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
+		{supercronic, `2: this job may still start while supercronic is shutting down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
 		{options, `1: \S+ hands the work to a background process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
 
 		{options, `\d: .* release directory`, []string{"@daily cd releases/20270110091500 && a", "D=/srv/releases/v12\n@daily $D/a"}},
 		{debian, `1: .* this host's name, so each host would use a different key`, []string{"@daily a --node web-1"}},
 		{options, `1: line 2 has the same command.*--key NAME"\n2: line 1 `, []string{"0 2 * * * a\n0 14 * * * a"}},
-		{options, `2: the key does not depend on APP_ENV.*--prefix`, []string{"APP_ENV=production\n0 2 * * * ~/nightly", "APP_ENV=staging\n@daily /a"}},
+		{options, `2: crontabs that differ only in the variable APP_ENV.*--prefix`, []string{"APP_ENV=production\n0 2 * * * ~/nightly", "APP_ENV=staging\n@daily /a"}},
 
 		{options, `2: (Ansible|Puppet|Chef|Salt|Whenever|another tool) manages this line`, []string{
 			"#Ansible: report\n@daily a\n@daily b", "# Puppet Name: a\n@daily a", "# Chef Name: a\n@daily a", "# Ansible managed\n@daily a",

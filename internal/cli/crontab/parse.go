@@ -267,7 +267,7 @@ func (f *filter) checkColumns(j *job) error {
 	case first[0] == '-':
 		return errors.New("the command starts with an option that only some cron implementations support; remove it")
 	case strings.Contains(j.times, "#") && f.Host.Cron != Supercronic:
-		return errors.New("cron ignores the # in the day of the week, and starts the job each week; remove the # and the number after it")
+		return errors.New("cron does not support # in the day of the week (as in FRI#2), and would start the job each week; remove the # and the number after it")
 	}
 	return nil
 }

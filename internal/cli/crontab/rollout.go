@@ -118,7 +118,7 @@ func (r *rollout) checkKey(e *entry) {
 	}
 
 	if was := slices.MinFunc(alike, func(a, b *entry) int { return a.line - b.line }); was.key != e.key {
-		r.risk(e.line, "this seems to be the job %q with the new key %q, so hosts would run it twice during the rollout; %s",
+		r.risk(e.line, "this job's key seems to have changed from %q to %q, so the job would run twice until every host has the new crontab; %s",
 			was.key, e.key, howToKeep(was.key, e.plan))
 	}
 }

@@ -168,5 +168,6 @@ func (e *Exam) checkClock(store, role string, offset, margin time.Duration) {
 	}
 	e.pass(store, role+"clock", fmt.Sprintf("the store's clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
 		when(offset.Abs() > margin+time.Second,
-			"run NTP on this host and the store's server; locking is unaffected, but --schedule and the history use the store's clock"))
+			"run NTP on this host and the store's server, because --schedule and the history use the store's clock; "+
+				"the clock difference does not affect locking"))
 }

@@ -38,6 +38,7 @@ func (e *Exam) checkNTP(synced bool, maxError time.Duration, err error) {
 		e.pass("host", "ntp", "NTP keeps this host's clock within "+ui.Duration(maxError), "")
 	default:
 		e.pass("host", "ntp", "this host's clock is not synchronised",
-			"run chrony or systemd-timesyncd (for a container, on its host); logs use this clock, as does --schedule with the local SQLite store")
+			"run chrony or systemd-timesyncd (for a container, on its host); "+
+				"a wrong clock affects log timestamps, and also --schedule if you use the local SQLite store")
 	}
 }

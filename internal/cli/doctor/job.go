@@ -71,7 +71,7 @@ func (e *Exam) checkTTL(longest time.Duration, comparison string) {
 		e.pass("job", "ttl", ttl+", based on past runs"+comparison, "")
 	default:
 		e.pass("job", "ttl", ttl+comparison, when(e.Cfg.TTL < advised,
-			"with --ttl "+ui.Duration(advised)+" a run could outlast a store outage, but a crashed host would block the job for the whole TTL"))
+			"with --ttl "+ui.Duration(advised)+" a running job could survive a store outage, but a crashed host would block the job for the whole TTL"))
 	}
 }
 
@@ -130,7 +130,7 @@ func (e *Exam) checkRisks() {
 			"every host may run the job during an outage; use this option only if that is safe")
 	case "fallback":
 		e.pass("job", "on-unavailable", "the lock is acquired in the fallback store if the primary store is down",
-			"hosts that do not share the fallback may all run the job")
+			"during an outage, hosts that use different fallback stores may each run the job")
 	case "skip":
 		e.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check to detect skipped runs")
 	}

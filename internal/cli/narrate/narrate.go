@@ -89,8 +89,8 @@ func (n *Narrator) announceTick() {
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
-		n.UI.Alarm("tick %s of %q and later ticks may have been missed, but will not be reported as missed or run by --catch-up, "+
-			"because the key ran without the schedule %q in the meantime; give each job its own key",
+		n.UI.Alarm("lockrun lost track of tick %s of %q and later ticks while the key was being used without the schedule %q, "+
+			"so they will not be reported as missed or run by --catch-up; give each job its own key",
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
 }
@@ -170,7 +170,7 @@ func (n *Narrator) refused(e run.Ending) {
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		n.Failed(err)
 	case errors.Is(err, catchup.ErrNotOwed):
-		n.Progress("nothing to do: %v; to run it, add --run-id %s", err, n.run.Request.RunID)
+		n.Progress("nothing to do: %v; to run that tick anyway, add --run-id %s", err, n.run.Request.RunID)
 	default:
 		n.skipped(e)
 	}
@@ -203,7 +203,7 @@ func (n *Narrator) released(e run.Ending) {
 			req.RunID, req.Key, e.Outcome.Traits().Phrase, show.Then("; see", n.advise().History(req.Key)))
 	case e.ReleaseErr == nil, errors.Is(e.ReleaseErr, backends.ErrLost):
 	case e.Outcome == backends.Lost:
-		n.UI.Info("cannot release the lost lease either: %v", e.ReleaseErr)
+		n.UI.Info("the lease was lost, and the request to release it also failed: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
 		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and %q may then run again: %s (key %q)%s",
 			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key,
@@ -226,7 +226,7 @@ func (n *Narrator) PausedItself(why string) {
 func (n *Narrator) Missed(step run.Step, err error) {
 	switch step {
 	case run.HoldFallback:
-		n.UI.Alarm("the fallback store is unavailable, so a run that falls back may overlap with this one: %v", err)
+		n.UI.Alarm("the fallback store is unavailable, so a run that falls back to that store on another host may overlap with this run: %v", err)
 	case run.Abandon:
 		n.UI.Warn("cannot release the lock, so %q may remain held for %s: %v", n.Cfg.Key, ui.Duration(n.run.Request.TTL), err)
 	case run.WriteRecord:

@@ -22,6 +22,6 @@ func (n *Narrator) repeatWarning() string {
 	}
 
 	return fmt.Sprintf("%q is running a second time: %s started it in the same minute and succeeded; "+
-		"a lock alone does not stop a host that starts after the first run has finished; on each host, "+
-		"add --schedule with the five time fields of the crontab line, in quotes", n.Cfg.Key, host)
+		"a lock only prevents overlapping runs, so to run the job once per scheduled time, "+
+		"add --schedule with the job's cron expression (in quotes) on each host", n.Cfg.Key, host)
 }

@@ -41,13 +41,13 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
-		return fmt.Sprintf("nothing ran: %q was not released within --wait %s, although its holder may still act on the stop request; with --replace, "+
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; --replace has asked the running job to stop, and it may still do so; "+
 			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
 	case isHeld && scheduled && n.droppedByHold(held):
-		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because the --hold-at-least of an earlier run keeps the lock for another %s; "+
+		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because an earlier run with --hold-at-least keeps the lock for another %s; "+
 			"set --hold-at-least well below the interval between ticks, or remove it", req.RunID, req.Key, ui.Duration(held.Left))
 	case isHeld && held.Final && held.SameRun && scheduled && n.Cfg.Standby > 0 && n.run.Series == nil:
-		return offTickWarning(req, n.run.Tick, "has already been tried (--standby 0 tries it again)")
+		return offTickWarning(req, n.run.Tick, "has already been tried (use --standby 0 to try it again)")
 	case isDone && scheduled:
 		return n.doneTickWarning(done)
 	case isDone && n.Code(run.Done) == 0:

@@ -106,7 +106,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 func printSystemCrontab(c *Call, next string, o crontab.Options) error {
 	olds := crontabsSharingAKey(c, next, o)
 	if olds == nil {
-		c.UI.Announce("nothing to compare with, because no system crontab contains any of these keys; specify the installed file with --to")
+		c.UI.Announce("nothing to compare with: the new crontab shares no key with any system crontab; specify the installed file with --to")
 		olds = []installed.Crontab{{}}
 	}
 
@@ -141,9 +141,9 @@ func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Cr
 		case errors.Is(err, installed.ErrIgnored):
 			c.UI.Info("ignoring %v", err)
 		case errors.Is(err, os.ErrPermission):
-			c.UI.Warn("cannot compare with %v; run this as root", err)
+			c.UI.Warn("cannot compare the new crontab with %v; run this as root", err)
 		default:
-			c.UI.Warn("cannot compare with %v", err)
+			c.UI.Warn("cannot compare the new crontab with %v", err)
 		}
 	}
 

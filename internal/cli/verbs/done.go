@@ -69,7 +69,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
-		c.UI.Alarm("no job has run with the key %q on %s; marking the run as done affects only a job with exactly this key, run id and store", key, set.Name())
+		c.UI.Alarm("no job has run with the key %q on %s; the run was marked as done anyway, so check that the key and the store are correct", key, set.Name())
 	} else if marked.NeverStarted {
 		c.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
 			show.Then("; if the run id is mistyped, undo the mark", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
@@ -92,9 +92,10 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 		c.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
 			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
-		c.UI.Alarm("the store has no schedule for %q, so the run id is used literally; if you meant a scheduled tick, mark %s too", key, asTick)
+		c.UI.Alarm("the store has no schedule for %q, so --run-id was used exactly as typed; "+
+			"if you meant a scheduled run, repeat the command with --run-id %s", key, asTick)
 	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
-		c.UI.Warn("the run id %q looks like a time but is not a tick, so marking it as done does not prevent a scheduled run; to mark a tick, "+
-			"write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
+		c.UI.Warn("the run id %q looks like a time, but scheduled runs use a different format, so none of them was marked as done; "+
+			"to mark a scheduled run, write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
 	}
 }

@@ -13,9 +13,9 @@ import (
 var hostsRow = &config.Verb{
 	Name: "hosts",
 	Help: "list the participating hosts and when each was last seen",
-	Long: "A host participates in a job once it has requested the lock at three consecutive ticks. The host is reported as silent, " +
-		"and the exit code is 1, once it has missed three ticks at which another host requested the lock.\n" +
-		"lockrun pause --host NAME drains a host, and lockrun forget --host NAME retires it.",
+	Long: "A host is listed once it has tried to run a job at three consecutive ticks (scheduled times). If it later misses " +
+		"three ticks at which other hosts tried to run the job, it is reported as silent, and the command exits 1.\n" +
+		"lockrun pause --host NAME stops a host from starting jobs, and lockrun forget --host NAME removes it from the list.",
 
 	Access:  config.Reads,
 	Options: "prefix json",

@@ -23,8 +23,8 @@ var metricsRow = &config.Verb{
 
 func checkMetrics(in *config.Input) {
 	if in.Listen != "" && !in.Flagged("listen") { // it may be meant for serve
-		in.Caution("%s makes lockrun metrics keep serving instead of printing once; remove that setting, "+
-			"and pass --listen only to the command that should serve", in.Source("listen"))
+		in.Caution("%s sets a listen address, so lockrun metrics starts a server instead of printing the metrics once; "+
+			"remove that setting, and pass --listen when you want a server", in.Source("listen"))
 	}
 }
 

@@ -21,7 +21,7 @@ var pauseRow = &config.Verb{
 	Variants: map[string]config.Variant{
 		"wait":   {Help: "how long to wait for running jobs to finish"},
 		"holder": {Help: signatureHelp},
-		"host":   {Help: "drain the host with this `--holder` name"},
+		"host":   {Help: "stop this host from starting jobs (see `lockrun hosts`)"},
 	},
 	Check: checkPause,
 }

@@ -75,7 +75,7 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 	case named:
 		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
-		return "no pause has exactly this scope; to end a pause with a different scope: " + resumeCommands(resumed.Scopes)
+		return "no pause was set with exactly this --all or --prefix option; to end the pauses that were set with other options: " + resumeCommands(resumed.Scopes)
 	}
 	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
 }

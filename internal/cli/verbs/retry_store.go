@@ -31,7 +31,7 @@ func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
 	case named && !asked:
 		return nil
 	case !readable && asked:
-		return fmt.Errorf("%s selects its store at run time; omit --backend to use whichever store it selects, or %s", l, nameIt)
+		return fmt.Errorf("%s selects its store at run time, so lockrun cannot check that it matches --backend; omit --backend, or %s", l, nameIt)
 	case !readable && vars.Doubt == "": // it will find what it finds under cron
 		return nil
 	case !readable:
@@ -53,7 +53,7 @@ func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
 	case differs && named:
 		return fmt.Errorf("%s %w than %s; omit --backend to use the crontab line's store", l, errOtherStore, given[0].Shown())
 	case differs:
-		return fmt.Errorf("%s %w than %s, as far as lockrun can tell: %s; %s", l, errOtherStore, given[0].Shown(), own[0].Shown(), nameIt)
+		return fmt.Errorf("%s %w than %s (the line appears to use %s); %s", l, errOtherStore, given[0].Shown(), own[0].Shown(), nameIt)
 	case !hasGiven && vars.Doubt != "":
 		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
 	}

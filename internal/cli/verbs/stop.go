@@ -78,7 +78,7 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 		c.UI.Notice("stopped %q on %s", job.Key, job.Holder)
 		return true
 	case storeset.Crashed:
-		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a standby may start it again, see lockrun status",
+		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see lockrun status)",
 			job.Key, job.Holder, show.WhyCrashed)
 		return true
 	case storeset.Unstoppable:

@@ -40,7 +40,7 @@ func CheckKeys(own string, additional []Key) error {
 		case strings.Contains(key.Name, "\n"):
 			invalid.Why, invalid.Remedy = "the name contains a line break", "use a single-line name"
 		case key.Name == own:
-			invalid.Why, invalid.Remedy = "it is the run's own key", "remove it from the additional keys"
+			invalid.Why, invalid.Remedy = "it is the same as the job's main key", "remove it from the additional keys"
 		case slices.ContainsFunc(additional[:i], func(earlier Key) bool { return earlier.Name == key.Name }):
 			invalid.Why, invalid.Remedy = "it is specified twice", "remove the duplicate"
 		case key.Slots < 1:

@@ -199,8 +199,8 @@ func Attach(ctx context.Context, store full.Backend, key string, token int64) (f
 	r := own.Request()
 	switch {
 	case r.Job != "":
-		return nil, &backends.UsageError{What: fmt.Sprintf("token %d of %q", token, key), Why: fmt.Sprintf("it belongs to the lease of %q", r.Job),
-			Remedy: "pass that lease's key and token, which also cover its additional keys"}
+		return nil, &backends.UsageError{What: fmt.Sprintf("token %d of %q", token, key), Why: fmt.Sprintf("this key is held as an additional key of the job %q", r.Job),
+			Remedy: "pass that job's main key and token instead"}
 	case r.With == "":
 		return own, nil
 	}

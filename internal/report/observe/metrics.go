@@ -41,7 +41,7 @@ func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultSto
 
 		err = bounded(ctx, func() error { return push(ctx, o.cfg.Pushgateway, file, rec) })
 		if err != nil {
-			return fmt.Errorf("cannot push to the Pushgateway, so the next push will include this run: %w", err)
+			return fmt.Errorf("cannot push to the Pushgateway (this run's metrics are saved for the next push): %w", err)
 		}
 		return nil
 	})

@@ -145,7 +145,8 @@ func (f totalsFile) read() (*metrics.Totals, error) {
 }
 
 func (f totalsFile) tooLarge() error {
-	return fmt.Errorf("%s has reached %d MB; move it away, and use fewer keys", f.path, maxTotalsSize>>20)
+	return fmt.Errorf("%s has reached the limit of %d MB for a metrics file; "+
+		"move it away, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
 }
 
 // replace does not wait for the disk, because other runs are waiting for the lock.

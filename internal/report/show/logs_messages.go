@@ -55,7 +55,7 @@ func (l *Log) remedy(r *backends.Record) string {
 	case r.Outcome == backends.Succeeded:
 		return "the output of recent successes is kept only with --live-output"
 	case r.Outcome == stillRunning, r.Outcome == missedHeartbeat, EndIsUnknown(r):
-		return "the output of an unfinished run is available only with --live-output, once the first snapshot has been saved"
+		return "the output of an unfinished run is available only if the job uses --live-output and has already saved some output"
 	}
 	return WhereOutputIs(r)
 }

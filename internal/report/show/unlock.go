@@ -12,8 +12,8 @@ import (
 // covers work that outlives the holder, such as an SQL statement. Knowing that the host is dead does not make unlocking safe then.
 func (a Adviser) unlock(title string, l backends.State) Choice {
 	if delay := cause.LockDelay(&l); delay > 0 {
-		return Choice{Title: fmt.Sprintf("wait until the lock is free: lockrun unlock would cancel the job's --lock-delay of %s, "+
-			"and work that the job started elsewhere may still be running", ui.Duration(delay))}
+		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s gives work that it started elsewhere time to finish, "+
+			"and lockrun unlock would cancel that delay", ui.Duration(delay))}
 	}
 	return choose(title, "", a.line("unlock", l.Key, "--token", fmt.Sprint(l.Token)))
 }

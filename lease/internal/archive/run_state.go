@@ -80,7 +80,7 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 
 // ErrTicksFull means that the ticks do not fit in the range document and must be archived individually. This can happen
 // if a job runs every few seconds and often fails.
-var ErrTicksFull = errors.New("the archived ticks exceed the document size limit")
+var ErrTicksFull = errors.New("the list of past scheduled runs is too large to store in one document")
 
 // Ticks archives the states of scheduled runs as compact ranges. Every key of runStates must be a tick (a scheduled
 // time).

@@ -58,7 +58,7 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 		case err != nil:
 			leftOut = append(leftOut, err)
 		case in.Ignored:
-			leftOut = append(leftOut, fmt.Errorf("%s: %w, because of its owner, its mode or a second hard link", path, ErrIgnored))
+			leftOut = append(leftOut, fmt.Errorf("%s: %w, because the file has the wrong owner or permissions, or more than one hard link", path, ErrIgnored))
 		case in.Text != "":
 			found = append(found, in)
 		}

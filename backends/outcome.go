@@ -70,7 +70,7 @@ var outcomeTable = []Traits{
 		Explanation: "An operator forcibly released the lease, so the command was stopped."},
 	{Outcome: Crashed, Kind: KindCutOff, Phrase: "crashed",
 		Explanation: "This run never reported a result: lockrun or its host either crashed or lost contact with the store. " +
-			"The job could run again once the lease had expired."},
+			"The job was free to run again once the lease had expired."},
 	{Outcome: Stopped, Kind: KindStop, Released: true, Conclusive: true, Phrase: "was stopped",
 		Explanation: "The command was stopped by lockrun stop or by a run with --replace. The lease was held until the command exited."},
 	{Outcome: Unavailable, Kind: KindNoStart, Refusal: true, Phrase: "could not access the store",

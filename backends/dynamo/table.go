@@ -127,7 +127,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 const writeUnitsPerRun = 20
 
 func (s *Store) checkTable(ctx context.Context) backends.Check {
-	check := backends.Checked(s, "table", "the table has no asynchronous replicas, and has enough capacity for a run", nil)
+	check := backends.Checked(s, "table", "the table's replication settings are safe for locking, and its write capacity is enough for a run", nil)
 	table, _, err := s.describe(ctx)
 
 	switch units := table.ProvisionedThroughput.WriteCapacityUnits; {

@@ -77,6 +77,6 @@ func (s *Store) checkCompaction(ctx context.Context) backends.Check {
 		return backends.Checked(s, "compaction", "old revisions are compacted", nil)
 	}
 	c := backends.Checked(s, "compaction", "the database has never been compacted, and each heartbeat adds a revision", err)
-	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h, or it will fill up")
+	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h; otherwise the database will fill up")
 	return c
 }

@@ -130,7 +130,7 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	case code == "FAILED_PRECONDITION":
 		return "use a database in native mode, not in Datastore mode"
 	case status == 401:
-		return "check that the account and its key still exist"
+		return "check that the Google account still exists and that its credentials have not been revoked"
 	case status == 403:
 		return "grant the account roles/datastore.user in project " + s.project
 	case status == 404:

@@ -57,7 +57,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 	}
 
 	in, replicas := len(l.partition.InSync), len(l.partition.Replicas)
-	inSync := fmt.Sprintf("%d of %d replicas are in sync, on %d brokers", in, replicas, len(l.nodes))
+	inSync := fmt.Sprintf("%d of %d replicas are in sync, and the cluster reports %d brokers", in, replicas, len(l.nodes))
 
 	wanted := append(settings(replicas, s.doneAge), [2]string{"max.message.bytes", "65536"})
 	wrong := cmp.Or(unusable, l.checkSettings(wanted))
@@ -83,7 +83,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 
 	if len(l.settings) == 0 {
 		unseen := backends.Checked(s, "settings", "not checked: the user lacks permission to read the topic's settings", nil)
-		unseen.Remedy = "allow DescribeConfigs on the topic; otherwise lockrun cannot detect a short retention, which loses leases and records of successful runs"
+		unseen.Remedy = "grant DescribeConfigs on the topic so that lockrun can check its retention; if the retention is too short, Kafka deletes leases and records of successful runs"
 		checks = append(checks, unseen)
 	}
 

@@ -134,7 +134,7 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 }
 
 func TestARefusedPodMentionsKubeconfig(t *testing.T) {
-	for warning, pattern := range map[string]string{"": "Forbidden; bind this Role to the account", "set": "ignored KUBECONFIG and used the pod's service account; add .context=NAME.*bind this Role to the account"} {
+	for warning, pattern := range map[string]string{"": "Forbidden; create this Role and bind it to the account", "set": "ignored KUBECONFIG and used the pod's service account; add .context=NAME.*create this Role and bind it to the account"} {
 		s := &Store{}
 		s.cluster.Warning, s.Help = warning, s.help
 

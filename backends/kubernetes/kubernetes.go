@@ -138,7 +138,7 @@ func (s *Store) remedy(status int) string {
 	case 401:
 		return "get a new token or certificate: the one from " + s.cluster.From + " has expired, or is for another cluster"
 	case 403:
-		return "bind this Role to the account: kubectl create role lockrun -n " + s.namespace + " --verb=" + strings.Join(verbs, ",") + " --resource=leases"
+		return "create this Role and bind it to the account: kubectl create role lockrun -n " + s.namespace + " --verb=" + strings.Join(verbs, ",") + " --resource=leases"
 	case 404:
 		return "correct the namespace in the URL, or create it: kubectl create namespace " + s.namespace
 	case 429:

@@ -133,7 +133,7 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 	options, err := c.keys()
 	if err != nil {
 		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Permanent: true,
-			Remedy: "put user credentials or an nkey seed in " + c.url.Param("credentials")}
+			Remedy: "check that " + c.url.Param("credentials") + " is a readable NATS .creds file or nkey seed file"}
 	}
 
 	config, err := secret.Current(c.tls)
@@ -188,7 +188,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 
 	if backends.IsHangUp(err) {
 		return nil, &backends.Error{Err: backends.InWords(server+": the server closed the connection", err),
-			Remedy: "check the server's log, and whether the port needs TLS or handshake_first=true"}
+			Remedy: "check the server's log, and whether the port needs TLS; if the server expects the TLS handshake first, add handshake_first=true to the URL"}
 	}
 
 	return conn, explain(ctx, server, trace.Attribute(ctx, err))

@@ -108,7 +108,7 @@ func (s *Store) fullness(what string, used uint64, limit int64) backends.Check {
 
 	check := backends.Checked(s, "size", fmt.Sprintf("the %s uses %.0f%% of its %.1f MiB", what, 100*share, float64(limit)/(1<<20)), nil)
 	if share >= 0.8 {
-		check.Remedy = "run lockrun prune, or raise the limit; a full " + what + " stops all jobs"
+		check.Remedy = "run lockrun prune, or raise the limit; no job can run once the " + what + " is full"
 	}
 
 	return check

@@ -126,7 +126,7 @@ func (l link) info() (reply, error) {
 	case r.Config.MaxAge > 0:
 		err = backends.Permanent(fmt.Sprintf("the bucket drops entries older than %v", r.Config.MaxAge), "use a bucket without a TTL")
 	case r.Config.Retention == nats.InterestPolicy:
-		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "use a bucket that lockrun init has created")
+		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "choose a new bucket name in the URL, and run lockrun init")
 	}
 
 	return r, err

@@ -57,7 +57,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	case len(u.Hosts) == 0 || bucket == "" || strings.ContainsAny(bucket, notInNames):
 		return nil, u.Wrong("the URL must name a host and a bucket", u.Scheme+"://h1:4222,h2:4222/lockrun")
 	case strings.ContainsAny(domain, notInNames):
-		return nil, u.Wrong("domain is not a valid JetStream domain name", "a name like domain=hub")
+		return nil, u.Wrong("the domain parameter is not a valid JetStream domain name", "a name like domain=hub")
 	}
 
 	c, err := newClient(u, o.WithDefaults().Timeout)

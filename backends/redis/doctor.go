@@ -102,11 +102,11 @@ func (e *exam) checkRights(ctx context.Context) error {
 	cause := "the server allows every command that a run needs"
 	switch {
 	case needed != nil:
-		cause = "the user lacks permission to run jobs"
+		cause = "the user lacks Redis permissions that every run needs"
 	case slices.Contains(useful, "+asking"):
 		cause = "the user lacks permission for ASKING, so jobs may be stopped while the cluster is resharded"
 	case useful != nil:
-		cause = "waiting runs are not notified when a lock is released, so they start later"
+		cause = "the user lacks Pub/Sub permissions, so waiting runs are not notified when a lock is released and must poll"
 	}
 
 	missing := slices.Concat(needed, useful)
@@ -152,7 +152,7 @@ func (e *exam) checkScheme(ctx context.Context) {
 	answers, _ := e.store.servers.send(ctx, e.addr, commands...)
 	for _, answer := range answers {
 		if names, _ := answer.([]any); len(names) > 0 {
-			e.add("scheme", true, false, "the server also has locks created with the URL scheme "+e.store.otherScheme()+", which do not block runs that use this URL",
+			e.add("scheme", true, false, "the server also has locks created with the URL scheme "+e.store.otherScheme()+", which is incompatible with this URL's scheme",
 				"use the same URL scheme on all hosts")
 			return
 		}
@@ -239,7 +239,7 @@ func (e *exam) checkPersistence() {
 	saved := lastSave != "err" && e.info["aof_last_write_status"] != "err"
 
 	e.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
-		"set appendonly yes, and check the disk if a save failed; otherwise a restart can lose leases and records of successful runs")
+		"set appendonly yes so that leases and records of successful runs survive a restart; if a save failed, check the disk")
 }
 
 func (e *exam) checkReplicas() {

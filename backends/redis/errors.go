@@ -26,7 +26,7 @@ var advice = []struct {
 }{
 	{"WRONGPASS", "check the user name and password", true},
 	{"NOAUTH", "set the password in the URL or with password_file", true},
-	{"protected mode", "set a password, or configure the server's bind addresses", true},
+	{"protected mode", "set a password on the Redis server, or configure its bind addresses", true},
 	{noPasswordNeeded, "check host and port; if this is the right server, remove the password", true},
 	{"CROSSSLOT", "use redis+cluster:// on all hosts (with TLS, rediss+cluster://), since this is a cluster", true},
 	{"not allowed in cluster mode", "use redis+cluster:// without a database number, since this is a cluster", true},

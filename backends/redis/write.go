@@ -100,8 +100,8 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 
 	got, err := s.sendSwap(ctx, name, version, keys, args)
 	if refused(err, "TWIN exists") {
-		err = backends.Permanent("this key already has a separate lock on this server, created with the URL scheme "+s.otherScheme(),
-			"use the same URL scheme on all hosts, or delete the Redis key "+s.twin(name)+" if all hosts have already switched to this URL")
+		err = backends.Permanent("this key has already been used on this server with the incompatible URL scheme "+s.otherScheme(),
+			"use the same URL scheme on all hosts; if all hosts have already switched to this URL, delete the Redis key "+s.twin(name))
 	}
 	if err != nil {
 		return backends.Item{}, time.Time{}, err

@@ -91,7 +91,7 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 
 	check := backends.Checked(s, "schema", used, nil)
 	if len(others) > 0 {
-		check.Cause += "; other database users may have separate locks, because the lock table also exists in " + strings.Join(others, ", ")
+		check.Cause += "; a lock table also exists in " + strings.Join(others, ", ") + ", so other database users may not share this user's locks"
 		check.Remedy = "specify the schema on all hosts, with table=SCHEMA." + s.tableName
 	}
 

@@ -51,7 +51,7 @@ func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 
 		count = string(threads[0][0])
 		if count == "0" {
-			return backends.Checked(s, "replicas", "no replicas are visible, but listing them requires the PROCESS privilege", nil)
+			return backends.Checked(s, "replicas", "either no replicas are connected, or the user lacks the PROCESS privilege needed to list them", nil)
 		}
 	}
 

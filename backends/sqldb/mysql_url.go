@@ -73,7 +73,7 @@ func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
 	case c.User == "" || c.DBName == "":
 		return nil, u.Wrong("the URL must name a user and a database", example)
 	case err == nil && info.IsDir():
-		return nil, u.Wrong("socket is a directory", "the path of the socket file, like socket=/run/mysqld/mysqld.sock")
+		return nil, u.Wrong("the socket parameter is a directory", "the path of the socket file, like socket=/run/mysqld/mysqld.sock")
 	case c.Addr == "" && len(u.Hosts) != 1:
 		return nil, u.Wrong("the URL must name exactly one host", example+", with the address of the primary server")
 	case c.Addr == "":

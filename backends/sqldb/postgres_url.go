@@ -289,7 +289,7 @@ func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
 			return &backends.UsageError{
 				What:   p.Scheme + " URL",
 				Why:    "lockrun does not support " + name + " (" + variableOf(name) + ")",
-				Remedy: "remove the parameter from the URL; if the job needs the environment variable, set it only inside the job",
+				Remedy: "remove the setting from the URL and from lockrun's environment; if the job needs " + variableOf(name) + ", set it only inside the job",
 			}
 		}
 	}

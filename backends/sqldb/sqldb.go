@@ -84,7 +84,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, err
 	}
 	if socket := u.Param("socket"); socket != "" && socket[0] != '/' {
-		return nil, u.Wrong("socket is not an absolute path", u.Scheme+"://user@/database?socket=/run/server/socket")
+		return nil, u.Wrong("the socket parameter is not an absolute path", u.Scheme+"://user@/database?socket=/run/server/socket")
 	}
 
 	to, err := d.readURL(u, o.WithDefaults().Timeout)

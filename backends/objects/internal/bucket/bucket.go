@@ -48,7 +48,7 @@ func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, e
 	has := map[string]bool{"s3": logins.AWS != nil, "gs": logins.Google != nil, "azblob": logins.Azure != nil}
 	if !has[u.Scheme] {
 		return nil, &backends.UsageError{What: u.Scheme + " URL", Why: "the driver does not support this URL scheme",
-			Remedy: "use the Open function of this store's package; objects.Open accepts s3://, gs:// and azblob://"}
+			Remedy: "use a driver that matches the scheme, such as objects.Open for s3://, gs:// and azblob://"}
 	}
 
 	d := dialects[u.Scheme]

@@ -60,7 +60,7 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 		return u.TLS()
 	case "", "false":
 	default:
-		return nil, u.wrong("tls has an invalid value", "use tls=true, or tls=verify-ca or tls=skip-verify for weaker verification")
+		return nil, u.wrong("tls has an invalid value", "use tls=true, or one of the less secure values verify-ca and skip-verify")
 	}
 
 	if u.Param("ca") != "" {
@@ -148,7 +148,7 @@ func (u *URL) setCertificate(c *tls.Config) error {
 		c.Certificates = []tls.Certificate{first}
 		last.Store(&first)
 	case errors.As(unusable, new(*os.PathError)):
-		return u.wrong("cert and key cannot be used: "+fileCause(unusable), remedy)
+		return u.wrong("the client certificate and its key cannot be loaded: "+fileCause(unusable), remedy)
 	}
 
 	current := func() (*tls.Certificate, error) {
@@ -156,7 +156,7 @@ func (u *URL) setCertificate(c *tls.Config) error {
 			last.Store(&pair)
 		}
 		if last.Load() == nil {
-			return nil, unusableFile("cert "+cert+" and its key cannot be used: "+fileCause(unusable), remedy)
+			return nil, unusableFile("the client certificate "+cert+" and its key cannot be loaded: "+fileCause(unusable), remedy)
 		}
 
 		return last.Load(), nil

@@ -18,7 +18,7 @@ func TestTLSParameters(t *testing.T) {
 		{"?tls=true&key=" + noPEM, "the key parameter is set without the cert parameter"},
 		{"?tls=yes", "tls has an invalid value"},
 		{"?server_name=x", "server_name is set, but TLS is off"},
-		{"?tls=true&cert=/nowhere.pem", "cert and key cannot be used"},
+		{"?tls=true&cert=/nowhere.pem", "the client certificate and its key cannot be loaded"},
 	} {
 		u, err := ParseURL("kafka://h/t" + c.query)
 		if err != nil {

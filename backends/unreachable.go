@@ -54,7 +54,7 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	case errors.Is(err, context.Canceled):
 		return "the request was cancelled", "", false
 	case errors.As(err, &dns):
-		return "DNS lookup of " + dns.Name + " failed: " + dns.Err, "check the host in the URL, and this host's name servers", false
+		return "DNS lookup of " + dns.Name + " failed: " + dns.Err, "check the host name in the URL and the local DNS settings", false
 	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
 		return "the server does not speak HTTP", "check host and port, and whether that port needs TLS", false
 	case errors.Is(err, syscall.ECONNREFUSED):

@@ -56,7 +56,7 @@ func TestCertificatesAreReadAtEachLogin(t *testing.T) {
 		own := testserver.NewCerts(t)
 		own.Empty(t)
 		s := driver.Open(t, url+own.Query())
-		backendtest.Refuses(t, s, backendtest.Permanent, own.File+" and its key cannot be used")
+		backendtest.Refuses(t, s, backendtest.Permanent, own.File+" and its key cannot be loaded")
 
 		own.ReplaceWith(t, testserver.NewCerts(t))
 		backendtest.Refuses(t, s, backendtest.Permanent, "unknown authority")

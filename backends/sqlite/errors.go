@@ -47,7 +47,7 @@ func (s *Store) explain(err error) error {
 		e.Remedy, e.Permanent = limit, false
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
 		e.Err, e.Permanent = backends.InWords("the database is locked by another process", err), false
-		e.Remedy = listUsers + s.path + " lists the processes that have the database open"
+		e.Remedy = "run " + listUsers + s.path + " to list the processes that have the database open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if the disk is not full, check the kernel log for disk errors", false
 	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // as after an error of the disk

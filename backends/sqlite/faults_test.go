@@ -181,15 +181,15 @@ func TestClock(t *testing.T) {
 // CON-05: files that are not lockrun's are named in one line, and stay as they are.
 func TestForeignFiles(t *testing.T) {
 	for want, spoil := range map[string]func(path string){
-		"not a database":                        func(path string) { os.WriteFile(path, []byte(strings.Repeat("somebody's text ", 20)), 0o600) },
-		"another program's database":            func(path string) { sql(t, path, "CREATE TABLE users (id)") },
-		"another version":                       func(path string) { sql(t, path, "CREATE TABLE lockrun2 (id)") },
-		"is missing":                            func(path string) { acquire(t, backend(t, path), "k"); sql(t, path, "DROP TABLE "+table) },
-		"no such column":                        func(path string) { sql(t, path, "CREATE TABLE "+table+" (name)") },
-		"unable to open":                        func(path string) { os.Mkdir(path, 0o700) },
-		"does not exist":                        func(path string) { os.Remove(filepath.Dir(path)) },
-		"not a directory":                       func(path string) { os.Remove(filepath.Dir(path)); os.WriteFile(filepath.Dir(path), nil, 0o600) },
-		"locked by another process; fuser -v /": func(path string) { acquire(t, backend(t, path), "x"); sql(t, path, "BEGIN IMMEDIATE") },
+		"not a database":             func(path string) { os.WriteFile(path, []byte(strings.Repeat("somebody's text ", 20)), 0o600) },
+		"another program's database": func(path string) { sql(t, path, "CREATE TABLE users (id)") },
+		"another version":            func(path string) { sql(t, path, "CREATE TABLE lockrun2 (id)") },
+		"is missing":                 func(path string) { acquire(t, backend(t, path), "k"); sql(t, path, "DROP TABLE "+table) },
+		"no such column":             func(path string) { sql(t, path, "CREATE TABLE "+table+" (name)") },
+		"unable to open":             func(path string) { os.Mkdir(path, 0o700) },
+		"does not exist":             func(path string) { os.Remove(filepath.Dir(path)) },
+		"not a directory":            func(path string) { os.Remove(filepath.Dir(path)); os.WriteFile(filepath.Dir(path), nil, 0o600) },
+		"locked by another process; run fuser -v /": func(path string) { acquire(t, backend(t, path), "x"); sql(t, path, "BEGIN IMMEDIATE") },
 	} {
 		path := file(t)
 		spoil(path)

@@ -75,7 +75,7 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 		return a, err
 	case <-time.After(200 * time.Millisecond):
 		return answer{}, &backends.Error{Err: backends.InWords("access to the database file timed out", ctx.Err()),
-			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path}
+			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path + " to see which processes have the file open"}
 	}
 }
 

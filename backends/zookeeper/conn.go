@@ -20,7 +20,7 @@ var (
 	errOutOfTurn = errors.New("the server sent a response out of order")
 	errNeedsSASL = backends.Permanent("the server requires SASL or another authentication scheme that is not configured",
 		"lockrun does not support SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
-	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "correct host and port"}
+	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "check the host and port in the URL"}
 )
 
 // conn is a connection to one server. Requests may be sent while it is still being made, and are answered in order.

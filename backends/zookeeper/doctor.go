@@ -34,7 +34,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	default:
 		checks = append(checks,
 			backends.Checked(s, "chroot", s.root+" exists", nil),
-			backends.Checked(s, "rights", "nodes can be read, written, created and deleted", nil),
+			backends.Checked(s, "rights", "znodes can be read, written, created and deleted", nil),
 			backends.Checked(s, "quorum", "a write was confirmed", nil),
 			s.checkQuota(ctx))
 	}

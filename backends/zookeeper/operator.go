@@ -44,8 +44,8 @@ func (s *Store) firstRefusal(answers []answer) error {
 
 // stuck is the error for a document whose transactions keep failing.
 func (s *Store) stuck(name string) error {
-	return &backends.Error{Err: fmt.Errorf("the node %s cannot be changed", s.path(name)),
-		Remedy: "check whether another program writes to the node or has created child nodes"}
+	return &backends.Error{Err: fmt.Errorf("the znode %s cannot be changed", s.path(name)),
+		Remedy: "check whether another program writes to the znode or has created child znodes"}
 }
 
 // unreachable is the error for a server that has not answered.

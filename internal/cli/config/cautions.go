@@ -25,7 +25,7 @@ func (s *resolver) cautionEmbedded() {
 	}
 
 	if why, remedy := s.signOfSharedStore(); why != "" {
-		s.caution("using the embedded store (a local SQLite file), whose locks apply only to this host and user, even though %s; %s", why, remedy)
+		s.caution("using the embedded store (a local SQLite file) even though %s, so locks apply only to this host and user; %s", why, remedy)
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *resolver) cautionSchedule() {
 
 	parsed, err := schedule.Parse(expr)
 	if err == nil && !schedule.SameZone(zone, parsed.Zone()) {
-		s.caution("the environment variable CRON_TZ is %s, but --schedule is evaluated in %s, so runs may be dropped; "+
+		s.caution("the environment variable CRON_TZ is %s, but --schedule is evaluated in %s, so runs may be skipped; "+
 			"specify the time zone that your cron uses, like --schedule 'CRON_TZ=%[1]s %[3]s'", zone, parsed.Zone(), expr)
 	}
 }

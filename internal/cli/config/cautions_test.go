@@ -22,7 +22,7 @@ func TestCautions(t *testing.T) {
 		{env: "LOCKRUN_BACKEND=", want: "LOCKRUN_BACKEND is set but empty"},
 		{env: "LOCKRUN_BACKEND=", flags: "-b redis://h"},
 
-		{env: conf(prod), want: "defines [backends.prod]; select the configured store with -b prod"},
+		{env: conf(prod), want: "defines [backends.prod], so locks apply only to this host and user; select the configured store with -b prod"},
 		{env: conf(prod + "[jobs.other]\nbackend = 'prod'"), want: "defines [backends.prod]"},
 		{env: conf(prod), flags: "-b prod"},
 		{env: conf(prod), flags: "--record prod"},

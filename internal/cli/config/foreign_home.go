@@ -34,8 +34,8 @@ func (s *resolver) checkForeignHome() {
 	own, ignored := home.StateDir(home.Own(s.getenv, uid)), home.StateDir(s.getenv)
 	database := filepath.Join(ignored, home.DatabaseName)
 	if own != "" && ignored != "" && own != ignored && unix.Access(database, unix.W_OK) == nil {
-		s.caution("using the default store in %s instead of %s, which is in another user's home directory; the two do not share locks, so "+
-			"choose a store with --backend sqlite:///PATH", own, database)
+		s.caution("using the default store in %s instead of %s, which is in another user's home directory; these stores do not share locks, so "+
+			"choose one with --backend sqlite:///PATH", own, database)
 	}
 }
 

@@ -26,7 +26,7 @@ func (s *resolver) keepOlderJob(verbs Verbs, argv []string) (kept bool) {
 	s.commandLine = run
 
 	s.cfg.Warnings = append(s.cfg.Warnings, "running the program "+name+" as a job, because an environment variable or config file sets a key; "+
-		"if you meant the program, put -- before its name; otherwise unset the key to run lockrun "+name)
+		"if you meant the program, put -- before its name; if you meant lockrun "+name+", unset the key")
 	return true
 }
 

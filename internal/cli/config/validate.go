@@ -111,7 +111,7 @@ func (s *resolver) validateStandby() {
 	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.verb.RunOptions != WrapsRuns {
 		c.Standby = 0
 		if s.flagged("standby") {
-			s.conflict("--standby needs a way to recognise the same run on another host; add --schedule or --run-id", []string{"standby"})
+			s.conflict("--standby needs --schedule or --run-id to identify the run to take over", []string{"standby"})
 		}
 	}
 
@@ -132,7 +132,7 @@ func (s *resolver) validateAttempts() {
 	namedElsewhere := forCrontab || (s.verb.RunOptions == ExaminesRun && !s.flagged("attempts"))
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
-		s.conflict("%s needs a way to recognise attempts at the same run; add --schedule or --run-id", []string{"attempts"}, from)
+		s.conflict("%s needs --schedule or --run-id to identify the run whose attempts are counted", []string{"attempts"}, from)
 	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
 		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; use --on-unavailable fail, and add --wait to tolerate a store outage",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)

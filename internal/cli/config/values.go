@@ -206,7 +206,7 @@ var outcomes = func() string {
 func checkOutcomes(list string) error {
 	for _, o := range OutcomesOf(list) {
 		if !slices.Contains(AllOutcomes, o) {
-			return errors.New("is not a list of outcomes; valid outcomes are " + outcomes)
+			return errors.New("contains an invalid outcome; valid outcomes are " + outcomes)
 		}
 	}
 	return nil

@@ -15,7 +15,7 @@ func Check(text string, o Options) []Finding {
 	_, jobs := f.parse(text)
 
 	if len(jobs) > 0 && forUnix(text) != text {
-		f.note(1, "cron cannot read carriage returns or a byte order mark; lockrun crontab removes them")
+		f.note(1, "cron cannot read carriage returns or a byte order mark; convert the file with lockrun crontab to remove them")
 	}
 
 	for _, j := range jobs {
@@ -103,7 +103,7 @@ func (f *filter) checkSchedule(j *job, expr string, catchesUp bool) {
 	switch {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		f.note(j.line, "--schedule %s differs from the line's time fields, so runs may be dropped; write --schedule '%s'",
+		f.note(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write --schedule '%s'",
 			ui.Quoted(expr), right)
 	case !f.Host.Cron.obeysZone() && schedule.HasZone(expr) && schedule.SameZone(s.Zone(), f.Zone):
 	case !schedule.SameZone(s.Zone(), zone):

@@ -88,7 +88,7 @@ func beyondDefaults(p *plan, _ *others) string {
 	if mark := p.markInPlaceOfCall(); mark != "" {
 		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, mark)
 	}
-	return fmt.Sprintf("this line already calls lockrun, so the crontab's default options are not added to it; it has no %s, so %s; %s",
+	return fmt.Sprintf("the crontab's default options do not apply to a line that already calls lockrun; this line has no %s, so %s; %s",
 		strings.Join(lacks, " and no "), harm, remedy)
 }
 

@@ -72,7 +72,7 @@ func percentSign(p *plan, _ *others) string {
 			"but other cron implementations treat it as the start of standard input; %s", p.Host.Cron, useScript)
 	case !literal && isText:
 		return `the command has an unescaped %: most cron implementations cut the command off there, while BusyBox and supercronic would run the rest outside the lock; ` +
-			`write \% outside of quotes, or ` + useScript
+			`write it as an unquoted \%, or ` + useScript
 	}
 	return ""
 }
@@ -119,7 +119,7 @@ func ignoredZone(p *plan, _ *others) string {
 
 func ignoredVariables(p *plan, _ *others) string {
 	if p.Host.Cron == BusyBox && p.vars.forLockrun() != nil {
-		return "BusyBox's cron does not pass the crontab's LOCKRUN_ environment variables to jobs; use options or the config file"
+		return "BusyBox's cron does not pass the crontab's LOCKRUN_ environment variables to jobs; use command-line options or the config file"
 	}
 	return ""
 }

@@ -78,8 +78,11 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	return all, v.Err()
 }
 
-// askToStop writes the stop request to the first available store, which is enough because the lease holder watches all of
-// its stores. It returns false if no store responds, if the job has just ended, or if the run is still acquiring its leases.
+// askToStop writes the stop request to the first available store. One store is enough, because the lease holder watches
+// all of its stores.
+//
+// It returns false if no store responds, or if the store reports that the lease is not held. The latter happens when the
+// job has just ended, or when the run is still acquiring its leases.
 func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
 	for _, l := range h {
 		tries := 0

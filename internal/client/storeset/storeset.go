@@ -153,8 +153,8 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add adds the store m to the set. A fallback store can be shared by several main stores, so if m is only a fallback, Add
-// restricts it to the keys of this set's main store.
+// Add adds the store m to the set. If m is only a fallback, Add wraps it to hide the keys of jobs that have a different
+// main store, because such jobs can share one fallback.
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {

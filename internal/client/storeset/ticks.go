@@ -10,9 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// ShareTicks copies information about finished ticks from one of a job's stores to another. If a backend lists a tick as
-// missed or unfinished, but another store shows that the tick has ended, ShareTicks marks it as finished in that backend.
-// Call it after a scheduled run.
+// ShareTicks marks a tick (a scheduled run) as finished in each store that grants the job's leases, if another of the
+// job's stores shows that the tick has finished. Call it after a scheduled run.
 //
 // This matters while a job is being migrated between stores. Some hosts still use only the old store, so the new store
 // considers their ticks missed. Without ShareTicks, --catch-up would run those ticks again once the old store is removed.
@@ -41,8 +40,8 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
-// endedElsewhere returns the ticks that the store `own` lists as missed or unfinished, but that another store lists as
-// ended. e is the key's entry in `own`.
+// endedElsewhere returns the ticks that e lists as missed or unfinished, but that have finished according to another
+// store. The parameter own is the store that e was read from.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
 	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
 		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning

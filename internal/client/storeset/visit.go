@@ -102,7 +102,7 @@ func (s *Set) retry(ctx context.Context, do func(context.Context) error) error {
 	})
 }
 
-// answered converts ErrNotHeld to nil, because it means that there was nothing to do, not that the store failed.
+// answered converts ErrNotHeld to nil, because ErrNotHeld is a normal response and not a store failure.
 func answered(err error) error {
 	if errors.Is(err, backends.ErrNotHeld) {
 		return nil

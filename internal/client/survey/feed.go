@@ -39,8 +39,8 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only the last few minutes of a key's history. This is the minimum for a
-// first poll, because later polls reread those minutes and would report any unseen record as new.
+// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip
+// those minutes, because later polls read them too and would mistake their records for new ones.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -138,8 +138,8 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	return nil
 }
 
-// since returns the time from which the next poll must read records. It is somewhat earlier than the previous read,
-// because records can be written late. If refusal is true, the result applies to the records of refused runs.
+// since returns the time from which the next poll must read the records of finished runs, or of refused runs if refusal
+// is true. Consecutive polls overlap, because records can be written late.
 func (p progress) since(refusal bool) time.Time {
 	if refusal {
 		return time.Unix(p.refusals, 0).Add(-lateRefusal)
@@ -147,14 +147,15 @@ func (p progress) since(refusal bool) time.Time {
 	return time.Unix(p.runs, 0).Add(-lateRun)
 }
 
-// rescan reports whether it is time to reread the records of runs that were refused the key. Writing such a record does
-// not change the key's revision, so they are reread every f.Rescan even if the revision is the same.
+// rescan reports whether to reread the records of runs that were refused the lease. It returns true if the key's
+// revision has changed, and also once every f.Rescan, because recording a refusal does not change the revision.
 func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. The feed
-// caches the roster, and rereads it only to detect that an operator has removed a host.
+// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. The cached
+// roster becomes stale when an operator removes a host, so the feed rereads it periodically, and at every poll while a
+// host has stopped sending requests (p.silent).
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
@@ -258,8 +259,8 @@ const fewestRecent = 5
 // noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the last poll, so that
 // [Feed.Gone] can report the old records as deleted.
 //
-// The usual evidence is that e.Began, the key's creation time, has increased. Older lockrun versions may erase that field.
-// In that case, the evidence is that all previously seen runs have disappeared from the key's history.
+// A recreated key has a later creation time, e.Began. If an older lockrun version has erased e.Began, noteForgetting
+// instead checks whether all previously seen runs have disappeared from the key's history.
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }

@@ -39,8 +39,8 @@ func (g *Gaps) Told(r backends.Record) {
 	}
 }
 
-// isOver reports whether gap, a series of missed ticks, has stopped growing. Two conditions must hold: the job has since
-// run or been paused, and no tick is currently due to run.
+// isOver reports whether gap, a series of missed ticks, has stopped growing. That is the case if the job has run or been
+// paused since the last missed tick, and no tick is currently due.
 func isOver(e *backends.Entry, gap backends.Record) bool {
 	if slices.ContainsFunc(e.Ticks, func(s backends.Stretch) bool { return s.Fate == backends.TickDue }) {
 		return false

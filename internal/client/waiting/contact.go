@@ -63,8 +63,8 @@ func (c *Contact) answered(now time.Duration) {
 	c.latestUp = now
 }
 
-// StopObserving records that the run will send no requests for a while. Because an outage could go unnoticed meanwhile, the
-// store's period of continuous availability restarts at the next response.
+// StopObserving records that the run will send no requests for a while. It resets the store's observed uptime
+// (answeredFor) to zero, because the run would not notice an outage during that time.
 func (c *Contact) StopObserving() { c.answering = false }
 
 // HasFailed reports whether any try has failed.

@@ -26,7 +26,7 @@ type replacer struct {
 }
 
 // limitFor returns how long, in total, a run with --replace waits for the current lease holder to stop. If the holder
-// supports stop requests, the wait is unlimited, because the holder will either stop or lose its lease.
+// honours stop requests, the wait is unlimited, because the holder will either stop or lose its lease.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {
 	willStop := !holder.Unstoppable || holder.Token == r.stoppable
 

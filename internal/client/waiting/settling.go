@@ -13,9 +13,9 @@ import (
 // The delay is called the settling period, and lasts until the run has seen the store respond for a few seconds without a
 // failure. During that period, lease requests carry a backends.Caution, which allows the store to refuse a key that is free.
 //
-// A run that is refused in this way must wait rather than skip its job, because no other run holds the key. The refusal does
-// not prove that the store is healthy, because it needs only a read, which succeeds even on a full disk. If a request fails,
-// the settling period starts again, and the usual time limits for store failures apply.
+// A run that is refused a free key must wait rather than skip its job, because no other run holds the key. Such a
+// refusal does not prove that the store is healthy: even a store with a full disk can refuse a lease, which involves no
+// write. If a request fails, the settling period starts again, and the usual time limits for store failures apply.
 
 const (
 	// ReportTime is how long a run waits, once the store is responding, before it reruns a tick or run id that has no
@@ -82,7 +82,8 @@ func (m *moment) waitDeadline() time.Duration {
 // cautionForQueue is like m.caution, but for a run that is about to wait in the key's queue. It returns the flags that
 // delay acquiring a free key after an outage, and the time at which to request the lease again.
 //
-// It returns no flags if the key is simply busy. That wait can be long, and the flags must apply for only a few seconds.
+// It returns no flags if the run is waiting only because the key is busy. The flags must expire within seconds, but a
+// busy key can keep the run in the queue for much longer.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 

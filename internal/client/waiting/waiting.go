@@ -17,8 +17,8 @@
 //	another run, or a pause          --wait
 //	a run of the same tick or id     the longer of --wait and --standby, which then also applies to later blockers
 //	a holder that --replace stops    --wait if set; otherwise until the holder stops, if it honours stop requests
-//	a dead waiter, or a              one extra minute regardless of options, because otherwise no host might run the job
-//	provisional lease
+//	a dead waiter                    one extra minute regardless of options, because otherwise no host might run the job
+//	a provisional lease              the same as for a dead waiter
 //
 // # Waiting during an outage
 //
@@ -33,9 +33,9 @@
 // first. Two kinds of run may wait past the next tick: a run with --wait that is already queued, and a run with --standby
 // that has seen another host running its tick.
 //
-// With --on-unavailable, only a queued run waits for the store, and no longer than it would wait for the key. If the option
-// is set to "run" or "fallback", the wait ends when the lease or pause that blocked the run expires. That limit does not
-// apply to a standby whose tick is running on another host.
+// With --on-unavailable skip, run or fallback, only a queued run waits for the store, and no longer than it would wait
+// for the key. With "run" or "fallback", the wait also ends when the lease or pause that blocked the run expires, unless
+// the run is a standby whose tick is running on another host.
 //
 // # Waiting after other store errors
 //
@@ -43,17 +43,17 @@
 // it starts, and a password changes on the server before it changes on the hosts. However, a configuration error must be
 // reported promptly. Such errors are therefore retried for at most two minutes, subject to these limits:
 //
-//	incompatible lockrun version,    no wait
-//	or invalid command line
+//	incompatible lockrun version     no wait
+//	invalid command line             no wait
 //	--standby or --catch-up          until the next tick; no wait if the first request of an interactive run fails
 //	a run that is already waiting    no longer than during an outage
 //	any other run                    no wait
 //
 // # Request timeouts
 //
-// Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that may not wait therefore
-// has a single deadline, and any other run ends within one timeout of its limit. Cleaning up after giving up on a store
-// adds less than a second.
+// Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that is not allowed to wait
+// therefore has a single deadline, and any other run overruns its time limit by at most one timeout. Cleaning up after
+// giving up on a store adds less than a second.
 package waiting
 
 import (
@@ -228,8 +228,8 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// Mark this request as the last one if the run's wait time is over. With --standby or --replace that is not known in
-	// advance, because the time limit depends on which holder the response reports.
+	// Mark this request as the last one if the run's time limit has passed and cannot change. With --standby or --replace,
+	// the response can still extend the limit, depending on who holds the key.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -268,9 +268,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// mayStandBy is true until the --standby period ends. During that period, if another host starts the same tick, this
-	// run must wait so that it can take over. It must therefore not send a final request (Step.Last), because the store
-	// records the run as skipped when it refuses a final request.
+	// Do not send a final request (Step.Last) during the --standby period, because the store records a refused final request
+	// as a skipped run. If another host has just started the same tick, this run must instead keep waiting, ready to take
+	// over.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -288,8 +288,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// Enter the queued phase only when the key is known to be busy. A transient refusal does not prove that: it means that
-	// another run has briefly reserved the key, and that run may never start its job.
+	// Enter the queued phase only when the key is known to be busy. After a transient refusal, the key is merely reserved by
+	// another run, which may never start its job.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -353,8 +353,8 @@ func (m *moment) afterQueue() Step {
 	// limitFor may then allow this run to wait longer.
 	m.failedSince = m.failedSince || hasFailed
 
-	// With several stores, an operator may have paused the key in only one of them. Waiting in the queue of a different
-	// store may then return immediately, so sleep to avoid a busy loop.
+	// Sleep to avoid a busy loop if the key may be paused in only one of several stores. The store in which the run queues
+	// could see the key as free, and end every wait immediately.
 	pausedElsewhere := m.SeveralStores && m.Refusal.Paused
 	if hasFailed || pausedElsewhere {
 		return Step{Do: Sleep, Until: m.keyDeadline()}
@@ -362,9 +362,9 @@ func (m *moment) afterQueue() Step {
 	return m.ask()
 }
 
-// extendWait lets a run keep retrying past its deadline, for at most longestTransient. It is used when the key is blocked
-// only temporarily, for example by the queue entry of a dead process.
-// The key may soon be free, or have a new holder for which this run may wait longer (with --standby).
+// extendWait lets a run retry for up to longestTransient past its deadline when the key is blocked only temporarily, for
+// example by the queue entry of a dead process. Retrying is worthwhile because the key may soon be free, or be acquired
+// by a run for which --standby allows a longer wait.
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -375,9 +375,8 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// A sleep normally restarts the request timeout. The exception is a run that is waiting for the store to become stable
-	// after a failure. If its timeout restarted, a store that keeps failing and recovering could make the run wait
-	// forever.
+	// Restart the request timeout after a sleep, unless the run is waiting for the store to become stable after a failure.
+	// Without that exception, a flapping store could make the run wait forever.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
@@ -404,9 +403,9 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// hungUntilLimit is true if the latest retry hung until the run's deadline. The store may have recovered in the
-	// meantime, so the run sends one more short request before giving up. (Shorter timeouts for all retries would also
-	// detect the recovery, but would fail on a slow store.)
+	// If the latest retry hung until the run's deadline, send one more short request before giving up, because the store may
+	// have recovered while that retry was stuck. Do not shorten every retry's timeout instead, or no request to a slow store
+	// would succeed.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 
@@ -419,8 +418,8 @@ func (m *moment) afterFailure(err error) Step {
 	if waitsForKey := m.phase > acquiring && m.now < m.keyDeadline(); waitsForKey {
 		return Step{Do: Sleep, Until: until, Notice: StoreLost, Err: err}
 	}
-	// If the run uses several stores, set Leave to release its queue entry and leases before sleeping. They could
-	// otherwise block runs that do not need the failed store.
+	// A run that uses several stores gives up its queue entry and leases before sleeping (Leave), so that it does not block
+	// runs that need only the healthy stores.
 	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores}
 }
 

@@ -157,8 +157,9 @@ func (w *watcher) guardJob() {
 // proveJobGone waits until all of the job's processes are confirmed dead, so that the lease can be
 // released safely. It returns false on timeout, or immediately if there is no lease to release.
 //
-// The timeout is normally proofTimeout. With the SQLite store, the wait lasts up to the lease's
-// expiry, because giving up would close the files in w.job.Keep and thereby release the lease.
+// The timeout is normally proofTimeout. With the SQLite store, the guard waits until the lease
+// expires if necessary, because exiting would release the lease by closing its lock files
+// (w.job.Keep).
 func (w *watcher) proveJobGone() bool {
 	keepsFiles := len(w.job.Keep) > 0
 	needed := keepsFiles || w.crashOrders != nil
@@ -176,9 +177,11 @@ func (w *watcher) proveJobGone() bool {
 	return w.job.awaitProof(max(now+proofTimeout, w.leaseEnd))
 }
 
-// watch enforces the deadline and periodically scans for the job's processes until lockrun dies.
-// The scans are needed for commands such as `su - user -c job`, whose child has a new process group
-// and environment, and can therefore be identified only while its parent is alive.
+// watch runs until lockrun dies. It kills the job if w.deadline passes, and periodically scans for
+// the job's processes.
+//
+// The scans are needed for commands such as `su - user -c job`, whose child has a new process
+// group and environment, and can therefore be identified only while its parent is alive.
 func (w *watcher) watch() {
 	delay := firstScan
 	nextScan := boottime.Now() + delay

@@ -112,9 +112,9 @@ func (j *job) commandEnded() {
 // stopAndKill kills all job processes that it can find without reading /proc/PID/environ, because
 // that read can hang.
 //
-// It sends SIGSTOP to the known processes before scanning, because on a busy host the scan can
-// outlast the lease, and because stopped processes cannot fork during the scan. It sends SIGKILL
-// only after scanning, because children cannot be traced through a dead parent.
+// The order is SIGSTOP, scan, SIGKILL. Stopping the known processes first keeps them from forking,
+// and from running past the lease's expiry if the scan is slow. Killing comes last because the
+// scan cannot trace children through a dead parent.
 func (j *job) stopAndKill() {
 	j.signal(syscall.SIGSTOP)
 	j.scan()

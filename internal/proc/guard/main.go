@@ -11,8 +11,9 @@
 // between fork and exec.
 //
 // Both helpers run from this package's init function, before the store client libraries are
-// initialised. Go initialises a package only after its imports, so to keep that order on Linux,
-// this package must not import os or strings, even indirectly.
+// initialised. On Linux, this package must not import os or strings, even indirectly: Go
+// initialises a package only after its imports, so those libraries could then be initialised
+// first.
 package guard
 
 import (

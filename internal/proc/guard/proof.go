@@ -127,9 +127,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// A live process that started before the last complete scan (p.Surveyed) cannot belong to the
-	// job, because it would have been found and killed. proctable.Tick allows for rounding in the
-	// start time.
+	// The last complete scan, at time p.Surveyed, found every job process that existed then, and the
+	// guard has killed them all. An older process that is still alive is therefore not part of the
+	// job. proctable.Tick allows for rounding in the start time.
 	old := other.Start+proctable.Tick < p.Surveyed
 
 	// The job has its own process group, so a process in lockrun's group belongs to lockrun's

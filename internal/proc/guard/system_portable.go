@@ -22,8 +22,8 @@ const LastSignal = syscall.Signal(31)
 
 func ignore(sig syscall.Signal) { signal.Ignore(sig) }
 
-// Reset arranges for sig to have its default action after the next exec. It does so by catching
-// sig, because exec resets caught signals to their defaults.
+// Reset makes sig have its default action after the next exec. It installs a handler for sig,
+// because exec resets handled signals but leaves ignored signals ignored.
 func Reset(sig syscall.Signal) { signal.Notify(make(chan os.Signal, 1), sig) }
 
 // Ignored reports whether this process ignores sig, according to package os/signal.

@@ -40,7 +40,8 @@ func procPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // shareOffset reports whether two descriptors are known to refer to one open file description.
 func shareOffset(a, b int) bool {
-	// A seccomp filter may kill the process for calling kcmp(2), so call it only in the rare case that needs it.
+	// Call kcmp(2) only if both descriptors refer to the same inode, because a seccomp filter may kill
+	// the process for making that system call.
 	var statA, statB unix.Stat_t
 	if unix.Fstat(a, &statA) != nil || unix.Fstat(b, &statB) != nil || statA.Dev != statB.Dev || statA.Ino != statB.Ino {
 		return false

@@ -89,7 +89,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a lease long enough", jobStore(t, 20*time.Minute, 30*time.Minute, 9*time.Hour), nil, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; the longest recent run took 30m", "advice job grace 10s ", "1 of 1 stopped runs had to be killed"}, nil},
 		{"a lease under 1.5 times the longest run", jobStore(t, 20*time.Minute, 31*time.Minute, time.Minute), nil, "", "--ttl 45m", 0,
-			[]string{"advice job ttl 45m; the longest recent run took 31m; ", "with --ttl 47m a running job could survive"}, nil},
+			[]string{"advice job ttl 45m; the longest recent run took 31m; ", "consider --ttl 47m so that a running job can survive"}, nil},
 		{"an automatic lease", jobStore(t, time.Hour), nil, "", "--ttl auto", 0, []string{"ok job ttl 1h30m, based on past runs; the longest recent run took 1h", "ok job heartbeat every 30m"}, nil},
 		{"one run", jobStore(t, 20*time.Minute), nil, "", "--ttl 20s", 0, []string{"advice job ttl 20s; the longest recent run took 20m; ", "--ttl 30m", "ok job grace 3.33s "}, nil},
 		{"a store too slow for the lease", jobStore(t), faults{"status": dawdles}, "", "--ttl 150ms", 1, []string{"FAILED job heartbeat every 50ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
@@ -105,8 +105,8 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"three stores", jobStore(t), nil, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,
 			[]string{"record open the store is reachable", "fallback open the store is reachable", "the lock is acquired in the fallback store if the primary store is down; during an outage, hosts"}, nil},
 		{"a pod", jobStore(t), nil, pod, "--ttl 45m", 0, []string{"ok job terminationGracePeriodSeconds if the pod is deleted, lockrun needs up to 12s"}, nil},
-		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set the pod's grace period to 47 or more"}, nil},
-		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to 72 or more"}, nil},
+		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 37s", "set the pod's grace period to at least 47 seconds"}, nil},
+		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to at least 72 seconds"}, nil},
 	} {
 		open := func(*config.Config) (full.Backend, error) {
 			return faulty{Backend: c.store.Open(), faults: c.faults}, nil

@@ -146,9 +146,9 @@ func TestMessagesOfVerbs(t *testing.T) {
 		code int
 		says string
 	}{
-		{"renew --key k --token " + token, 0, `renewed token \d+ of "k" on memory: for 1m`},
+		{"renew --key k --token " + token, 0, `renewed the lease of "k" \(token \d+\) on memory: for 1m`},
 		{"unlock k --token 5", codeNo, `nothing to unlock: "k" has no lease with token 5; see lockrun status`},
-		{"release --key k --token " + token, 0, `released token \d+ of "k" on memory: after `},
+		{"release --key k --token " + token, 0, `released the lease of "k" \(token \d+\) on memory: after `},
 		{"release --key k --token " + token, codeLost, `the lease of "k" with token \d+ is no longer held: .*; stop the work that depends on the lock`},
 		{"unlock k --force", codeNo, `nothing to unlock: "k" is not held`},
 		{"acquire --key k --holder ann", 0, `acquired token \d+ of "k" on memory:`},

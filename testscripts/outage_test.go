@@ -69,7 +69,7 @@ func TestASignalEndsALateReport(t *testing.T) {
 	h.await("lockrun says that it goes on", func() bool { return strings.Contains(job.stderr(), "keeps trying to record its result") })
 	job.signal(syscall.SIGTERM)
 
-	if said := job.wants(0).stderr(); !strings.Contains(said, `"tonight" may then run again`) {
+	if said := job.wants(0).stderr(); !strings.Contains(said, `"tonight" may then be repeated`) {
 		t.Errorf("it said:\n%s", said)
 	}
 }

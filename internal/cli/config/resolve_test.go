@@ -207,7 +207,7 @@ func TestProblems(t *testing.T) {
 		{"", "", exitUsage, []string{`nothing to do; use lockrun --key KEY`}},
 		{"-k a -k b -- x", "", exitUsage, []string{`--key is given twice, but a job has only one main key`}},
 		{"-k a -c x -c y", "", exitUsage, []string{`-c is given twice, but a run executes only one command line`}},
-		{"check k", "", exitUsage, []string{`no time limit given; add one like --succeeded-within`}},
+		{"check k", "", exitUsage, []string{`maximum age for its last success; add e.g. --succeeded-within`}},
 		{"renew -k k --token 1 --ttl auto", "", exitUsage, []string{`--ttl auto applies only to new leases; omit --ttl`}},
 		{"status --json=maybe", "", exitUsage, []string{`--json "maybe" is neither true nor false`}},
 		{"-k k --on-lost x -- x", "", exitUsage, []string{`--on-lost "x" is not one of kill, continue`}},

@@ -76,7 +76,7 @@ func markHidesJob(p *plan, _ *others) string {
 	if !p.manager.split {
 		return ""
 	}
-	return `Ansible expects the job directly below "#Ansible:" and would otherwise add the job a second time; ` +
+	return `Ansible would add this job a second time, because the job is not directly below its "#Ansible:" line; ` +
 		`move the "# lockrun:" comment to the end of the task's "job:" value`
 }
 
@@ -190,7 +190,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 	if p.Host.Cron != Supercronic || !p.hasStandby() {
 		return ""
 	}
-	return "this job may still start while supercronic is shutting down, because supercronic does not stop a run that is waiting with --standby; " +
+	return "supercronic does not stop --standby runs when it shuts down, so this job could start during the shutdown; " +
 		"run lockrun pause --host NAME before you stop supercronic"
 }
 

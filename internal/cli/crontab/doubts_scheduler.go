@@ -21,8 +21,8 @@ func frameworkScheduler(p *plan, _ *others) string {
 	if p.byHand {
 		remedy = "--slots 60"
 	}
-	return "this command is itself a scheduler, " +
-		"so tasks that become due while its previous run still holds the lock would never start; " +
+	return "this command is itself a scheduler: " +
+		"while one run holds the lock, later runs would be skipped and their tasks would never start; " +
 		"let runs overlap with " + remedy
 }
 

@@ -158,7 +158,7 @@ func TestDoubts(t *testing.T) {
 		{options, `3: --standby 2h is too short for --timeout 6h`, []string{
 			"# lockrun: defaults --standby 2h --timeout 1h\n@daily a\n@daily b # lockrun: --timeout 6h",
 		}},
-		{supercronic, `2: this job may still start while supercronic is shutting down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
+		{supercronic, `2: supercronic does not stop --standby runs when it shuts down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
 		{options, `1: \S+ hands the work to a background process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
 
 		{options, `\d: .* release directory`, []string{"@daily cd releases/20270110091500 && a", "D=/srv/releases/v12\n@daily $D/a"}},
@@ -240,8 +240,8 @@ func TestMarksWithoutTheirEffect(t *testing.T) {
 	for text, want := range map[string]string{
 		"@daily a\n# lockrun: skip":                                       "2: no job follows",
 		"@reboot a # lockrun: --key a":                                    "1: @reboot jobs are not converted",
-		"#Ansible: a\n# lockrun: skip\n@daily a":                          "3: Ansible expects the job directly below",
-		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible expects the job directly below",
+		"#Ansible: a\n# lockrun: skip\n@daily a":                          "3: Ansible would add this job a second time",
+		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible would add this job a second time",
 		"# lockrun: ok --ttl 5m\n" + wrapped:                              "2: the job already calls lockrun",
 		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'":    `1: the "# lockrun:" comment is inside the quoted command`,
 		"# lockrun: skip\n" + wrapped:                                     `2: the job is marked "# lockrun: skip" but already calls lockrun`,

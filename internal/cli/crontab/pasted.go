@@ -92,7 +92,7 @@ var specialSpaceBeforeMark = pattern(`(?i)[^\x00-\x7f]#\s*lockrun:`)
 // pastedIntoMark finds such a character where it is no error: in a name, or in front of a mark at the end of a job.
 func pastedIntoMark(p *plan, _ *others) string {
 	if pasted := pastedIn(specialSpaceBeforeMark().FindString(p.command)); pasted != "" {
-		return fmt.Sprintf(`the "# lockrun:" comment follows %s, so it is treated as part of the command; use a plain space`, pasted)
+		return fmt.Sprintf(`the "# lockrun:" comment follows %s, so it is treated as part of the command; replace that character with an ASCII space`, pasted)
 	}
 
 	for _, key := range slices.Concat([]string{p.key()}, p.flags["with"], p.flags["with-slot"]) {

@@ -71,7 +71,7 @@ func (e *Exam) checkTTL(longest time.Duration, comparison string) {
 		e.pass("job", "ttl", ttl+", based on past runs"+comparison, "")
 	default:
 		e.pass("job", "ttl", ttl+comparison, when(e.Cfg.TTL < advised,
-			"with --ttl "+ui.Duration(advised)+" a running job could survive a store outage, but a crashed host would block the job for the whole TTL"))
+			"consider --ttl "+ui.Duration(advised)+" so that a running job can survive a store outage; the drawback is that a crashed host blocks the job for the whole TTL"))
 	}
 }
 
@@ -115,8 +115,8 @@ func (e *Exam) checkPod(grace time.Duration) {
 	if e.Cfg.Watched() {
 		need += e.Cfg.HookTimeout
 	}
-	e.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" after the command has ended",
-		when(need >= 30*time.Second, fmt.Sprintf("the default of 30 seconds is too short; set the pod's grace period to %d or more", int(need.Seconds())+10)))
+	e.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" to clean up after the command has ended",
+		when(need >= 30*time.Second, fmt.Sprintf("the Kubernetes default of 30 seconds is too short; set the pod's grace period to at least %d seconds", int(need.Seconds())+10)))
 }
 
 // checkRisks points out options that give up a guarantee.

@@ -49,7 +49,7 @@ on one host at a time.
     lockrun --key nightly -c 'dump | gzip >backup.gz'
     lockrun status
 
-To run each job of a crontab on one of your hosts (see lockrun help crontab):
+To run each job of a crontab on only one host (see lockrun help crontab):
 
     crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \
         --timeout 1h --keep-output 16KB >jobs.cron

@@ -89,8 +89,8 @@ func (n *Narrator) announceTick() {
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
-		n.UI.Alarm("lockrun lost track of tick %s of %q and later ticks while the key was being used without the schedule %q, "+
-			"so they will not be reported as missed or run by --catch-up; give each job its own key",
+		n.UI.Alarm("tick %s of %q and later ticks were not tracked while the key was used with no schedule or one other than %q; "+
+			"those ticks will not be reported as missed or run by --catch-up; give each job its own key",
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
 }
@@ -205,7 +205,7 @@ func (n *Narrator) released(e run.Ending) {
 	case e.Outcome == backends.Lost:
 		n.UI.Info("the lease was lost, and the request to release it also failed: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
-		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and %q may then run again: %s (key %q)%s",
+		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and run %q may then be repeated: %s (key %q)%s",
 			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key,
 			show.Then("; the job succeeded, so mark the run as done once the store is available", n.advise().MarkDone(req.Key, req.RunID)))
 	default:
@@ -236,6 +236,6 @@ func (n *Narrator) Missed(step run.Step, err error) {
 	case run.SaveSnapshot:
 		n.UI.Info("--live-output: %v", err)
 	case run.ShareTicks:
-		n.UI.Info("cannot update the list of completed ticks in every store: %v", err)
+		n.UI.Info("cannot copy the list of finished ticks between the job's stores: %v", err)
 	}
 }

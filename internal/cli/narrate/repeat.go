@@ -21,7 +21,7 @@ func (n *Narrator) repeatWarning() string {
 		host = earlier.Host
 	}
 
-	return fmt.Sprintf("%q is running a second time: %s started it in the same minute and succeeded; "+
-		"a lock only prevents overlapping runs, so to run the job once per scheduled time, "+
+	return fmt.Sprintf("%q is running a second time: host %s started it in the same minute and succeeded; "+
+		"a lock only prevents overlapping runs; to run the job once per scheduled time, "+
 		"add --schedule with the job's cron expression (in quotes) on each host", n.Cfg.Key, host)
 }

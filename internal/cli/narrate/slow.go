@@ -42,14 +42,14 @@ func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
 
 	age := held.Until.Add(-held.Left).Sub(held.Since)
 
-	warning := fmt.Sprintf("nothing ran: %q has been running on %s for %s, which is too long, and blocks all further runs",
+	warning := fmt.Sprintf("nothing ran: an earlier run of %q is taking too long (on %s for %s so far) and blocks all further runs",
 		held.Key, held.Holder, ui.Duration(age))
 	if n.Cfg.Timeout == 0 {
 		warning += "; set a --timeout for the job"
 	}
 
 	if stop := n.advise().Stop(held.Key, held.Token); stop != "" {
-		warning += fmt.Sprintf("; if the job is hung, stop it (%s) with %s", show.StopRisk, stop)
+		warning += fmt.Sprintf("; to stop the job if it is hung (%s): %s", show.StopRisk, stop)
 	}
 	return warning
 }

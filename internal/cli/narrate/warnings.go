@@ -41,7 +41,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
-		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; --replace has asked the running job to stop, and it may still do so; "+
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; the running job may still stop, because --replace has already sent it a stop request; "+
 			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
 	case isHeld && scheduled && n.droppedByHold(held):
 		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because an earlier run with --hold-at-least keeps the lock for another %s; "+

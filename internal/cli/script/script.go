@@ -113,7 +113,7 @@ func Renew(c *call.Call) int {
 			return err
 		}
 
-		c.UI.Info("renewed token %d of %q on %s for %s", c.Cfg.Token, c.Cfg.Key, store.Name(), ui.Duration(ttl))
+		c.UI.Info("renewed the lease of %q (token %d) on %s for %s", c.Cfg.Key, c.Cfg.Token, store.Name(), ui.Duration(ttl))
 		return nil
 	})
 }
@@ -131,7 +131,7 @@ func Release(c *call.Call) int {
 			return err
 		}
 
-		c.UI.Info("released token %d of %q on %s after %s", c.Cfg.Token, c.Cfg.Key, store.Name(), ui.Duration(held))
+		c.UI.Info("released the lease of %q (token %d) on %s after %s", c.Cfg.Key, c.Cfg.Token, store.Name(), ui.Duration(held))
 		return nil
 	})
 }

@@ -12,9 +12,9 @@ import (
 var checkRow = &config.Verb{
 	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
 	Help: "report unhealthy jobs, and exit 1 if there are any",
-	Long: "Without KEY, check lists the jobs that need attention, as the web page does. For each job it shows the description, the failure, " +
+	Long: "Without KEY, check lists the jobs that need attention, and exits 1 if there are any. For each job it shows the description, the failure, " +
 		"the output and the command to run it again. It also lists silent hosts and unresolved runs (interrupted, " +
-		"with no attempt left), which do not affect the exit code. With KEY, check verifies that the job has succeeded recently.\n" +
+		"with no attempt left), which do not affect the exit code. With KEY, check exits 1 unless the job has succeeded within D.\n" +
 		"Use check for monitoring, or before a job that depends on another job:\n" +
 		"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load",
 
@@ -26,7 +26,7 @@ var checkRow = &config.Verb{
 func checkTimeLimit(in *config.Input) {
 	switch named := len(in.Keys) > 0; {
 	case named && !in.Given("succeeded-within"):
-		in.Reject("no time limit given; add one like --succeeded-within 26h, or check the job's health with lockrun check --prefix %s",
+		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with lockrun check --prefix %s",
 			ui.ShellWord(in.Keys[0]))
 	case named:
 	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys

@@ -24,7 +24,7 @@ import (
 var crontabRow = &config.Verb{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
 	Help: "add locking to the jobs in a crontab",
-	Long: "Create a source file once, keep it in git, and apply it on each host:\n" +
+	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments. Keep that file in git, and install it on each host with --apply:\n" +
 		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +
 		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
 		"    lockrun crontab --apply jobs.cron\n" +

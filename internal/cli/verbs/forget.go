@@ -19,7 +19,7 @@ var forgetRow = &config.Verb{
 	Variants: map[string]config.Variant{
 		"run-id": {Help: "remove only the record that this run id has succeeded"},
 		"holder": {Help: signatureHelp},
-		"host":   {Help: "remove this host from `lockrun hosts`, and end its drain"},
+		"host":   {Help: "remove host NAME from `lockrun hosts`, and end its drain"},
 		"reason": {Help: "reason to record in the history"},
 	},
 	Check: checkForget,

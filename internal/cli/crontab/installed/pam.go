@@ -56,7 +56,7 @@ func (c Cron) pamVariables(a Account, in Crontab) Variables {
 	for _, args := range c.pamCalls("pam_env.so", a, in) {
 		conf := cmp.Or(args["conffile"], "/etc/security/pam_env.conf")
 		if !readPamEnvConf(v.Values, c.text(conf), a) {
-			v.Doubt = "lockrun cannot parse all of " + conf + ", so this job may lack environment variables that cron would set"
+			v.Doubt = "lockrun cannot parse part of " + conf + ", so this job may lack environment variables that cron would set"
 		}
 
 		if args["readenv"] != "0" {

@@ -81,8 +81,9 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		return err
 	}
 
-	// An invocation shortly before a tick belongs to that tick, because some schedulers fire early. Sleep until the tick is
-	// due. Otherwise, a crontab line that fires every minute could run an end-of-day job before the day is over.
+	// The current tick may still be in the future, because lockrun allows for schedulers that fire slightly early. Sleep
+	// until the tick is due. Otherwise, if cron starts lockrun every minute to check for missed ticks, a job scheduled for
+	// midnight could run before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
 		if !backends.Sleep(ctx, early) {
 			return ctx.Err()
@@ -137,8 +138,10 @@ func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.T
 	return c.Probe(ctx, r)
 }
 
-// requestFor returns a copy of r that requests the lease for the given missed tick. Catching up must not rerun a tick that has
-// failed, so requestFor sets the Standby flag: the store refuses a request with that flag if the tick has already failed.
+// requestFor returns a copy of r that requests the lease for the given missed tick.
+//
+// It sets r.Standby so that the store refuses the lease if the tick has already failed. --catch-up must not rerun failed
+// ticks.
 func (s *Series) requestFor(tick time.Time, r backends.Request) backends.Request {
 	r.RunID, r.Zone = holder.Tick{At: tick}.RunID(), s.current.Zone
 	r.Standby, r.Rerun = true, false
@@ -247,8 +250,8 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 
 // hasFailed reports whether the run for the current tick has ended without success.
 //
-// The ledger b cannot prove a failure. It omits failed ticks, but also omits ticks that are being rerun or that predate the
-// schedule's first run. If a failure is possible, hasFailed therefore queries the store.
+// A failed tick is absent from the ledger b, but so is a tick that is being rerun or that predates the schedule's first run.
+// hasFailed queries the store to distinguish these cases.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false

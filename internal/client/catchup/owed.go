@@ -55,8 +55,9 @@ func (b ledger) owedBetween(after, before time.Time) time.Time {
 	return time.Time{}
 }
 
-// runsOnTime reports whether tick is running now, in a run that started before the following tick was due. Such a run is an
-// ordinary scheduled run, not a catch-up run, so later ticks need not wait for it if the key allows concurrent runs (--slots).
+// runsOnTime reports whether the given tick is being run on schedule rather than caught up: its run is in progress, and
+// started before the next tick was due. If the key allows concurrent runs (--slots), later ticks need not wait for such a
+// run.
 func (b ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(b.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(b.cron.After(tick))
@@ -83,8 +84,8 @@ func (b ledger) mayHaveFailed(tick time.Time) bool {
 	return !open && !succeeded
 }
 
-// neverRan reports whether the store shows that the job has never started. Runs that `lockrun forget` has erased do not
-// count.
+// neverRan reports whether the store shows that the job has never started. It also returns true if `lockrun forget` has
+// erased all of the job's runs.
 func (b ledger) neverRan() bool {
 	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return b.key != nil && len(health.OwnRuns(b.key)) == 0 && !slices.ContainsFunc(b.key.Recent, started)
@@ -101,8 +102,8 @@ func (b ledger) predates(tick time.Time) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, b.expr, b.zone)
 	}
 	ranBefore := func(r backends.Record) bool {
-		// A run that used this schedule before tick also proves that the schedule existed by then. b.key.Schedules alone is
-		// not enough, because lockrun 1.0.0 removes a schedule from that list when another schedule replaces it.
+		// Search the run history for the schedule too. b.key.Schedules may be incomplete, because lockrun 1.0.0 removes a
+		// schedule from that list when another schedule replaces it.
 		return r.Schedule != "" && r.StartedAt.Before(tick) && schedule.SameTicks(r.Schedule, cmp.Or(r.Zone, b.zone), b.expr, b.zone)
 	}
 

@@ -105,8 +105,9 @@ func (a *acquirer) try(ctx context.Context) error {
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
 
-	// If DNS lookups took more than a third of the TTL, send the request again. The TTL counts from sentAt, so the lease may
-	// have too little time left to start the job. The second request uses the open connection, and restarts the TTL.
+	// The TTL counts from sentAt, so slow DNS lookups can leave a newly granted lease with too little time to start the job.
+	// If the lookups took more than a third of the TTL, restart the TTL by acquiring the same lease again over the
+	// connection that is now open.
 	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
 		sentAt = a.Now()
 		lease, err = a.store.Acquire(ctx, a.request(a.req))
@@ -149,8 +150,8 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	return answer
 }
 
-// enterReserve prepares a reserve standby for a long sleep. A standby is a run that waits to take over if another host
-// fails, and a reserve standby does so by polling the key occasionally instead of joining its queue.
+// enterReserve prepares a reserve standby for a long sleep. Like any standby, the run is waiting to take over if another
+// host fails, but it polls the key occasionally instead of joining the key's queue.
 //
 // The run would not notice an outage while it sleeps, so enterReserve resets its measurement of the store's uptime.
 func (a *acquirer) enterReserve() {

@@ -77,9 +77,10 @@ type additionalKey struct {
 
 // request converts r, a request for the job's own key, into a request for the additional key f.key.
 //
-// An additional key is only a lock, so the fields that describe the job, such as its tick, are omitted. So is r.Caution,
-// which delays a run after an outage. r.Last is omitted because it makes the store record a refusal in the key's history,
-// and an additional key has no history.
+// An additional key is only a lock, so the new request omits:
+//   - the fields that describe the job, such as its tick;
+//   - r.Caution, which delays a run after an outage;
+//   - r.Last, which records a refusal in the key's history. An additional key has no history.
 func (f additionalKey) request(r backends.Request) backends.Request {
 	return backends.Request{
 		Key: f.key.Name, Slots: f.key.Slots, Owner: AdditionalOwner(r.Owner, f.key.Name), Job: r.Key,
@@ -97,10 +98,10 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 	return r
 }
 
-// refusalFor returns err, marked as transient if the key was refused only because another run is ahead in its queue. That
-// other run may be dead, so the caller should retry instead of skipping the job.
+// refusalFor returns err, marked as transient if r has a run id and was refused only because another run is ahead in the
+// key's queue. That other run may be dead, so the caller should retry instead of skipping the job.
 //
-// This applies only to requests with a run id. It makes an additional key behave like the job's own key.
+// The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
 func refusalFor(r full.Request, err error) error {
 	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
 		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
@@ -178,8 +179,8 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 // Report releases the lease on an additional key when the job has ended. If an operator has forcibly unlocked the key,
 // Report returns an error that names the key.
 //
-// The store's receipt is discarded, because it would also show the lease as missing when this call merely repeats a release
-// that already succeeded. To detect a real loss, the caller (leases.Report) renews the lease before releasing it.
+// The store's receipt is discarded, because it cannot distinguish a lost lease from one that an earlier try has already
+// released. To detect a lost lease, the caller (leases.Report) renews the lease before releasing it.
 func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	end.Output, end.At = "", nil
 

@@ -17,8 +17,8 @@ import (
 // Advisory makes a store optional: the store can still refuse a run, for example because the key is held, but if it is
 // unavailable the run continues without it. Use [Combine] to join the result to the required stores.
 //
-// A fallback store is wrapped in this way while the main store is available. Acquiring the fallback's lease keeps the job
-// from overlapping with a run that could not reach the main store, and so holds only the fallback's lease.
+// A fallback store is wrapped in this way while the main store is available. Another host that cannot reach the main store
+// locks only the fallback store, so this run must lock the fallback store too, or the two runs could overlap.
 //
 // note is prepended to the reason in each run record. onFailure is called the first time that the store fails.
 func Advisory(store full.Backend, note string, onFailure func(error)) full.Backend {
@@ -72,7 +72,8 @@ func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context
 // try sends a request to the optional (advisory) store. The request gets half of the time remaining in ctx, which leaves the
 // other half for the required stores.
 func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
-	// DNS lookups must not extend this request, because the leases in the other stores could expire in the meantime.
+	// Do not extend the timeout for slow DNS lookups, because the run's leases in the other stores could expire in the
+	// meantime.
 	half, cancel := share(dial.LimitAllowance(ctx, 0), 2)
 	defer cancel()
 

@@ -41,8 +41,8 @@ type Options struct {
 
 	// Timeout limits one store request, including its retries. Zero selects the default.
 	//
-	// Releasing a lease may normally be retried for longer. If Timeout is set and both Standby and CatchUp are zero, Timeout
-	// limits the release too.
+	// The request that releases a lease is an exception: its retries can continue beyond the timeout if Standby or CatchUp
+	// is set, or if Timeout is zero.
 	Timeout time.Duration
 
 	// Spent is the part of Timeout that the run has already used to read the store's clock or history.
@@ -65,7 +65,8 @@ type Options struct {
 	// fallback).
 	//
 	// If the store fails while this run is blocked by a lease or a pause, Acquire still waits until that lease or pause is
-	// due to expire. If the run may not wait that long, Acquire returns waiting.ErrLastSeen, and the job must not start.
+	// due to expire. If that would exceed the run's wait limit, Acquire returns waiting.ErrLastSeen, and the job must not
+	// start.
 	Continues bool
 
 	// Others lists the job's stores except the first. [Veto] checks them before every lease request.

@@ -84,8 +84,8 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns an index i and one result per
-// key. Result i is the error that blocks the run, or nil if the caller may acquire the keys.
+// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns the index of the key that
+// blocks the run, and one result per key. If no key blocks the run, the result at the returned index is nil.
 //
 // If a key is busy, probeFirst also sends a real lease request for that key. Only a real request keeps the run in the key's
 // queue, or records the refusal when the run gives up.
@@ -107,11 +107,11 @@ func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 func obstacle(r backends.Request, answers []error) (int, error) {
 	markLeaving(r, answers)
 
-	// Prefer a refusal of the job's own key (index 0), because only that key shows whether the tick is already done or
-	// running.
+	// If the job's own key (index 0) was refused, return that refusal, because only that key shows whether the tick is
+	// already done or running.
 	//
-	// The exception is --replace, which stops the key's current holder. The holder must not be stopped while another key
-	// still blocks this run, so the other keys are checked first.
+	// With --replace, errors from the other keys take priority. --replace stops the current holder of the job's own key,
+	// which must not happen while another key still blocks this run.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -174,8 +174,8 @@ func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe checks whether all of the run's keys are free, without acquiring them. If several keys return errors, the function
-// obstacle chooses which error to return.
+// Probe checks whether all of the run's keys are free, without acquiring them. If several keys are unavailable, it returns
+// only one of the errors; see [obstacle].
 func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 

@@ -118,8 +118,9 @@ func lossOrFailure(answers []error) error {
 // Release releases the leases that a shell script acquired with an earlier lockrun command. Unlike Report, it records the
 // run as lost if any lease has been lost.
 //
-// In two cases, Release first renews the leases to detect a loss. One is a release that marks a run id as done, which cannot
-// be undone. The other is a run with additional keys, because releasing those never reports a loss.
+// In two cases, Release first renews the leases to check that none has been lost:
+//   - the release will mark a run id as done, which cannot be undone; or
+//   - the run holds additional keys, because releasing an additional key succeeds even if its lease was lost.
 func (l *leases) Release(ctx context.Context, end backends.End) error {
 	var lost error
 	noteLoss := func(err error) {
@@ -150,8 +151,8 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 
 // Report records the job's result and releases every lease in l.all (one per store or per key).
 //
-// If an operator has forcibly unlocked one of the leases, the run must be recorded as lost for the others. Report checks for
-// this first, because a success cannot be undone once it is recorded.
+// If an operator has forcibly unlocked one lease, the remaining leases must be released with the outcome Lost. Report looks
+// for lost leases first, because a success cannot be undone once it is recorded.
 //
 // l.all[0] is normally released last, so that the next run to acquire it finds the other leases free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
@@ -219,8 +220,8 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 // partsToVerify returns the indexes of the leases in l.all that the caller must renew before releasing them. The renewal
 // reveals whether a lease has been lost.
 //
-// The release itself is not always enough to detect a loss. Releasing an additional key never reports one. With several
-// stores, one store could record a success before another reports the loss.
+// Without the renewal, the loss of an additional key would go unnoticed. With several stores, a loss in one store could be
+// noticed too late, after another store has recorded a success.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed

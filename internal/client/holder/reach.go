@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// AwaitingStore returns a copy of o with which a run waits for the store even if its very first request fails. It returns o
-// unchanged unless Wait, Standby or CatchUp is set. The wait time counts from this call, and onDown is called for each
-// request that fails during the wait.
+// AwaitingStore returns a copy of o that makes a run wait for an unavailable store, even if the run has never reached that
+// store. It has an effect only if Wait, Standby or CatchUp is set. The wait time counts from this call, and onDown is called
+// for each request that fails during the wait.
 //
 // A scheduled run stops waiting at its next tick. That tick is computed from expr (the schedule) and ago (the time since the
 // run started). The host's clock is used, because it determines when the scheduler starts the next run.

@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// Release records the run's result, releases the lease, and returns the store's time. The result is accepted even if the lease
-// has been lost, unless an operator broke the lease, in which case Release returns a [*full.BrokenError].
+// Release records the run's result, releases the lease, and returns the store's time. The store accepts the result even if
+// the lease has been lost. The exception is a lease that an operator has forcibly unlocked, for which Release returns a
+// [*full.BrokenError].
 //
 // If the store is unavailable, Release may keep retrying for a long time; see report.go.
 func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error) {

@@ -102,8 +102,8 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly waits until the lease expires, and then keeps sending the job's result with a short timeout. The result is
-// urgent at that point, because a waiting host could otherwise run the job again.
+// tryQuickly runs alongside the normal retry loop, and resends the job's result with a short timeout. It starts sending only
+// when the lease expires, because from then on a waiting host could run the job again.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -169,8 +169,8 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 
 // decidesRepeat reports whether recording the job's result could prevent another host from running the job again.
 func (r *report) decidesRepeat() bool {
-	// If the job failed after lockrun received a shutdown signal, a standby host will rerun the job even if the result is
-	// recorded. There is then no rerun to prevent.
+	// Recording the result cannot prevent a rerun if the job failed after lockrun received a shutdown signal, because a
+	// standby host reruns such a job in any case.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
 	return r.mayBeLate() && !shutDown
 }

@@ -29,8 +29,8 @@ func Combine(all ...full.Backend) full.Backend {
 
 // Acquire acquires the lease in every store. If a store fails, the caller must retry or call Abandon.
 //
-// The requests are sequential because of keys that allow concurrent runs. Each holder of such a key gets a numbered slot,
-// and must request the same number from the next store.
+// The requests are sequential because each depends on the previous response: with --slots, the run must request the same
+// slot number that the previous store granted.
 func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
 	var granted []full.Lease
 	last := len(s.parts) - 1

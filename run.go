@@ -20,7 +20,7 @@ func doRun(c *call.Call) int {
 
 	if c.UI.Watched() {
 		for _, gap := range supervise.Unprotected() {
-			c.UI.Notice("protection is limited on this system: %s", gap.What)
+			c.UI.Notice("process supervision is limited on this system: %s", gap.What)
 		}
 	}
 

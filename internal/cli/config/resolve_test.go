@@ -283,7 +283,7 @@ func TestProblems(t *testing.T) {
 		{"--key k --ttl auto --heartbeat 20s -- x", "", exitUsage, []string{"more than half of the 30s that --ttl auto may choose, so one failed renewal would lose the lease; use at most 15s"}},
 		{"--key k --ttl auto --grace 25s -- x", "", exitUsage, []string{"use less than 20s"}},
 		{"unlock", "", exitUsage, []string{"an argument is missing; usage: lockrun unlock KEY --token N|--force"}},
-		{"unlock k", "", exitUsage, []string{"no lease given; add --token N"}},
+		{"unlock k", "", exitUsage, []string{"no token given; add --token N"}},
 		{"unlock k --force --token 3", "", exitUsage, []string{"--force (break any lease) and --token (break one specific lease)"}},
 		{"unlock k l --force", "", exitUsage, []string{`lockrun unlock does not take the argument "l"`}},
 		{"acquire k", "", exitUsage, []string{`lockrun acquire does not take the argument "k"; usage: lockrun acquire --key KEY`}},

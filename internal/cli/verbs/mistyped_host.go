@@ -15,8 +15,8 @@ import (
 // doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
 // a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
 func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
-	const mistyped = "%s has no recent run from the host %q; did you mean %q? That host has not been drained. " +
-		"To undo the drain of the mistyped name: %s"
+	const mistyped = "%s has no recent run from the host %q; did you mean %q? Only the name that you typed was drained. " +
+		"To undo the drain: %s"
 
 	host := c.Cfg.Host
 	near, err := hostLike(ctx, set, host)

@@ -102,7 +102,7 @@ func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
 func reportPausedKeys(c *Call, set *storeset.Set, paused storeset.Paused) {
 	until := pauseEnd(c, resumeCommand(backends.PrefixScope(c.Cfg.Prefix)))
 	if !paused.Known {
-		c.UI.Warn("paused every %s %s, but %s has no such key yet; see lockrun status", selection(c), until, set.Name())
+		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see lockrun status", selection(c), until, set.Name())
 		return
 	}
 

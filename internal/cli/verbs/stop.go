@@ -16,7 +16,7 @@ import (
 var stopRow = &config.Verb{
 	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "stop a running job, on whichever host it runs",
-	Long: "The job receives SIGTERM, then SIGKILL after its --grace period. It keeps the lock until its processes have exited.\n" +
+	Long: "The job receives SIGTERM, then SIGKILL after its --grace period. The lock is held until the job's processes exit.\n" +
 		"stop exits 1 if no job was running, or if the job did not stop in time.",
 
 	Access:  config.Writes,
@@ -46,7 +46,7 @@ func stop(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token != 0:
-		c.UI.Err("nothing to stop: no job of %q has token %d; see lockrun status", key, c.Cfg.Token)
+		c.UI.Err("nothing to stop: %q is not running with token %d; see lockrun status", key, c.Cfg.Token)
 		return No
 	case notHeld:
 		c.UI.Err("nothing to stop: %q is not running", key)

@@ -12,7 +12,7 @@ import (
 var unlockRow = &config.Verb{
 	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
 	Help: "forcibly release the lock of a dead host",
-	Long: "A job that is still running is stopped at its next heartbeat. Another host may start the job before then, " +
+	Long: "After unlock, a running job is stopped at its next heartbeat. Another host may start the job before then, " +
 		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
 
 	Access: config.Writes, Since: config.FirstRelease,
@@ -27,7 +27,7 @@ func checkUnlock(in *config.Input) {
 	case in.Force:
 		in.Token = 0
 	case !in.Given("token"):
-		in.Reject("no lease given; add --token N (see lockrun status), or --force to break any lease")
+		in.Reject("no token given; add --token N (see lockrun status), or --force to break any lease")
 	}
 }
 

@@ -130,13 +130,13 @@ func unhealthy(e *backends.Entry, v health.Verdict) string {
 	case v.Health == health.Failed:
 		return "has failed: " + howAndWhere(v.Last) + ", " + ago(v.Last.EndedAt, e.At)
 	case v.Health == health.Late && v.NeverFinishes():
-		return fmt.Sprintf("is late: each of its last %d runs was replaced by the next before it finished; this began %s", v.Replaced, ago(v.Since, e.At))
+		return fmt.Sprintf("is late: each of its last %d runs was replaced by a newer run before finishing; the first was replaced %s", v.Replaced, ago(v.Since, e.At))
 	case v.Health == health.Late:
 		return "is late: it should have started " + ago(v.Since, e.At)
 	case v.Health == health.Slow && v.Overdue != nil:
 		return fmt.Sprintf("may be dead: %s has missed a heartbeat; the run started %s", v.Overdue.Holder, ago(*v.Overdue.AcquiredAt, e.At))
 	case v.Health == health.Slow && v.Usual == 0:
-		return "is slow: it has overrun two scheduled starts; the run started " + ago(v.Since, e.At)
+		return "is slow: it has kept running past two scheduled start times; the run started " + ago(v.Since, e.At)
 	case v.Health == health.Slow:
 		return fmt.Sprintf("is slow: it usually takes %s, but this run started %s", ui.Duration(v.Usual), ago(v.Since, e.At))
 	}

@@ -261,7 +261,7 @@ func (j *Job) running(now time.Time) {
 	case j.Health == health.Slow:
 		j.Summary = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
 		if j.Usual == 0 {
-			j.Summary = fmt.Sprintf("Running for %s, overrunning two scheduled starts", span(took(h)))
+			j.Summary = fmt.Sprintf("Running for %s, past two scheduled start times", span(took(h)))
 		}
 		j.Detail = "On " + h.Holder + " since " + clock(h.StartedAt, now) + j.waiting()
 	case j.Slots > 1:
@@ -323,7 +323,7 @@ func sinceAndWhy(pause *backends.State, now time.Time) string {
 func (j *Job) late(now time.Time) {
 	if j.NeverFinishes() {
 		j.Summary = "Has not finished since " + clock(j.Since, now)
-		j.Detail = fmt.Sprintf("Each of the last %d runs was replaced by the next before it finished", j.Replaced)
+		j.Detail = fmt.Sprintf("Each of the last %d runs was replaced by a newer run before finishing", j.Replaced)
 		return
 	}
 

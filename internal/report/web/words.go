@@ -91,7 +91,7 @@ func explain(r *backends.Record) string {
 	case health.AskedToEnd(r):
 		return "lockrun received a signal, for example during a shutdown or handover, and forwarded it to the job. The lease was released."
 	case health.IsUndoneMark(r):
-		return "Nothing ran. An operator marked this run as succeeded, which was later undone with lockrun forget."
+		return "Nothing ran. An operator marked this run as succeeded, but the mark was later removed with lockrun forget."
 	case health.IsMark(r):
 		return "Nothing ran. An operator marked this run as succeeded with lockrun done, so no host will start it."
 	case r.Outcome == backends.Unlocked && show.EndIsUnknown(r):

@@ -143,9 +143,8 @@ func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition)
 		return ""
 	}
 
-	// The key is held by the run whose job started this run, so waiting for the key would deadlock. Try once without waiting
-	// instead of failing here, because the outer run may hold the key in a different store, in which case there is no
-	// conflict.
+	// An enclosing run (one whose job started this run) appears to hold the key, so disable waiting to avoid a deadlock. The
+	// request is still worth sending, because the enclosing run's lease may be in a different store.
 	asking.Options.Wait, asking.Options.Standby = 0, 0
 	asking.Request.Replace = false
 	return keys[i].Name

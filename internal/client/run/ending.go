@@ -27,8 +27,8 @@ type Ending struct {
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun is the suffix for messages about a run id that has already succeeded. It deliberately stops short of
-// recommending --rerun, which would do the job's work twice.
+// OnlyRerun is the suffix for messages about a run id that has already succeeded. It is worded as a fact, not as advice,
+// because using --rerun would do the job's work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
 // CutShort reports whether the job failed after being interrupted by a signal, a stop request, a timeout or the loss of its
@@ -56,9 +56,10 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 
 // classify stops renewing the lease, and determines the run's outcome from the job's result.
 //
-// If lockrun stopped the job because the lease was lost, the outcome is Lost, even if the job exited with 0. If the lease
-// expired but that was not why the job ended, the job's result is kept, because discarding it would make the job run again. If
-// the job never started, the outcome is NotStarted, which does not count towards --attempts.
+// If lockrun stopped the job because the lease was lost, the outcome is Lost, even if the job exited with 0. A job that
+// ended for any other reason keeps its result even if the lease was lost, because the job would otherwise be run again.
+//
+// If the job never started, the outcome is NotStarted, which does not count towards --attempts.
 func (r *Run) classify(job Result) Ending {
 	if job.RanOn {
 		job.Cause, job.Detail = NotStopped, ""

@@ -10,7 +10,8 @@ import (
 // Exit is the name of an exit status, such as "skipped". The CLI maps each name to a numeric exit code.
 type Exit string
 
-// Except for the first three, these values are the names that --exit-code accepts.
+// These are the exit statuses. Users can assign a different code to each with --exit-code, except to JobsOwn, No and
+// Interrupted.
 const (
 	JobsOwn     Exit = ""            // the job's exit code is passed on
 	No          Exit = "no"          // a negative result: the condition is false, or the action did not happen

@@ -78,10 +78,9 @@ func (r *Run) followsBadRun() bool {
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })
 }
 
-// pausedItself checks whether this run has triggered --pause-after, which pauses a key after repeated failures. A run can
-// trigger the pause either by failing or by detecting that an earlier run crashed. If so, pausedItself returns the reason for
-// the pause, for use in a warning. It returns "" for all other runs, so that runs skipped during the pause do not repeat the
-// warning.
+// pausedItself returns the reason for the key's pause if this run triggered --pause-after, either by failing or by detecting
+// that an earlier run crashed. The reason is shown in a warning. For all other runs the result is "", so that runs skipped
+// during the pause do not repeat the warning.
 func (r *Run) pausedItself(e Ending) (why string) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)

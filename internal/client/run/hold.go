@@ -36,8 +36,8 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle ensures that lease renewals cannot start after it returns. It cancels the timer that starts them or, if the timer
-// has already fired, waits for the timer's callback to finish. Call it before releasing the lease.
+// settle cancels the timer that starts the lease renewals or, if the timer has already fired, waits for its callback to
+// finish. Call it before releasing the lease, so that the start of the renewals cannot race with the release.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun

@@ -54,9 +54,9 @@ type Result struct {
 	Panicked bool
 	Cause    Cause
 
-	// Signal names the shutdown request that this process received while the job ran, such as "TERM". If Signal is set and the
-	// job fails, the failure is attributed to this host's shutdown instead of to the job, so another host that is waiting with
-	// --standby runs the job again. The Signalled field below does not have this effect.
+	// Signal is the name of the shutdown signal that this process received while the job ran, such as "TERM". If Signal is
+	// set, a failure of the job is blamed on the shutdown, and a host that is waiting with --standby runs the job again.
+	// Setting only Signalled does not cause such a rerun.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal

@@ -17,8 +17,9 @@ type Listener interface {
 	FollowsWait() bool
 	Waiting(*backends.HeldError)
 
-	// StoreDown is called if the run waits for a store that is unavailable from the start. StoreLost is called if the store
-	// fails while the run is waiting for its key. Each is called at most once.
+	// StoreDown is called if the store is already unavailable when the run begins, and the run waits for it to recover.
+	// StoreLost is called if the store fails later, while the run is waiting for the key to become free. Each is called at
+	// most once.
 	StoreDown(error)
 	StoreLost(error)
 

@@ -83,9 +83,9 @@ func (r *Run) Record(e Ending) backends.Record {
 
 	rec.Failures = backends.FailuresAfter(r.Lease.Failures, rec.Outcome)
 
-	// The run ends when its lease is released. If the store has not confirmed a release, estimate the end from the job's
-	// duration. rec.StartedAt is when the lease was granted, so also add the time that the job took to start, which can be
-	// long on a busy host.
+	// The run ends when its lease is released. If the store has not confirmed a release, estimate the end as the time the
+	// lease was granted, plus the job's startup delay, plus the job's duration. The startup delay can be long on a busy
+	// host.
 	rec.EndedAt = cmp.Or(e.ReleasedAt, rec.StartedAt.Add(started-r.Lease.AskedAt+job.Duration))
 
 	expired := rec.StartedAt.Add(r.Lease.Deadlines().Expiry - r.Lease.AskedAt)
@@ -129,9 +129,11 @@ func (r *Run) writeRecord(e Ending) {
 	}
 }
 
-// copiesRecord reports whether the run's record must be copied to the record store, an optional store that keeps a copy of the
-// history. The same store can also be configured as the fallback for outages. If the run has requested a lease from it for
-// that purpose, the store already has the record, and no copy is needed.
+// copiesRecord reports whether the run's record must be copied to the record store, an optional store that keeps a copy of
+// the history.
+//
+// No copy is needed if the run also used the record store as its fallback store, because the run is then already recorded
+// there.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
 	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {

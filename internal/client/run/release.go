@@ -67,9 +67,8 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks updates each of the job's stores with the ticks that have finished according to its other stores. During a
-// migration, for example, a tick may be recorded only in the old store, and --catch-up would later run it again. If the
-// update fails, the next run tries again.
+// shareTicks copies the list of finished ticks between the job's stores. Without this step, a tick that was recorded only in
+// the old store during a migration could later be repeated by --catch-up. If copying fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

@@ -76,9 +76,9 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// The lease may already be about to expire, for example after a slow response from the store. In that case r.hold will
-	// cancel the job, so the job must not start. Check before calling r.hold, because r.hold also starts the renewals, and a
-	// quick renewal would make the lease look valid although the job has been cancelled.
+	// Do not start the job if the lease is already about to expire, for example after a slow response from the store. Check
+	// this before calling r.hold, which starts the renewals. Otherwise r.hold could cancel the job for its expiring lease,
+	// and a quick renewal could then make the cancelled job look safe to start.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)

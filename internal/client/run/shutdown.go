@@ -15,8 +15,8 @@ type Shutdown interface {
 	// describes the shutdown request, or is nil if there was none. The second result is the function's error.
 	Interrupt(ask func(context.Context) error) (request, err error)
 
-	// Hurry runs step, a cleanup operation that follows the job, such as releasing the lease. If a shutdown is requested after
-	// the job has ended, step has ShutdownGrace to finish before its context is cancelled.
+	// Hurry calls `step` to clean up after the job, for example to release the lease. If a shutdown is requested after the
+	// job has ended, Hurry allows `step` to continue for ShutdownGrace, and then cancels its context.
 	Hurry(step func(context.Context) error) error
 
 	// Requested reports whether a shutdown has been requested.
@@ -30,10 +30,10 @@ type ContextShutdown struct {
 	jobKnew bool
 }
 
-// TellJob reports whether s.Context was cancelled while the job ran. Call it when the job has ended.
+// TellJob records and reports whether s.Context was cancelled while the job ran. Call it when the job has ended.
 //
-// If the result is true, the cancellation is treated as having applied only to the job. Later calls of s.Hurry ignore it, so
-// that cleanup such as releasing the lease is not cut short.
+// Such a cancellation is meant to stop only the job. s.Hurry therefore ignores the cancellation from then on, so that
+// cleanup such as releasing the lease is not cut short.
 func (s *ContextShutdown) TellJob() bool {
 	s.jobKnew = s.Requested()
 	return s.jobKnew

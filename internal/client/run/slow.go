@@ -11,12 +11,12 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a lease
-// renewal.
+// notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a
+// lease renewal.
 //
-// Only the first run to notice emits the event, and it leaves a marker in the store to prevent duplicates. The warning that
-// lockrun prints about a slow holder uses a different marker. With a shared marker, a run that has no hook for the event (a
-// manual run, for example) could set the marker first, and no host would send the alert.
+// A marker in the store ensures that only the first run to notice emits the event. Do not share this marker with the printed
+// warning about a slow holder: a run without hooks, such as a manual run, would then suppress the event on all hosts just by
+// printing the warning.
 func (r *Run) notifySlowHolder(e Ending) {
 	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
 	if !isHeld || e.Exit != Skipped || !r.Observer.Hears(EventSlow) {
@@ -39,7 +39,8 @@ func (r *Run) notifySlowHolder(e Ending) {
 	}
 }
 
-// holderRecord returns the record of the run that caused a refusal. It has no outcome, because that run has not ended.
+// holderRecord returns a record that describes the run currently holding the key. The record has no outcome, because that
+// run has not ended.
 func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record {
 	rec := backends.Record{Key: held.Key, Holder: held.Holder, Host: held.Host, PID: held.PID, Token: held.Token,
 		StartedAt: held.Since, Reason: why, Backend: r.Store.Name()}

@@ -47,8 +47,9 @@ func (r *Run) stopSnapshots() {
 	}
 }
 
-// finishSnapshots saves or cleans up the snapshots of the job's output. It is the last step of a run, so that it delays
-// neither the next lease holder nor the hooks. It does nothing if the store failed to confirm the release of the lease.
+// finishSnapshots saves a final snapshot of the job's output if the job succeeded, and deletes obsolete snapshots. It is the
+// last step of a run, so that it delays neither the next lease holder nor the hooks. It does nothing if the store failed to
+// confirm the release of the lease.
 func (r *Run) finishSnapshots(e Ending) {
 	if r.snapshots == nil || e.ReleasedAt.IsZero() {
 		return

@@ -73,8 +73,8 @@ const (
 
 // Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.
 type Enclosure interface {
-	// Runs returns the enclosing runs that still hold their leases, or nil. The store uses the list to let a job that is
-	// already running finish: if an operator's pause applies to an enclosing run, the nested run is exempt from that pause.
+	// Runs returns the enclosing runs that still hold their leases, or nil. A pause lets running jobs finish, and a nested
+	// run is part of a running job. The store therefore exempts the nested run from any pause that covers one of these runs.
 	Runs(ctx context.Context, store full.Backend) *backends.EnclosingRun
 
 	// Blocks reports whether the enclosing runs hold every slot of key, in which case waiting for key would deadlock.

@@ -28,8 +28,8 @@ type Acquisition struct {
 	// set c.Tick and c.Request.RunID, or return an error that says why the job should not run. It may also make other
 	// changes to c.Request and c.Options.
 	//
-	// Name is called once c.Store is open, and is called again if it failed because of an outage. `ago` is the time since
-	// the run started.
+	// Name is called after c.Store has been opened. A call that fails because of a store outage may be retried. `ago` is the
+	// time since the run started.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
 	// Prepare, if not nil, is called once Store is open and the tick is resolved. It may query the store, and change
@@ -40,7 +40,7 @@ type Acquisition struct {
 	// run does not wait for such a store.
 	OnStoreDown func(error)
 
-	// OnFallbackDown, if not nil, is called when the fallback store fails and the run continues without its lease.
+	// OnFallbackDown, if not nil, is called when the fallback store fails and the run continues with only its other stores.
 	OnFallbackDown func(error)
 
 	// Take sets the following fields.
@@ -69,8 +69,8 @@ func IsOutage(err error) bool {
 
 // Take acquires the lease, and returns nil if the job may start. c.Lease is then nil only if the job runs without a lock.
 //
-// If a backend is unavailable and --on-unavailable lets the job run anyway, Take retries without that backend. The leases,
-// pauses and recorded successes in the remaining stores therefore still apply.
+// If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the remaining stores, so that
+// their leases, pauses and recorded successes still apply.
 func (c *Acquisition) Take(ctx context.Context) error {
 	c.began = c.Options.Now() - c.Delay
 	fallback := c.Set.One(Fallback)
@@ -174,8 +174,8 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// Check that the store is available by reading its clock, unless that was just done to find the tick. The check must
-	// precede c.Prepare, which returns no error and so cannot make the caller wait for an outage to end.
+	// A run that is configured to wait out an outage must detect the outage here, because c.Prepare runs next and cannot
+	// report errors. Test the store by reading its clock, unless resolving the tick has just done so.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
@@ -240,8 +240,7 @@ func (c *Acquisition) fallbackDown(err error) {
 }
 
 // others returns the secondary stores to check before the job starts, in case one of them shows that the key is paused or
-// that the run id has already succeeded. The result consists of c.asked[1:] and the record store, which keeps a copy of the
-// history.
+// that the run id has already succeeded. It omits unavailable stores, and the store that receives the lease request first.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)

@@ -37,9 +37,9 @@ type Marked struct {
 // the key, and a *backends.UsageError if the job's schedule has no such tick. All stores with the Backend role must be
 // available.
 //
-// To avoid marking only some of the stores, MarkDone checks them all before it writes, and writes to the main store first.
-// Once the main store has the mark, no run with that id can start and make a later write fail. The only exception is a run
-// that cannot reach the main store, and starts anyway because of --on-unavailable.
+// To avoid marking only some of the stores, MarkDone checks them all before it writes. A run with that id could still start
+// between two writes and make the second fail, so MarkDone marks the main store first. That blocks every such run, except
+// one that cannot reach the main store and starts anyway because of --on-unavailable.
 func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	v := s.Visit(Backend)
 

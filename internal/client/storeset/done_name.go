@@ -12,9 +12,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// `lockrun done` affects only runs with exactly the same run id, so this file normalises the operator's input to the id that
-// the job's runs use. Input that cannot be normalised is rejected, because marking it would make the job look healthy without
-// affecting the intended run.
+// `lockrun done` marks a run id as succeeded. Run ids are compared as exact strings, so this file converts the id that the
+// operator typed to the form that the job uses. An id that cannot be converted is rejected: a success recorded under the
+// wrong id would make the job look healthy, but have no effect on the intended run.
 
 // runName is a normalised run id, together with its schedule if the id is a tick.
 type runName struct {
@@ -51,9 +51,9 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	return runName{id: id}, nil
 }
 
-// namesIn collects the run ids and schedules against which an operator's input can be matched. For each entry, it returns
-// the run ids of the current leases and recent runs. It then adds one runName with an empty id for each schedule that the
-// key has had.
+// namesIn returns the run ids of the current leases and recent runs in entries, for matching against an operator's input.
+// The result also includes the key's past and present schedules, each with an empty id, so that the input can match a tick
+// that has no recent run.
 func namesIn(entries []*backends.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -69,8 +69,8 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory searches the key's full history in the main store for a run with the given id. It is the last resort for an
-// id that is not a tick of the job's current schedule. If there is no such run, it returns the error passed as `refusal`.
+// nameInHistory searches the key's full history in the main store for a run with the given id, and returns the error
+// `refusal` if there is none. It is called only if id matches neither a recent run nor a tick of the job's schedule.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 

@@ -24,9 +24,9 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob protects an unrelated job when an operator pauses many keys with one command. Such a pause is also written
-// to the fallback store, where the same key may belong to a job that uses that store directly. If so, spareLocalJob gives
-// the main store's key a different name (an alias) in the fallback, so that the pause is written under the alias.
+// spareLocalJob prevents a bulk pause from also pausing an unrelated job that has the same key and uses the fallback store
+// directly. If there is such a job, spareLocalJob reserves an alias for key in the fallback store, so that the pause is
+// written under the alias.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
 		if err != nil {
@@ -81,8 +81,9 @@ func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error)
 	return f.ownRules(rules), err
 }
 
-// ownRules filters the pause rules of a fallback store that several main stores may share. Rules for key prefixes are always
-// kept. A rule that drains a host is kept only if it is tagged with this main store, and is returned without the tag.
+// ownRules returns the pause rules that apply to the jobs of f.main: all rules for key prefixes, and the host rules that
+// were set for f.main. Because several main stores can share the fallback, a host rule is stored with a tag that identifies
+// its main store. ownRules removes that tag.
 func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRule) {
 	ours := string(backends.HostScope("").Under(f.keys.main))
 

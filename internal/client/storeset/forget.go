@@ -30,8 +30,8 @@ func (e *InUse) Error() string {
 // Forget removes a key from all stores. If r.RunID is set, it removes only the marker that this run id has succeeded. It
 // returns *InUse if a run is using the key or run id, and ErrNotHeld if there is nothing to remove.
 //
-// If any store is unavailable, Forget removes nothing, because a success marker left in one store would still prevent the
-// run.
+// If any store is unavailable, Forget removes nothing, because a success marker left in that store would still prevent the
+// run id from running again.
 func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 	if len(s.Members) > 1 { // a single store needs no separate check, because it checks and removes atomically
 		if err := s.checkUnused(ctx, r); err != nil {

@@ -13,13 +13,11 @@ import (
 // withRosters selects all keys, and loads the data for each key's roster: the list of hosts that have requested the key.
 var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
 
-// PauseHost drains a host: it writes a rule to every available store that prevents new runs from starting on the host named
-// by holder. seen reports whether that host has recently used any key. PauseHost fails if a store with the Backend role is
-// unavailable.
+// PauseHost drains the host `holder`, so that no new runs start there. It writes a pause rule to every available store, and
+// fails if a store with the Backend role is unavailable. `seen` reports whether the host has recently used any key.
 //
-// After writing the rule, PauseHost rewrites every key, as Pause does. This wakes the host's waiting runs. It also makes a
-// lease request that is already in progress fail its compare-and-swap. Otherwise that request could start a job after
-// AwaitHost had found the host idle.
+// PauseHost then rewrites every key, as Pause does. This wakes the host's waiting runs, and makes any lease request in
+// progress fail its compare-and-swap. Otherwise such a request could start a job after AwaitHost had found the host idle.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
 	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {

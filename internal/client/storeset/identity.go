@@ -89,8 +89,7 @@ func unite(first, more []backends.Record) []backends.Record {
 // complete fills in missing details of the record `own`, using another store's record of the same run.
 func complete(own *backends.Record, other backends.Record) {
 	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
-		// The other store has the run's real result. The run only looks crashed in `own` because the result never reached
-		// that record's store.
+		// The run did not really crash: its result reached only the other store.
 		*own = backends.Complete(*own, other)
 	}
 

@@ -126,9 +126,9 @@ func mergeStates(own []backends.State, m *Member, other []backends.State) []back
 	return own
 }
 
-// pauseIn returns the pause that is in effect on a key, or nil if the key is not paused. `states` describes that key: it has
-// one element per lease, or a single element if the key is not held. Checking the first element is enough, because it either
-// is the pause itself or, for a held key, carries the pause in its Pause field.
+// pauseIn returns the State that describes a key's pause, or nil if the key is not paused. `states` has one element per
+// lease on the key, or a single element if the key is not held. In both cases, the first element shows whether the key is
+// paused.
 func pauseIn(states []backends.State) *backends.State {
 	if states[0].State == backends.Paused {
 		return &states[0]

@@ -119,8 +119,8 @@ func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 
 // resumeMany removes the rule that pauses keys.Prefix, and then resumes each key with that prefix.
 //
-// Keys can be paused even if no rule exists: an older lockrun version may have paused them, or an earlier call may have been
-// interrupted after removing the rule.
+// It resumes the keys even if it finds no rule, because an older lockrun version may have paused them without one, or an
+// earlier call may have been interrupted after removing the rule.
 func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, ended bool) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		err := rules.EndPauseRule(ctx, keys.scope())
@@ -182,8 +182,9 @@ func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	return v.Err()
 }
 
-// Await waits until none of the selected keys has a running job in any store, or until limit has elapsed. It returns the keys
-// that are still running, and calls waiting whenever their number changes. It fails if a backend is unavailable.
+// Await waits until none of the selected keys has a running job in any store, or until limit has elapsed. It returns the
+// keys whose jobs are still running. The `waiting` callback is called whenever the number of such keys changes. Await fails
+// if a store with the Backend role is unavailable.
 func (s *Set) Await(ctx context.Context, of Keys, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, of, func(e *backends.Entry) bool { return len(e.Running()) > 0 }, limit, waiting)
 }

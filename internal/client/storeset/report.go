@@ -79,9 +79,9 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 // surveyWithoutMain completes a Survey after the main store has failed with the error `down`. `named` is the number of keys
 // that the caller requested by name.
 //
-// If r.StandIn is set, it yields the keys that are currently held in the fallback store. The state of any other key is
-// unknown, because only the main store can show that a key is free. It therefore yields `down` instead if it finds no held
-// key, or if one of the named keys is not held.
+// If r.StandIn allows partial results, surveyWithoutMain yields the keys that are held in the fallback store. Other keys
+// cannot be reported, because only the main store can show that a key is free. The survey fails with `down` if there is no
+// key to report, or if a key requested by name is missing.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
 	if r.StandIn {

@@ -137,11 +137,11 @@ type Obstacle struct {
 	Sufficient bool
 }
 
-// ObstacleTo determines whether earlier waiters block request r. They do if no slot would be left for r after each of
-// them had acquired one.
+// ObstacleTo determines whether earlier waiters block request r. The request is blocked if giving each earlier waiter a
+// slot would leave none for r.
 //
-// The slice ahead holds their queue entries, starting with the one directly in front of r. Entries that had expired by
-// the time asOf are ignored.
+// The parameter ahead lists the earlier waiters, starting with the one directly in front of r. Waiters whose queue
+// entries had expired by asOf are ignored.
 func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.Time, at Moment) Obstacle {
 	if r.Replace || d.passesPause(r, at) {
 		return Obstacle{}

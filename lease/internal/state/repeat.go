@@ -12,7 +12,8 @@ import (
 // finds the key free and runs the job again. The key's recent records reveal this, so a run can warn about it without
 // an extra request.
 
-// FirstRepeat returns another host's successful run that r would duplicate by starting now, or nil.
+// FirstRepeat returns another host's successful run that r would duplicate by starting now, or nil. The result is used
+// to warn the user that the job is running twice.
 //
 // It returns nil if r has an option that prevents or permits duplicates. It also returns nil if the recent records
 // already contain a duplicate, so that a job that runs every minute does not send a warning each time.

@@ -32,8 +32,8 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 // ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based on when the run
 // began waiting, even if it waited in another store.
 //
-// A run that retries keeps its ticket if the document still has it. For example, a run that uses several stores
-// releases its lease and retries when one of the stores is down.
+// If d.Queue.Replacer already holds this run's ticket, that ticket is reused. This happens, for example, when a run
+// that uses several stores releases its lease and retries because one of the stores is down.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -102,8 +102,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 		return nil
 	}
 
-	// Clear r.Caution, which makes a request wait briefly after a store outage. The loop below selects holders to stop
-	// for as long as r would be refused, but stopping a holder cannot shorten that wait.
+	// Ignore r.Caution, which makes a request wait briefly after a store outage. Stopping a holder cannot shorten that
+	// wait, so the loop below would otherwise select holders that do not need to stop.
 	r.Caution = backends.Caution{}
 
 	rest := *d

@@ -44,8 +44,9 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		// The result arrived late, so the lease outlived the job. Correct the ticks that appeared to be blocked in the
-		// meantime. Renewals stopped when the job ended, so the lease expired by leaseOver at the latest.
+		// The result arrived late, so ticks may have been recorded as skipped because of a job that had already ended.
+		// Reclassify the ticks up to leaseOver, the latest time at which the lease can have expired, given that
+		// renewals stopped when the job ended.
 		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}

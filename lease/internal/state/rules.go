@@ -80,8 +80,8 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 
 // NextToken returns a fencing token higher than all earlier tokens of the key.
 //
-// Incrementing is not enough, because a store can lose recent writes in a failover and a key can be forgotten. The
-// token is therefore also at least the store's time in microseconds. A key is granted far less than a million times per
+// Incrementing is not enough, because a store can lose recent writes in a failover and a key can be removed. The token
+// is therefore also at least the store's time in microseconds. A key is granted far less than a million times per
 // second, so tokens do not run ahead of the clock.
 //
 // Because the clock may be set back after a key is removed, a key's first token also exceeds the tokens of all removed
@@ -205,7 +205,8 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
-// AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports whether it did.
+// AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports whether a lease was
+// cancelled.
 //
 // This prevents a duplicate run when the response that granted the lease is lost. By the time r is retried, an earlier
 // attempt may have reported success, so the job must not start again.
@@ -274,9 +275,8 @@ const maxBroken = 16
 
 // Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// Unlock records the run as "unlocked". The holder finds that record when it reports its job's result, and the result
-// is then not counted. If the holder acquired this key as an additional key (--with), it has no run record here, so
-// Unlock adds its token to d.Broken instead.
+// Unlock records the run as "unlocked", and that outcome stands even if the holder later reports a result. A lease on
+// an additional key (--with) has no run record, so Unlock adds the token to d.Broken, which the holder checks instead.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token

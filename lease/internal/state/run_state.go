@@ -26,7 +26,8 @@ type RunState struct {
 	// Declared equals Done if an operator, rather than a successful run, marked the run id as done ("lockrun done"). It
 	// is set only if the run id had been attempted.
 	//
-	// A boolean would not work, because older versions of lockrun would change Done and leave the boolean set.
+	// Declared is not a boolean because older versions of lockrun change Done without updating it. A stale boolean
+	// would attribute a later successful run to the operator.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -160,7 +161,7 @@ func conclusive(r backends.Record) bool {
 }
 
 // mayBeShutdown reports whether the job died from SIGHUP, SIGINT or SIGTERM, which may indicate a host shutdown.
-// Version 0.2.0 does not record whether lockrun itself received the signal.
+// This guess from the exit code is needed because version 0.2.0 does not record whether lockrun itself was signalled.
 func mayBeShutdown(r backends.Record) bool {
 	return r.Outcome == backends.Failed && r.ExitCode != nil && slices.Contains([]int{129, 130, 143}, *r.ExitCode)
 }
@@ -350,8 +351,8 @@ func (d *Document) Schedules() (all Schedules) {
 // Foldable reports whether a run id's state may be archived in the compact format for ticks (see ticks.go). Older
 // versions of lockrun cannot read that format.
 //
-// The run id must be a tick. If runState has no schedule, that is uncertain: an older version may have dropped the
-// schedule, or the id may be just a timestamp. Such an id qualifies only if all of these are true:
+// Only run ids that are timestamps qualify. If runState has no schedule, the id could be either a tick whose schedule
+// an older version dropped, or a timestamp chosen by the user. Such an id qualifies only if all of these are true:
 //
 //   - It is a tick of a known schedule.
 //   - It ran within LatestEnd of that tick.

@@ -20,8 +20,8 @@ import (
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)
 
-	// Start tracking ticks only if the key has a schedule and the store-wide pause rules have been loaded. The rules
-	// are needed to tell a paused tick from a missed one.
+	// Do not start tracking ticks if the key has no schedule, or if the store-wide pause rules have not been loaded.
+	// Without the rules, a paused tick would look like a missed one.
 	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) {
 		d.Ledger = Ledger{}
 		return
@@ -59,12 +59,11 @@ func (d *Document) namesSchedule() bool {
 	return d.Token > 0 && (slices.ContainsFunc(d.Log.Recent, scheduled) || d.FindSlot(func(l *Slot) bool { return l.Schedule != "" }) != nil)
 }
 
-// bookkeeper updates a document's Ledger, the list of ticks that have no completed run. It uses its field at as the
-// current time.
+// bookkeeper updates a document's Ledger, the list of ticks that have no completed run.
 type bookkeeper struct {
 	*Ledger
 	d      *Document
-	at     Moment
+	at     Moment            // the current time
 	parsed []backends.Record // cached result of the records method
 }
 
@@ -103,8 +102,9 @@ func (b *bookkeeper) newRuns() []backends.Record {
 
 // newRecords returns the run records that were added since b.Ledger, the list of incomplete ticks, was last updated.
 //
-// If all the records in the document are new, other new records may already have been moved to the archive. To avoid
-// reporting their ticks as missed, newRecords makes the ledger skip all ticks up to the oldest remaining record.
+// The document holds only the most recent records. If even the oldest of them is new to the ledger, earlier records may
+// have been archived before the ledger saw them. newRecords then advances the ledger to that oldest record, so that the
+// ticks of the archived runs are not reported as missed.
 func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
@@ -122,8 +122,8 @@ func (b *bookkeeper) newRecords() []backends.Record {
 //
 // A scheduled run is processed once. A manual run (one without a schedule) is processed every time, which is harmless.
 //
-// A manual run is skipped while its lease is provisional, that is, while other stores have yet to grant it. If one of
-// those stores is down, a single run can acquire many such leases.
+// A manual run is ignored while its lease is provisional, that is, while other stores have yet to grant it. If one of
+// those stores is down, a single run can acquire many such leases, which would look like many manual runs.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -171,11 +171,11 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	}
 }
 
-// change switches to the schedule of run r, so that missed ticks are detected for that schedule from tick onwards. It
-// returns the Calendar that tracks the schedule, or nil if it did not switch.
+// change makes the ledger track the schedule of run r, so that missed ticks are detected from tick onwards. It returns
+// the schedule's Calendar, or nil if the schedule was not adopted.
 //
-// If r is a backfill (a run of a past tick), its schedule may not have been in use since that tick. change then
-// switches only if no schedule is being tracked, and starts from r's start time instead.
+// A backfill (a run of a past tick) does not prove that its schedule has been in use since that tick. Its schedule is
+// therefore adopted only if no other is being tracked, and only from r's start time.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
 	if cron == nil || !cron.Has(tick) {

@@ -183,8 +183,8 @@ func (l *Slot) endRecord(key string, end backends.End, ended time.Time, outputNa
 // OldOwner is the prefix of Slot.Owner for leases migrated from version 0.1.0.
 const OldOwner = "layout0-"
 
-// runOwner returns the owner ID that identifies the run across stores, or "" for a migrated lease, which has no such
-// ID.
+// runOwner returns the owner ID that identifies the run across stores, or "" for a lease from version 0.1.0, which has
+// no such ID.
 func (l Slot) runOwner() string {
 	if strings.HasPrefix(l.Owner, OldOwner) {
 		return ""

@@ -120,9 +120,9 @@ func (g *Log) lastSuccessToken() int64 {
 
 // restartStreak resets the count of consecutive failures after a successful run.
 //
-// The success may be reported late, for example after a store outage, and replace a record that showed the run as
-// crashed. The count is then recomputed from the runs that started after this one. If --pause-after has paused the key
-// and the new count is below the limit, the key is resumed.
+// If the run had been recorded as crashed and reported its success late, for example after a store outage, the failures
+// of later runs still count. If those are fewer than the limit and --pause-after has paused the key, the key is
+// resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -172,8 +172,8 @@ func (d *Document) selfPause(at Moment) *Pause {
 }
 
 // AutoPauseRecord returns an audit log entry if the key is paused by --pause-after or has just been resumed
-// automatically. The entry's Owner is the same on every call for a given pause, so the audit log can discard
-// duplicates.
+// automatically. The entry's Owner field holds an ID derived from the time of the event, which lets the audit log
+// recognise a pause that it has already recorded.
 func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	act := backends.Record{Key: d.Key, Holder: reason.PauseAfter}
 
@@ -186,8 +186,8 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 		return act, false
 	}
 
-	// Add a microsecond so that the entry sorts after the run that caused it.
 	act.Owner = fmt.Sprint(act.Outcome, "-", act.StartedAt.UnixMicro())
+	// Add a microsecond so that the entry sorts after the run that caused it.
 	act.StartedAt = act.StartedAt.Add(time.Microsecond)
 	act.EndedAt = act.StartedAt
 	return act, true
@@ -197,8 +197,8 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 // failures. It reports whether the document changed.
 //
 // Normally a crash is recorded by the next run that acquires the lease, but no run can acquire a paused key.
-// CountCrashes therefore records the crashes itself if they will cause --pause-after to pause the key, or if it has
-// already done so.
+// CountCrashes therefore records the crashes itself if they bring the failure count to the limit, or if --pause-after
+// has already paused the key.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()

@@ -15,10 +15,11 @@ import (
 //
 //	2026-03-01 1772409540000000 1772409540 60 600Bb2.837B
 //
-// The fields are the date, the revision and time of the newest RunState, the step between positions in seconds, and the
-// positions starting at midnight. An upper-case letter is a tick that is done, a lower-case letter is a tick that is
-// not done, and a dot means no tick. B or b means one attempt, C or c two, and so on. A number is a repeat count for
-// the next character.
+// The fields are the date, the revision and time of the newest RunState, a step in seconds, and a string with one
+// character for each step since midnight. An upper-case letter is a tick that is done, a lower-case letter is a tick
+// that is not done, and a dot means no tick. B or b means one attempt, C or c two, and so on. A number repeats the next
+// character, so the example has 600 ticks that are done, one that is not, two minutes without a tick, and 837 more that
+// are done.
 //
 // If a tick failed permanently, its day has a second line with failedSuffix after the date, whose letters encode
 // RunState.Failed. Older versions preserve that line but ignore it.

@@ -14,8 +14,8 @@ import (
 // --attempts limit.
 //
 // An entry is added by the write that grants or confirms the last attempt's lease, and removed by the write that
-// reports a normal exit. An entry without a live lease therefore means that the attempt was interrupted, whichever
-// version of lockrun recorded the crash.
+// reports a normal exit. An entry without a live lease therefore means that the attempt was interrupted. This is true
+// even if an older version of lockrun cleaned up the expired lease.
 //
 // Older versions do not update the list, so each entry is checked against its RunState, which they do update. Version
 // 0.2.0 drops the list altogether. The runs then disappear from reports, but still cannot be retried.
@@ -108,8 +108,8 @@ func (d *Document) enterFinalAttempt(l *Slot) {
 	slices.SortStableFunc(d.FinalAttempts, func(a, b FinalAttempt) int { return cmp.Compare(a.Token, b.Token) })
 }
 
-// updateEnded fills in the outcome of an attempt whose lease has ended. It reports whether the attempt should stay in
-// d.FinalAttempts, which keeps recently interrupted attempts.
+// updateEnded fills in the outcome of an attempt whose lease has ended. It reports whether to keep the attempt in
+// d.FinalAttempts. An attempt is kept only if it was interrupted within the last maxUnresolvedAge.
 func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	rec := d.Log.Find(a.Token)
 	if l := d.FindSlot(a.hasSlot); l != nil && !l.Recorded {
@@ -134,8 +134,8 @@ func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	return at.Now.Sub(cmp.Or(a.EndedAt, a.StartedAt)) <= maxUnresolvedAge
 }
 
-// trimFinalAttempts enforces the size limits of d.FinalAttempts. It drops entries that are done first and then the
-// oldest, but never a running attempt.
+// trimFinalAttempts enforces the size limits of d.FinalAttempts. Entries whose run id is marked as done are the first
+// to be dropped, followed by the oldest entries. A running attempt is never dropped.
 func (d *Document) trimFinalAttempts(at Moment) {
 	entries := map[string]int{} // number of entries per run id
 

@@ -70,8 +70,9 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 //     have renewed the caller's own lease.
 //   - The write conflicted and runID is set. The other writer may have moved that run id's state to the archive.
 //
-// The store-wide pause rules are a separate document, so changing them causes no conflict by itself. However, every
-// such change is followed by a write to the key's document, which NeedsCurrentRules detects.
+// ChangeFrom also reads again if the store-wide pause rules in v may be stale; see NeedsCurrentRules. Although the
+// rules are a separate document, changing them still causes a conflict, because each change is then also written to the
+// documents of the affected keys.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
@@ -159,8 +160,8 @@ func (c *Client) hasLeaseIn(d *state.Document) bool {
 	return c.Owns != nil && d.FindSlot(func(l *state.Slot) bool { return !l.Released && c.Owns(l.Owner) }) != nil
 }
 
-// updateCache caches a successfully written document for the next change if this process holds a lease in it. Otherwise
-// it evicts the key.
+// updateCache caches the key's document if the write succeeded and this process holds a lease on the key, so that the
+// next change needs no read. Otherwise it removes the document from the cache.
 func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 )
 
 // minLifetime is the shortest server retention that is safe on stores that delete old documents, such as Kafka. With a
-// shorter retention, completed run ids and indefinite pauses could be lost. A week is enough for a daily job, because
-// these stores keep a document alive by rewriting it when runs read it.
+// shorter retention, completed run ids and indefinite pauses could be lost. A week is enough for a daily job: on these
+// stores, runs rewrite the documents that they read, which restarts the retention period.
 const minLifetime = 7 * 24 * time.Hour
 
 // CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the

@@ -80,8 +80,8 @@ func (o *owners) attend(r backends.Request) string {
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
 	if r.LockDelay > 0 {
-		// Disable detection of the holder's death, and let the lease expire instead. --lock-delay must keep the key
-		// locked for some time after a crash, but the store cannot tell when the holder died.
+		// --lock-delay must keep the key locked for some time after a crash, but the store cannot tell when the holder
+		// died. Return no proof, so that the lease lasts until it expires even if the holder is dead.
 		return ""
 	}
 	return proof

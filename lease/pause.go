@@ -73,8 +73,8 @@ func (b *backend) ResumeScope(ctx context.Context, key string, scope backends.Pa
 	return b.store.Explain("resume a key", err)
 }
 
-// rewrite applies change to an existing key, and writes the document even if nothing changed. The new version wakes the
-// key's waiters, and makes in-flight writes that were based on the old pause rules fail.
+// rewrite applies change to an existing key, and writes the document even if nothing changed. The write wakes the key's
+// waiters, and causes a conflict for any in-flight write that was based on the old pause rules.
 func (b *backend) rewrite(ctx context.Context, key string, change func(*state.Document, state.Moment)) error {
 	return b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if d.Gone() {

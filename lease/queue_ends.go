@@ -26,7 +26,7 @@ const (
 // contains the first entries. For a short queue, back contains all entries and front is nil.
 func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (back, front []string, err error) {
 	if q.store.Can.Pager == nil || q.store.Billed() {
-		// If the store cannot paginate or charges per request, one full listing is cheaper than several partial ones.
+		// One full listing is cheaper than several partial ones if the store charges per request or lacks pagination.
 		back, err = q.listAhead(ctx, d, nil)
 		return back, nil, err
 	}
@@ -51,8 +51,8 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 // listBack returns the names of the last entries of a queue, oldest first. Stores can only list forwards, so it finds
 // them by a binary search on the timestamps in the names.
 //
-// The parameter need is the minimum number of names to return. The search starts at the entry given by the parameter
-// after, which must be followed by at least that many entries.
+// It returns at least "need" names. The search starts at the entry "after", which must be followed by at least that
+// many entries.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
 	page, tooLate := need+3, at.Now.UnixMicro()
 
@@ -78,8 +78,8 @@ func (q *queue) listBack(ctx context.Context, directory, after string, need int,
 	return q.listBetween(ctx, directory, after, nil)
 }
 
-// listBetween returns the names of the queue entries between after and w, exclusive, in order. If w is nil, it lists to
-// the end.
+// listBetween returns, in order, the names of the queue entries that are behind the entry "after" and ahead of w. If w
+// is nil, it lists to the end of the queue.
 func (q *queue) listBetween(ctx context.Context, directory, after string, w *waiter) (all []string, _ error) {
 	for n := 8; ; n *= 8 {
 		names, err := q.store.ListFrom(ctx, directory, after, n)

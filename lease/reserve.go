@@ -34,17 +34,17 @@ const (
 	maxReserveDelay   = 25 * time.Second
 )
 
-// reserve is the state that a reserve standby, which polls instead of queueing, keeps between polls.
+// reserve holds the polling state of a standby that waits outside the queue.
 type reserve struct {
 	ready []string      // entry names of the queued standbys; nil unless this run is in reserve
 	delay time.Duration // the most recent polling delay
 }
 
-// planWakeup chooses how long a standby outside the queue sleeps before it polls again. The parameter no is the reason
-// why the key is unavailable, or nil if the key is free.
+// planWakeup chooses how long a standby outside the queue sleeps before it polls again. "no" explains why the key is
+// unavailable, and is nil if the key is free.
 //
-// The delay normally doubles each time. If the key is free or only briefly blocked, a queued standby should be about to
-// take over. The delay is then reset to the minimum, in case that standby has died.
+// The delay normally doubles each time, but drops to the minimum if the key is free or only briefly blocked, because
+// the queued standby that should now take over may have died.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {

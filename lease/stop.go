@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stopRequest is a stored request for a lease holder to stop its job. Its document name contains the lease's token. It
-// is separate from the key's document, because older versions of lockrun would drop it when rewriting that document.
+// stopRequest is a request for a lease holder to stop its job. Each request is a separate document, named after the
+// lease's token. If it were a field of the key's document, older versions of lockrun would drop it on their next write.
 //
 // The holder deletes the request after releasing its lease. Requests that arrive later are deleted during cleanup.
 type stopRequest struct {

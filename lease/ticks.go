@@ -9,12 +9,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TickTime implements full.TickKeeper. Given the time shown by the store's clock, it returns the time to use for
-// determining the current tick.
+// TickTime implements full.TickKeeper. It returns the time that determines the current tick. Normally that is the
+// argument, a reading of the store's clock, so that all hosts agree on the tick.
 //
-// Normally it returns the store's time, so that all hosts agree on the tick. For SQLite, which serves only one host, it
-// returns the system time in order to agree with cron. The two can differ, because the SQLite store ignores changes to
-// the system clock while a job is running.
+// A SQLite store serves only one host, and its clock ignores changes to the system clock while a job is running. For
+// SQLite, TickTime therefore returns the system time, which is what cron uses.
 func (b *backend) TickTime(shown time.Time) time.Time {
 	if b.store.Can.Witness != nil {
 		return state.Micros(time.Now())

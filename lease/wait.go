@@ -34,9 +34,9 @@ const stall = time.Second
 
 // errStalled reports a store outage that was too short to cause a timeout.
 //
-// A job may have finished during the outage without being able to report its result, so that it appears to have
-// crashed. A waiter that is about to rerun the job gets this error instead, which allows time for the result to arrive.
-// See backends.Caution.
+// A job that finished during the outage may not have recorded its result yet, and so appears to have crashed. Wait
+// returns errStalled so that the caller allows time for that result to arrive before rerunning the job. See
+// backends.Caution.
 var errStalled = errors.New("the store was briefly unavailable")
 
 // Wait blocks until the caller should try Acquire again. It returns nil in three cases:
@@ -58,9 +58,9 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// This run has just joined the queue. Until now it polled only occasionally, so it may have missed a store
-			// outage. Before it takes over a job, the store must have been reachable for a while. Return so that the
-			// caller can start timing that period.
+			// This standby has just moved from the reserve into the queue, and its infrequent polls may have missed a
+			// store outage. Return so that the caller can start timing how long the store has been reachable, because a
+			// standby must not take over a job soon after an outage.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -191,8 +191,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// maintainEntry keeps waiter w in the queue, by renewing its queue entry and d.Queue before they expire. The result
-// says whether earlier waiters block w. If w is first in the queue and the key is free, it normally sends no requests.
+// maintainEntry keeps waiter w in the queue, and reports whether earlier waiters block w. It renews w's queue entry and
+// the queue summary in d before they expire, unless w is first in the queue and the key is free.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -256,10 +256,10 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 // reorder refreshes w.ahead, the list of waiters ahead of w, if other runs may have joined the queue in front of w.
 // That can happen in two situations:
 //
-//   - After a store outage, runs are queued by start time rather than by arrival. The list is refreshed once, after
-//     they have had time to join.
-//   - A run that needs several keys keeps its original arrival time when it moves to another key's queue. If r needs
-//     several keys, the list is refreshed on every call.
+//   - After a store outage, runs are ordered by when they began waiting, not by when they reconnect. reorder refreshes
+//     the list once, after they have had time to join.
+//   - A run that needs several keys keeps its ticket when it moves to another key's queue, so it can join in the
+//     middle. If r also needs several keys, reorder refreshes the list on every call.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -365,14 +365,13 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 	return turn
 }
 
-// freed reports whether next, the key's document as delivered by a notification, lets the first waiter acquire the
-// lease without another read.
+// freed reports whether a change notification is enough to show that the first waiter can acquire the lease. next is
+// the key's document from the notification. Even if the key looks free, the waiter must read the store in two cases:
 //
-// The notification does not include the archive. If the key has archived run ids, r.RunID may be done although the
-// document does not show it, so the waiter must read the document and the archive.
-//
-// The notification does not include the store's time either. If that clock was set back, a newly renewed lease could
-// appear expired, so taking over an expired lease also requires a read.
+//   - r has a run id and the key has an archive. The notification omits the archive, which may show that the run id is
+//     done.
+//   - A lease appears to have expired. The notification omits the store's time, and if the store's clock was set back,
+//     a newly renewed lease could appear expired.
 func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
 	v.Items, v.Stale = []backends.Item{next}, true

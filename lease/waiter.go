@@ -53,8 +53,8 @@ type waiter struct {
 	front []string         // names of the first entries, if only the ends of the queue were listed; see listEnds
 	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered is true if other runs may have joined the queue in front of this one since it was last listed. That can
-	// happen after a store outage, when runs are queued by start time rather than by arrival.
+	// unordered is true if the list of waiters ahead of this run may be incomplete. After a store outage, runs are
+	// ordered by when they began waiting, so a run that reconnects later can join in front of this one.
 	unordered bool
 
 	seen           time.Time // the store's time at the last check
@@ -88,8 +88,8 @@ func (w *waiter) ownEntry() *state.QueueEntry {
 	return &w.entry
 }
 
-// isNotBehind reports whether the named queue entry is w's own entry or comes after it in the queue. If w is nil, the
-// run has not joined the queue, so every entry is ahead of it and the result is false.
+// isNotBehind reports whether w is at or ahead of the named entry in the queue. It returns false if w is nil, because a
+// run that has not joined the queue is behind every entry.
 func (w *waiter) isNotBehind(name string) bool { return w != nil && name >= w.name }
 
 // snapshot returns a partial copy of w with the same ticket. It reads only immutable fields, so it is safe to call
@@ -218,8 +218,8 @@ func (w *waiter) takeTurn() (storage.View, bool) {
 	return w.turn, true
 }
 
-// interval returns the polling interval for a store without notifications. It is shortest for the first waiter when the
-// key has recently changed hands.
+// interval returns the polling interval for a store without notifications. The interval grows with w's position in the
+// queue, and with the time since the key last changed hands.
 func (w *waiter) interval(d *state.Document, ahead []string) time.Duration {
 	if d.Token != w.token {
 		w.token, w.moved = d.Token, time.Now()

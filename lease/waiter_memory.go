@@ -25,8 +25,8 @@ type waiterMemory struct {
 
 	reserve reserve
 
-	// crashes holds crashes of other runs that this run may still have to report. It tried to mark them as reported in
-	// the store, but the write got no response. If that write succeeded, a retry would no longer find them.
+	// crashes holds other runs' crashes that this run tried to mark as reported, in a write that got no response. If
+	// the write was applied, a retry will skip them as already reported, so this run reports them from this copy.
 	crashes []backends.Record
 }
 
@@ -60,8 +60,8 @@ func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Que
 
 // noteLeases remembers the live leases in d, and any leases that the store has lost but that may still be in use.
 //
-// A lost lease may have been renewed just before the loss, so it is honoured for a full TTL from now. Usually its
-// holder notices much sooner, stops the job and writes a record, which ends the wait.
+// A lost lease may have been renewed just before the loss, so it blocks this run for a full TTL from now. The wait is
+// usually much shorter, because it ends once the holder has noticed the loss, stopped its job and recorded the result.
 func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
 	var leases []seenLease
 

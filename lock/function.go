@@ -44,8 +44,8 @@ type stop struct {
 	err   error
 }
 
-// Deadlines starts, on its first call, a goroutine that cancels the function when the lease is
-// about to expire. The goroutine has its own timer, because a renewal request may hang.
+// Deadlines starts a goroutine that cancels the function when the lease is about to expire. The
+// goroutine has its own timer, because a renewal request may hang. Later calls do nothing.
 func (f *function) Deadlines(holder.Deadlines) {
 	f.watching.Do(func() {
 		go func() {
@@ -98,10 +98,10 @@ func (f *function) complete(result run.Result) run.Result {
 		result.Failed, result.Detail = true, "the function has failed"
 	}
 
-	// If the caller's context has ended, the reason determines whether another host that is waiting
-	// with the Standby option repeats a failed run. Cancellation is treated as a shutdown of this
-	// host, so the other host takes over. An exceeded deadline is recorded as a timeout, and the
-	// run is not repeated, because it would time out on the other host too.
+	// Record why the caller's context ended, because that determines whether a standby repeats a
+	// failed run. Cancellation counts as a shutdown of this host, so a standby takes over. An
+	// exceeded deadline counts as a timeout, and the run is not repeated, because it would time out
+	// on the standby too.
 	contextEnded := f.shutdown.TellJob()
 	switch {
 	case contextEnded && errors.Is(f.shutdown.Context.Err(), context.Canceled):

@@ -69,7 +69,7 @@ func Attempts(n int) Option { return func(s *settings) { s.Attempts = n } }
 
 // Standby makes Run wait up to d while another host runs the same scheduled time or run id, and
 // take over if that host dies. Run returns [ErrDone] if the other run succeeds, and [ErrHeld] if
-// the other run fails or times out. This option requires [Schedule] or [RunID].
+// the other run fails or exceeds its own time limit. This option requires [Schedule] or [RunID].
 func Standby(d time.Duration) Option { return func(s *settings) { s.Standby = d } }
 
 // About sets the job description shown by lockrun's status, check and history commands and on its
@@ -95,8 +95,8 @@ func (c *Client) newSpec(key string, options []Option) (run.Spec, error) {
 	return s.Spec, s.check()
 }
 
-// check validates the settings. In particular, it rejects timings with which another holder could
-// acquire the lease before the function is cancelled.
+// check validates the settings. In particular, TTL and Grace must leave time to cancel the function
+// before another holder can acquire the lease.
 func (s *settings) check() error {
 	timing := holder.Options{Grace: s.Grace}.ForTTL(s.TTL)
 	named := s.Schedule != "" || s.RunID != ""

@@ -58,7 +58,7 @@ func RosterName(key string) string { return Rosters.Dir(key) + "hosts" }
 // first to succeed updates the roster.
 func RosterTurnName(key string) string { return Rosters.Dir(key) + "turn" }
 
-// StopName is the name of the request to stop the holder of a token.
+// StopName returns the name of the document that holds a stop request for the lease with this token.
 func StopName(key string, token int64) string {
 	return Stops.Dir(key) + strconv.FormatInt(token, 10)
 }

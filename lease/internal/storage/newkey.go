@@ -73,8 +73,8 @@ func (p *newKeyPredictor) learn(is View, err error) {
 
 // write stores d as the document of a key that is assumed to be new. v must come from predict.
 //
-// The returned View caches d, so that the document need not be decoded when the lease is released. No copy is needed:
-// only cleanup would use d after the lease is granted, and a new key has nothing to clean up.
+// The returned View caches d, so that the document need not be decoded when the lease is released. Sharing d with the
+// caller is safe: once the lease is granted, the caller uses d only for cleanup, and a new key has nothing to clean up.
 func (p *newKeyPredictor) write(ctx context.Context, store backends.Creator, v View, d *state.Document, at state.Moment) (View, error) {
 	data := d.Encode(at)
 

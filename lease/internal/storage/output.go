@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A run's output is stored in a separate document, because every renewal rewrites the key's document. The run's record
-// contains only the output document's name.
+// A run's output is stored in a separate document, because in the key's document it would be rewritten at every lease
+// renewal. The run's record contains only the output document's name.
 
 // MaxOutputs is the number of saved outputs kept per key. Outputs are by far the largest documents.
 const MaxOutputs = 20

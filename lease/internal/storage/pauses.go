@@ -35,8 +35,7 @@ func (c *Client) ChangePauseRules(ctx context.Context, decide func(*state.PauseR
 	}
 }
 
-// LoadKeys loads the named key documents and the store-wide pause rules. If the documents take several requests to
-// load, the rules are fetched in the last request.
+// LoadKeys loads the named key documents, followed by the store-wide pause rules.
 func (r Reader) LoadKeys(ctx context.Context, names ...string) (View, state.PauseRules, error) {
 	r.batch = min(r.batch+1, MaxLoad)
 

@@ -83,9 +83,9 @@ func (c *Client) Reader(batch int, timeout time.Duration) Reader {
 // Read loads a key's document, the archive documents for runID if it is set, any extra documents, and the store-wide
 // pause rules.
 //
-// The order matters. A run id's state is archived before it is removed from the key's document, and stores read the
-// key's document first because it is the first name requested. State that is missing from the key's document is
-// therefore found in the archive. In the opposite order, both reads could miss it.
+// The key's document must be read before the archive, so it is the first name requested. A run id's state is archived
+// before it is removed from the key's document, so state that is missing from that document is found in the archive. If
+// the archive were read first, the state could move between the two reads, and both would miss it.
 //
 // The archive names depend on the store's time and the key's retention, which are known only from the response. Read
 // predicts the names from the host's clock to save a round trip, and loads everything again if it missed one.

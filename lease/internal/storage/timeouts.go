@@ -47,8 +47,9 @@ func timeoutsFor(request time.Duration) Timeouts {
 // lingerTime is how long a request may continue after cancellation: about one slow round trip.
 const lingerTime = 300 * time.Millisecond
 
-// Lingering returns a context with the same deadline as ctx, but whose cancellation is delayed by lingerTime.
-// Interrupting a write breaks the connection, and after SIGTERM there is no time to reconnect and undo the write.
+// Lingering returns a context that has ctx's deadline, but is cancelled lingerTime later than ctx, so that a write in
+// flight can finish. Interrupting the write would break the connection, and after SIGTERM there is no time to reconnect
+// and undo the write.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		return ctx, func() {}

@@ -109,7 +109,7 @@ func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 }
 
 // DeleteSome deletes at most MaxDelete of the named documents, to limit the work done by one run. It chooses them at
-// random, because other runs may be cleaning concurrently.
+// random, so that concurrent runs do not all delete the same ones.
 func (c *Client) DeleteSome(ctx context.Context, names []string) {
 	jitter.Shuffle(names)
 	if names = names[:min(len(names), MaxDelete)]; len(names) > 0 {

@@ -8,9 +8,10 @@ import (
 
 const bytesPending = unix.TIOCINQ
 
-// readWatch uses inotify(7) to detect reads from a set of pipes. Comparing the number of buffered
-// bytes is not enough, because a pipe that was read can be empty (or full) both before and after
-// the command runs. Reads that return no data are not reported.
+// readWatch uses inotify(7) to detect whether the command has read data from any of a set of pipes.
+// Comparing the number of buffered bytes before and after the command runs is not enough, because
+// the writer may have added as many bytes as the command consumed. Reads that return no data are
+// not reported.
 type readWatch struct {
 	fd    int
 	pipes map[int]int // file descriptors, by watch descriptor
@@ -37,7 +38,7 @@ func watchReads(pipes map[int]int) *readWatch {
 	return w
 }
 
-// first consumes the oldest event, and returns the descriptor of the pipe that was read.
+// first consumes the oldest inotify event, and returns the descriptor of the pipe that was read.
 func (w *readWatch) first() (fd int, found bool) {
 	if w == nil {
 		return 0, false

@@ -58,9 +58,8 @@ func (b *buffer) add(from stream, text []byte) {
 	}
 }
 
-// addFile adds output that the command wrote directly to a file, and that lockrun has read from
-// that file. lockrun cannot know how this text was interleaved with the other stream, so it inserts
-// stdout text at the start of the buffer and appends stderr text at the end.
+// addFile adds output that lockrun has read back from a file. The order in which the command wrote
+// to stdout and stderr is unknown in this case, so stdout is always placed before stderr.
 func (b *buffer) addFile(from stream, text []byte) {
 	if from == stderrStream {
 		b.add(from, text)

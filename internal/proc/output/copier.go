@@ -22,7 +22,7 @@ import (
 // part of a later job.
 const copierName = "job-output"
 
-// The copier process runs from init and never reaches main, so any binary that imports this
+// The copier runs inside this init function and never reaches main, so any binary that imports this
 // package, including a test binary, can be re-executed as the copier.
 func init() {
 	if len(os.Args) == 1 && os.Args[0] == copierName {

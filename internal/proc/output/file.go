@@ -14,9 +14,8 @@ import (
 // file is a regular file that the command writes to directly, and from which lockrun reads the
 // output back.
 //
-// The output is taken to be the range from the command's first write position to the current offset
-// of its descriptors. In a shared log, this range also includes any lines that other programs
-// appended within it.
+// lockrun reads from the position at which the command started writing to the command's current
+// file offset. In a shared log, this includes lines that other programs appended in the meantime.
 type file struct {
 	stream   stream
 	reader   *os.File
@@ -98,9 +97,10 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// f.follower stops reading when the log is truncated, for example by logrotate, so its text
-		// may be incomplete. In that case, continue below and locate the output by file offset
-		// instead. That works only if the command wrote through its inherited descriptors.
+		// f.follower stops reading when the log is truncated, for example by logrotate. After a
+		// truncation, prefer the file offset for locating the output. If the command reopened the
+		// log or never moved the offset, the offset is useless, so return the follower's partial
+		// text.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}

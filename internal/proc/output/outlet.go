@@ -74,9 +74,9 @@ func (o outlet) await(pipe, wake int) (hasReader bool) {
 	}
 }
 
-// write writes text to o. If the reader of o has closed its end, write returns false and no error.
-// For any other failure, such as a full disk, it returns true with the error, so that copying
-// continues and the job is not killed by SIGPIPE.
+// write writes text to o. If the reader of o has closed its end, hasReader is false and the error
+// is nil. After any other failure, such as a full disk, hasReader stays true, so that the caller
+// keeps copying and the job is not killed by SIGPIPE.
 func (o outlet) write(text []byte) (hasReader bool, _ error) {
 	if len(text) == 0 {
 		return true, nil

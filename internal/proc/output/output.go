@@ -33,9 +33,9 @@ type Tail struct {
 	// data appended to that file is captured, regardless of which descriptor wrote it.
 	Follow bool
 
-	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "". It
-	// is used to detect that lockrun's own stdout or stderr is the same file. In that case, set
-	// Follow to also capture what the command writes directly to the log.
+	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "".
+	// What the command writes to this log is captured if Follow is true and lockrun's own stdout or
+	// stderr appends to the same file.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -126,8 +126,8 @@ func (t *Tail) isLog(f *os.File) bool {
 	}
 }
 
-// capture starts capturing stream s, and returns the file that the command should write to. `to` is
-// the stream's destination. It has two elements if stdout and stderr refer to the same file.
+// capture starts capturing stream s, and returns the file that the command should write to. `to`
+// holds the stream's destination, or both stdout and stderr if they refer to the same file.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
 	if place.rejectsWrites() {
@@ -147,9 +147,9 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	if f := openForReadBack(place, s, to); f != nil {
 		f.reopened = reopened
 
-		// t.Follow requests everything that any process appends to f. Ignore t.Follow if the
-		// command's log (t.Log) is a different file, because the data appended to f may then come
-		// from unrelated programs.
+		// With t.Follow, capture everything that any process appends to f. Skip this if the command
+		// redirects its output to a different file (t.Log), because following f would then pick up
+		// other programs' lines instead of the command's.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower = newFollower(f.reader, f.size)
 		}
@@ -241,9 +241,9 @@ func (t *Tail) SoFar() string {
 }
 
 // Flush waits until all of the command's output has been forwarded, or until a termination signal
-// arrives. There is normally no timeout, because a slow reader would also have blocked the command
-// itself. If stopped is true, the command was terminated early, and Flush waits at most one second
-// per stream.
+// arrives. There is normally no timeout, because without lockrun the command would wait for a slow
+// reader too. If `stopped` is true, meaning that the command was terminated early, Flush waits at
+// most one second per stream.
 func (t *Tail) Flush(signals *supervise.Signals, stopped bool) {
 	for _, p := range append(t.earlier, t.pipes...) {
 		var limit <-chan time.Time
@@ -258,7 +258,7 @@ func (t *Tail) Flush(signals *supervise.Signals, stopped bool) {
 }
 
 // Err returns the error, if any, from forwarding the command's output. The command did not see this
-// error, because it wrote to a pipe.
+// error, because its own writes went to lockrun's pipe and succeeded.
 func (t *Tail) Err() error {
 	if t.kept == nil {
 		return nil

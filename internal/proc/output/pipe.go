@@ -110,8 +110,8 @@ func (p *pipe) copy() (hasReader bool) {
 	return false
 }
 
-// read reads from the pipe without blocking, adds the data to p.keep, and returns the data, which
-// may be empty. more is false after the final read.
+// read reads from the pipe without blocking, adds the data to the capture buffer p.keep, and
+// returns the data, which may be empty. `more` is false after the final read.
 func (p *pipe) read(r int, buf []byte) (text []byte, more bool) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
@@ -127,8 +127,8 @@ func (p *pipe) read(r int, buf []byte) (text []byte, more bool) {
 	return text, n > 0 || err == unix.EAGAIN
 }
 
-// finish drains the pipe into p.keep, and makes p.copy stop after forwarding the drained data. It
-// does not wait for p.copy, which may be blocked in a write.
+// finish drains the pipe into the capture buffer p.keep, and makes p.copy stop after forwarding the
+// drained data. It does not wait for p.copy, which may be blocked in a write.
 func (p *pipe) finish() {
 	p.reading.Lock()
 	defer p.reading.Unlock()

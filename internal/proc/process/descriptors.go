@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Detach redirects stdin, stdout and stderr to /dev/null, so that a process reading this process's
-// output sees EOF without waiting for it to exit.
+// Detach redirects stdin, stdout and stderr to /dev/null, so that readers of the output see EOF
+// while this process keeps running.
 func Detach() {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {

@@ -53,7 +53,7 @@ func Follow(pid int, start string) *Script {
 }
 
 // Working reports whether the script or any of its descendants is still running. Call it several
-// times a second, because a new descendant can be traced reliably only while its parent is alive.
+// times a second, because a new descendant can be found reliably only while its parent is alive.
 func (s *Script) Working() bool {
 	if !proctable.Available() {
 		groupLives := s.pid > 1 && syscall.Kill(-s.pid, 0) != syscall.ESRCH

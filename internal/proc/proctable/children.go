@@ -42,10 +42,9 @@ func Children(pid int) []int {
 // ExactChildren returns the children of pid from /proc/PID/task/*/children. exact is true if the
 // list is certain to be complete.
 //
-// The kernel appends new and reparented children to the end of the list, so additions during the
-// read are not missed. Removals are a problem: if a child is reaped just after it was listed, the
-// kernel resumes by index and skips another child. The list is therefore complete if every listed
-// child still exists after the read.
+// The kernel can skip a child if an already listed child is reaped during the read, because the
+// later entries shift down. ExactChildren detects this by checking that every listed child still
+// exists. New and reparented children cause no such shift, because they are appended to the list.
 func ExactChildren(pid int) (children []int, exact bool) {
 	children, exact = listedChildren(pid)
 

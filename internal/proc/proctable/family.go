@@ -14,9 +14,8 @@ type Family struct {
 	Members []Process // processes that were alive at the last scan
 }
 
-// Scan reads every process on the host and updates f.Members. The new members are the previous
-// members that are still alive, the processes for which isRoot is true, and the descendants of
-// both.
+// Scan reads every process on the host. It removes dead processes from f.Members, adds the
+// processes for which isRoot is true, and then adds the descendants of all members.
 func (f *Family) Scan(isRoot func(Process) bool) {
 	known := make(map[int]Process, len(f.Members))
 	for _, p := range f.Members {
@@ -29,10 +28,11 @@ func (f *Family) Scan(isRoot func(Process) bool) {
 	})
 }
 
-// Descend updates f.Members like Scan, but reads only the descendants of the given subreaper
-// process instead of every process on the host. It has three preconditions: the processes selected
-// by isRoot are children of the subreaper, orphans are reparented to the subreaper, and [SeesAll]
-// is true.
+// Descend is a faster alternative to Scan. It updates f.Members by reading only the descendants of
+// the process `subreaper`, instead of every process on the host. It requires that:
+//   - every process for which isRoot is true is a child of subreaper,
+//   - orphans are reparented to subreaper, and
+//   - [SeesAll] is true.
 //
 // complete is true if Descend is certain to have found every member that started before the call.
 // It can be false if many processes exit during the walk.
@@ -89,12 +89,11 @@ func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	return true
 }
 
-// visitChildren visits the children of parent, and rereads the list of children until it is stable.
-// Rereading finds processes orphaned during the walk, because orphans are always reparented to an
-// ancestor.
+// visitChildren visits the children of parent, and rereads the list of children until it is stable,
+// because a descendant that is orphaned during the walk can become a child of parent.
 //
-// The list is read at least twice, because /proc lists children per thread, and children move to
-// another thread when their parent thread exits.
+// One read is never enough: /proc lists children per thread, so a read can miss children that move
+// from an exiting thread to another thread.
 func (d *descent) visitChildren(parent int, accept func(Process) bool) {
 	const maxReads = 8
 

@@ -3,8 +3,8 @@
 // Package proctable reads the process table of a Linux host from /proc. On other systems it finds
 // no processes.
 //
-// It must not import os or strings, because package guard depends on it and has to be initialised
-// early.
+// Do not import os or strings here. Package guard imports this package, and those imports would
+// delay guard's init function, which must run before the store client libraries are initialised.
 package proctable
 
 import (
@@ -22,8 +22,8 @@ type Process struct {
 	Start time.Duration // start time since boot, a multiple of Tick; used to detect PID reuse
 	Dead  bool          // the process is a zombie
 
-	// Hidden is true if /proc does not show the process; see Hides. Start is then unknown, and
-	// Parent is filled in only by functions that read the whole process table.
+	// Hidden is true if /proc does not show the process; see Hides. For a hidden process, the Start
+	// field is zero, and the Parent field is set only by functions that scan all of /proc.
 	Hidden bool
 }
 

@@ -29,9 +29,9 @@ var posixShells = []string{"sh", "ash", "dash", "bash", "ksh", "mksh", "zsh"}
 // Check returns a *supervise.StartError if line is a single simple command whose program is missing
 // or not executable. If the result is uncertain, Check returns nil.
 //
-// Check first searches for the program itself, which avoids starting a process. If the search
-// fails, Check queries the shell, because the name may be a builtin or a function, or may depend on
-// the shell's startup files.
+// Check first searches for the program without starting a shell. If the search fails, Check queries
+// the shell, because the name may be a builtin or a function, or may depend on the shell's startup
+// files.
 func Check(shell, line string, env []string) error {
 	c, simple := parse(line)
 	if !simple || !slices.Contains(posixShells, filepath.Base(shell)) {

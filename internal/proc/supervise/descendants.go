@@ -101,8 +101,8 @@ func (t *Tree) watchesGroup() bool { return !t.seesProcesses || !adopts() || pro
 // signalsWholeGroup reports whether to signal the command's process group with kill(-pgid), rather
 // than each process individually.
 //
-// kill(-pgid) becomes risky once the command has been reaped, because the group may empty and its ID
-// be reused. From then on, it is used only if lockrun cannot find all of the group's members.
+// Once the command has been reaped, the group can disappear and an unrelated group can reuse its
+// ID. From then on, lockrun uses kill(-pgid) only if it cannot find all of the group's members.
 func (t *Tree) signalsWholeGroup() bool { return !t.ended || (!t.groupEnded && t.watchesGroup()) }
 
 // signalGroup sends sig to the command's process group, and reports whether at least one process

@@ -15,8 +15,8 @@ import (
 )
 
 // fatal lists the signals that by default make a Go program dump its goroutine stacks and exit.
-// Catching them does not hide real faults, because os/signal delivers these signals only when a
-// process sent them.
+// Catching them affects only signals sent by a process, as with kill(2). A real fault, such as an
+// invalid memory access, still crashes lockrun.
 var fatal = append([]syscall.Signal{
 	unix.SIGQUIT, unix.SIGABRT, unix.SIGILL, unix.SIGTRAP, unix.SIGBUS, unix.SIGFPE, unix.SIGSEGV, unix.SIGSYS,
 }, fatalOfSystem...)

@@ -107,9 +107,11 @@ func (t *Tree) retireGuard() {
 	t.guard = helper{}
 }
 
-// dismissGuard kills the guard (watchdog) process. Reaping is left to Close, so that it does not
-// delay the release of the lease. The guard is first sent a StandDown message, which makes it exit
-// without killing anything if lockrun dies before it can send SIGKILL.
+// dismissGuard kills the guard (watchdog) process. Close reaps the guard later, so that waiting for
+// it does not delay the release of the lease.
+//
+// The StandDown message is sent first, in case lockrun dies before killing the guard. The message
+// makes the guard exit without killing the job's processes.
 func (t *Tree) dismissGuard() {
 	if t.guard.pid == 0 {
 		return

@@ -78,8 +78,8 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 }
 
 // socketPair creates a connected pair of sockets: `ours` for lockrun and `theirs` for a child
-// process. `theirs` must be the highest descriptor passed to the child, so it is numbered above
-// `other`, which the child also receives.
+// process. `other` is another descriptor that the child receives. `theirs` is numbered above
+// `other`, at a position where ForkExec will not overwrite a descriptor that the job must inherit.
 //
 // ForkLock is held until both sockets are close-on-exec, so that a concurrent fork cannot leak
 // them.
@@ -95,9 +95,9 @@ func socketPair(other int) (ours, theirs int, err error) {
 	unix.CloseOnExec(ours)
 	unix.CloseOnExec(theirs)
 
-	// If the highest descriptor passed to ForkExec is N, ForkExec may overwrite descriptor N+1 in
-	// the child. The job might need to inherit N+1. To avoid that, renumber `theirs` until it is the
-	// highest descriptor and theirs+1 is unused or close-on-exec.
+	// In the child, ForkExec may overwrite the descriptor just above the highest one passed to it.
+	// To protect the descriptors that the job must inherit, renumber `theirs` until it is above
+	// `other` and theirs+1 is unused or close-on-exec.
 	for theirs < other || guard.Inheritable(theirs+1) {
 		moved, err := unix.FcntlInt(uintptr(theirs), unix.F_DUPFD_CLOEXEC, theirs+1)
 		unix.Close(theirs)

@@ -82,9 +82,9 @@ func (t *Tree) spawn() error {
 	return nil
 }
 
-// openGate sends the command to the gate, the helper process that execs it, and waits for the exec.
-// If the gate is killed during that wait, openGate returns nil and Wait reports that the command
-// was killed.
+// openGate sends the command to the gate, the helper process that execs it, and waits for the exec
+// to close the gate's socket. Killing the gate also closes the socket, so openGate returns nil in
+// that case too, and Wait later reports that the command was killed.
 func (t *Tree) openGate(gate helper) error {
 	c := t.command()
 	if boottime.Now() >= c.Deadline {

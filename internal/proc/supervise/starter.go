@@ -35,9 +35,9 @@ func (s *Starter) Prepare() {
 // which lease to release. They remain in effect until Discard is called, even while no job is
 // running.
 //
-// If lockrun dies, the guard first verifies that all of the job's processes are dead. The guard
-// then runs the program's main function, which retrieves `text` by calling [guard.Orders] and acts
-// on it. SetCrashOrders does nothing on systems where the verification is impossible.
+// If lockrun dies, the guard first verifies that all of the job's processes are dead. The guard,
+// which is the same binary as lockrun, then enters main, where [guard.Orders] returns `text`.
+// SetCrashOrders does nothing on systems that cannot list all of a job's processes.
 func (s *Starter) SetCrashOrders(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,9 +53,9 @@ func (s *Starter) SetCrashOrders(text string) {
 	}
 }
 
-// newCrashOrders builds the instructions that the guard (watchdog) process follows if lockrun dies.
-// They consist of text, the working directory and the environment. It returns nil if they are too
-// large to send, or if this system cannot list all of a job's processes.
+// newCrashOrders bundles `text` with the working directory and the environment, as instructions for
+// the guard (watchdog) process to follow if lockrun dies. It returns nil if the result is too large
+// to send, or if this system cannot list all of a job's processes.
 func newCrashOrders(text string) *guard.CrashOrders {
 	if !seesAll() {
 		return nil

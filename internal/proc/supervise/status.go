@@ -13,7 +13,8 @@ const (
 	childContinued
 )
 
-// continuedStatus is how each system reports that a child was continued; see its sys/wait.h.
+// continuedStatus maps each operating system to the wait status of a child that was resumed by
+// SIGCONT. The values come from sys/wait.h.
 var continuedStatus = map[string]syscall.WaitStatus{"linux": 0xffff, "darwin": 0x137f, "freebsd": 0x13}
 
 // changeOf decodes a wait status. For a stopped child, it also returns the stop signal.

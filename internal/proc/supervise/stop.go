@@ -44,8 +44,8 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// needsStop reports whether the job still has processes that must be terminated. It may have none
-// even though a deadline has passed, for example if it exited while lockrun was frozen.
+// needsStop reports whether the job still has processes that must be terminated. An expired
+// deadline is not proof of that, because the job may have exited while lockrun was frozen.
 func (t *Tree) needsStop() bool {
 	if !t.ended || t.stopping {
 		return true
@@ -62,8 +62,8 @@ func (t *Tree) recordCause(cause Cause) {
 }
 
 // mayBeKilledByGuard reports whether the guard (watchdog) process may have killed the job because
-// its deadline passed. Call it after the final check of the job's processes. It takes no `now`
-// argument, because that value would be stale if lockrun had been frozen.
+// its deadline passed. Call it after the final check of the job's processes: lockrun can be frozen
+// at any point, so an earlier clock reading could predate the kill.
 func (t *Tree) mayBeKilledByGuard() bool {
 	_, kill := t.deadline.get()
 
@@ -219,15 +219,12 @@ func (t *Tree) checkPermission() {
 // lacks permission to signal any of its processes.
 func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
 
-// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun normally
-// gives up after killTimeout.
-//
-// A process that lockrun lacks permission to kill is still working, so lockrun waits for it as long
-// as the lease is held.
-//
-// If lockrun could not signal any of the job's processes, the job may still succeed, and recording
-// that success keeps other hosts from repeating it. lockrun then waits even without the lease, until
-// the job ends or lockrun receives a termination signal.
+// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun gives
+// up after killTimeout, with two exceptions for processes that it lacks permission to kill:
+//   - While the lease is held, lockrun keeps waiting, because those processes are still working.
+//   - If no signal reached the job at all, lockrun waits even after losing the lease, because the
+//     job may still succeed, and a recorded success keeps other hosts from repeating the job.
+//     Sending lockrun a termination signal cancels this second exception.
 func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+killTimeout {
 		return false

@@ -50,9 +50,9 @@ type Job struct {
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
-	// Keep lists files that must stay open until the job is dead, because the SQLite store treats
-	// the lease holder as alive only while they are open. The guard (watchdog) process holds copies
-	// in case lockrun dies.
+	// Keep lists files that must stay open until the job is dead, because the SQLite store
+	// considers the lease holder dead once these files are closed. The guard (watchdog) process
+	// also keeps them open, in case lockrun dies.
 	//
 	// Do not close the files before Wait returns, because lockrun needs them if it restarts the
 	// guard.

@@ -15,9 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RestoreCopied marks r.RunID as done in d if the history shows that it succeeded under a lease from another store.
-// This is needed because older versions of lockrun copied success records between stores without marking the run id as
-// done.
+// RestoreCopied marks r.RunID as done in d if the history contains a success record for it that was copied from another
+// store. Older versions of lockrun copied such records without marking the run id as done.
 //
 // For a scheduled run, RestoreCopied skips the older history pages, because any record of the current tick is recent.
 func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {

@@ -144,9 +144,8 @@ func (m *migration) finish(ctx context.Context) error {
 	return nil
 }
 
-// migrateKey migrates one key. It normally skips a key that a version 0.1.0 job still holds. The exception is an
-// embedded (SQLite) store: because that store stays in use during the migration, even a held key is migrated, with the
-// data that it has so far.
+// migrateKey migrates one key, unless a version 0.1.0 job still holds it. In an embedded (SQLite) store, held keys are
+// migrated too, because that store must remain usable while such jobs are running.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	if m.embedded() && !m.DryRun {
 		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {

@@ -82,8 +82,8 @@ func (m *merger) history(ctx context.Context) error {
 		}
 	}
 
-	// Version 0.1.0 did not store its retention settings. Keep at least as many records as it did, until a run supplies
-	// its own settings.
+	// Version 0.1.0 did not store its retention settings, so set the limit high enough to keep every migrated record.
+	// This limit applies until a run supplies its own retention settings.
 	err = m.change(ctx, func(d *state.Document, _ state.Moment) error {
 		keep := d.Retention(m.store.Settings)
 		d.Log.Runs = max(keep.Runs, len(runs), len(refusals))

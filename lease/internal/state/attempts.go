@@ -22,7 +22,7 @@ const maxAttemptsInRanges = 'z' - 'a'
 // other.
 func (d *Document) countStart(l *Slot, at Moment) int {
 	if l.Job != "" {
-		// Another job holds this key through --with. Its attempts are counted under that job's own key.
+		// This is only an additional key (--with) of the job l.Job, whose attempts are counted under its main key.
 		return 0
 	}
 	if l.RunID == "" {
@@ -146,8 +146,8 @@ func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *ba
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt finds the last of r.RunID's first n attempts that started the job. It returns that attempt's
-// record if the attempt was interrupted, and nil otherwise.
+// interruptedAttempt returns the record of r.RunID's latest attempt if that attempt was interrupted, and nil otherwise.
+// It ignores attempts numbered above n, and attempts that never started the job.
 //
 // An interruption is a problem with the host, such as a crash, after which a standby host would run the job again. A
 // failure of the job itself does not count.
@@ -185,8 +185,8 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 	return nil
 }
 
-// attempt returns the record of attempt n of r.RunID, or nil if the document no longer contains it. The run id must not
-// be running.
+// attempt returns the record of attempt n of r.RunID, or nil if the document no longer contains it. Do not call it
+// while that attempt is running, because it treats a lease that has no record yet as a crash.
 func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Record {
 	crashed := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == n && !l.Recorded && !l.unused(r, at) }
 	if l := d.FindSlot(crashed); l != nil {

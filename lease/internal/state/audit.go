@@ -9,8 +9,8 @@ import (
 )
 
 // The audit log records operator actions in one document for the whole store, one record per line, oldest first.
-// Because it is separate from the keys' documents, an entry survives when its key is forgotten, and older versions
-// never mistake an entry for a run.
+// Because it is separate from the keys' documents, it can still show who forgot a key after the key is gone, and older
+// versions never mistake an entry for a run.
 
 // maxAuditLogSize is the audit log's size limit in bytes, enough for several hundred entries.
 const maxAuditLogSize = 128 << 10

@@ -63,8 +63,8 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 		return new(l.Record(d.Key))
 	}
 
-	// The attempt's lease is gone, so look up its record. Even a crash record leaves the result open, because the run
-	// that took over the key writes one whether the holder really died or its lease merely expired.
+	// The attempt's lease is gone, so look up its record. A crash record does not prove that the holder died, because a
+	// run that takes over an expired lease records a crash even if the holder is still alive.
 	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == runState.Attempts })
 	switch {
 	case last == nil: // the record has been archived

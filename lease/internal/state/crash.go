@@ -20,8 +20,8 @@ func (l *Slot) crashed(r backends.Request, at Moment) bool {
 // UnreceivedToken returns the fencing token of a lease that was granted to the run identified by owner and has since
 // expired, or 0 if there is none.
 //
-// Call it only while that run is still trying to acquire the key. Any earlier lease is then one that the run never knew
-// about, because the store's response was lost.
+// Call it only while that run is still trying to acquire the key. If the run already has a lease at that stage, the
+// response that granted the lease must have been lost.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -99,8 +99,7 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 }
 
 // ShowsCrash reports whether the run with this token crashed and CollectCrashes has already flagged the crash as
-// reported. A caller that lost the response to the write that set the flag uses ShowsCrash to check whether the flag
-// was stored.
+// reported. If the store's response to a write is lost, the caller uses ShowsCrash to check whether the flag was saved.
 func (d *Document) ShowsCrash(token int64) bool {
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 

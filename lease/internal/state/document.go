@@ -151,7 +151,7 @@ type LayoutNote struct {
 	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`
 
-	// All ticks up to the time Early count as done.
+	// Early is a cut-off time: all ticks up to it count as done.
 	//
 	// Version 0.1.0 recorded a run under the nearest tick, which could be in the future. Early is when the last such
 	// run succeeded. For example, an hourly job that ran at 10:40 was recorded under 11:00, and setting Early to 10:40
@@ -188,9 +188,9 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 }
 
-// Claim returns the primary store for which this key is reserved. It applies to keys in a fallback store, which several
-// primary stores may share. Losing the claim is safe: the key becomes unclaimed, as in older versions, and the next
-// primary store that needs the key claims it.
+// Claim returns the primary store that has reserved this key of a fallback store. Keys are reserved because several
+// primary stores may share one fallback. Losing the claim is safe: the key becomes unclaimed, as in older versions, and
+// the next primary store that needs the key claims it.
 func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
 
 // SetClaim assigns this key of a fallback store to the primary store named in c.

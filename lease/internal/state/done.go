@@ -65,8 +65,8 @@ func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 // write over the archived copies of the run id's state.
 //
 // If the job really succeeded, its attempt count is reset. If an operator only declared it successful with "lockrun
-// done", the state from before that command is restored, including the attempt count. For example, a payment job that
-// had used all its attempts must not restart automatically, and must again be reported as needing attention.
+// done", the earlier state is restored, including the attempt count. A job that had used all its attempts therefore
+// does not restart automatically, and is again reported as needing attention.
 func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	blank = RunState{Rev: d.NextRev(at), At: at.Now}
 

@@ -10,8 +10,9 @@ import (
 // data. Second, the key's other documents are deleted. Finally, the minimal document is deleted, provided that it is
 // unchanged and the store supports conditional deletes.
 
-// Forgetting records when a key was last removed, for example with "lockrun forget". Data from before that point is
-// ignored until cleanup deletes it, and may reappear if this record is lost.
+// Forgetting records when a key was last removed, for example with "lockrun forget". It hides the key's earlier data
+// until cleanup deletes that data. If version 0.2.0 rewrites the document first, it drops this record, and the data may
+// reappear.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
 	At      time.Time `json:"at"`
@@ -26,9 +27,8 @@ func (d *Document) Forgotten() bool { return d.Rev > 0 && d.Rev == d.Forgot.Rev 
 // Gone reports whether the key does not exist or has been forgotten.
 func (d *Document) Gone() bool { return d.Rev == 0 || d.Forgotten() }
 
-// Forget clears the key's state, except for its revision, fencing token and migration status. The numbering of history
-// pages (the documents that hold older records) also continues, but skips the next number, because a concurrent run may
-// still be writing that page.
+// Forget clears the key's state, except for its revision, fencing token and migration status. The new, empty history
+// starts at page d.Log.Next+1, because a concurrent run may still be writing old records to page d.Log.Next.
 func (d *Document) Forget(at Moment) {
 	*d = Document{
 		Format: format,

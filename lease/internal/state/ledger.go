@@ -10,10 +10,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// The ledger tracks ticks (scheduled times) whose runs have not completed. No process is running when a tick is missed,
-// but the key's document shows when the key was held or paused since the last write. The next writer uses this to
-// classify the ticks that have passed, and readers do the same in memory (settle.go). A tick is removed when its run
-// completes, so a healthy job's ledger is empty. Consecutive missed ticks are stored as one range of constant size.
+// The ledger tracks ticks (scheduled times) whose runs have not completed. A tick is removed when its run completes, so
+// a healthy job's ledger is empty. Consecutive missed ticks are stored as one range of constant size.
+//
+// When a tick is missed, no process is running that could record it. Instead, the next process that writes the key's
+// document classifies the ticks that have passed, according to whether the key was held or paused at the time. Readers
+// do the same in memory (settle.go).
 //
 // If the ledger is lost, it is rebuilt from the records in the document. This can lose missed ticks, but never reports
 // false ones.
@@ -98,8 +100,8 @@ func (g *Ledger) trim(before int64) {
 				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
-			// The status `ended` marks a tick whose run completed before its scheduled time. The entry is no longer
-			// needed once that time has passed.
+			// A run that starts early can complete before its tick. The status `ended` keeps that tick from being
+			// counted as missed, and is no longer needed once the calendar has advanced past the tick.
 			settled := s.entry == ended && s.last <= c.Until
 			if expired || tooMany || settled {
 				c.Open = slices.Delete(c.Open, j, j+1)
@@ -107,8 +109,8 @@ func (g *Ledger) trim(before int64) {
 		}
 	}
 
-	// Keep an inactive calendar even if it is empty, because its schedule may be used again. Such calendars are evicted
-	// first when there are too many.
+	// A spare calendar is inactive and empty. Keep it until it expires, because its schedule may be used again. If
+	// there are too many calendars, evict the spare ones first.
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
 	g.Calendars = slices.DeleteFunc(g.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
@@ -138,16 +140,15 @@ func (c *Calendar) is(expr, zone string) bool {
 // cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether tick is one that c has not processed yet: c is the active schedule, tick is one of its
-// scheduled times, and tick is later than c.Until. A run can request such a tick if its host starts the job early, or
-// if the run names its tick explicitly, as a backfill does.
+// ahead reports whether tick is a scheduled time that c has yet to process. A run can request such a tick if its host
+// starts the job early, or if the run names a future tick explicitly. The result is false if c is inactive.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }
 
-// entry is the status of a tick, stored as a letter, such as 'm' for missed. The letter becomes upper case ('M') if a
-// run for that tick starts later and has not completed. It reverts to lower case if that run releases its lease without
-// starting the job.
+// entry is the status of a tick, stored as a letter, such as 'm' for missed. Upper case ('M') means that a run for the
+// tick has started but not completed. Keeping the letter allows the previous status to be restored if that run releases
+// its lease without starting the job.
 type entry rune
 
 const (

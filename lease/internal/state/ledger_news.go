@@ -49,8 +49,9 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 // start delay (--splay).
 const latestStart = time.Hour
 
-// refusalEntry returns the status for the tick of the refused run r: skipped if the key was held, paused if it was
-// paused, and absent otherwise. It parses r.Reason, which backends.Request.Refused wrote.
+// refusalEntry returns the status for the tick of the refused run r: skipped if the key was held, or paused if it was
+// paused. For any other refusal it returns absent, meaning that there is nothing to record. It parses r.Reason, which
+// backends.Request.Refused wrote.
 func refusalEntry(r backends.Record) entry {
 	switch obstacle := reason.Obstacle(r.Reason); {
 	case reason.IsHeld(obstacle):

@@ -14,15 +14,14 @@ import (
 // so the grant and every renewal extend the hold in advance. Releasing the lease cancels the delay only if the job
 // exited on its own.
 
-// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay), of which the duration
-// `ago` has already elapsed. A provisional (unconfirmed) lease needs no delay, because its job has not started.
+// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay). The start of the delay is
+// backdated by `ago`. A provisional (unconfirmed) lease needs no delay, because its job has not started.
 func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	if l.LockDelay <= 0 || l.Provisional {
 		return
 	}
 
-	// Add a margin so that the delay never ends early, even if the clock that is later compared with l.Hold is ahead or
-	// runs fast.
+	// Add a margin for clock error and drift, so that no host considers the delay to be over too early.
 	margin := at.Now.Sub(at.Early) + Drift(l.LockDelay)
 	l.Hold = schedule.Latest(l.Hold, at.Late.Add(l.LockDelay+margin-ago))
 }

@@ -26,8 +26,8 @@ type Log struct {
 	LastUnavailable     *backends.Record `json:"-"`
 	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
-	// Traces holds the times and outcomes of records that have expired since the last run. Health checks need them to
-	// detect that a job has stopped running.
+	// Traces holds the times and outcomes of expired records, and is cleared when the next run is recorded. If a job
+	// stops running and its records expire, health checks can still work out from Traces that the job is overdue.
 	Traces []string `json:"traces,omitempty"`
 
 	// Pinned holds copies of the records that health checks need, in case newer records such as backfills push them out

@@ -37,9 +37,9 @@ func (l *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
 }
 
-// RememberedError returns the error for a request r that must wait for lease l, which the run remembers from an earlier
-// read. The store has since lost l, but the holder may still be running the job. left is the longest time for which the
-// lease can remain valid.
+// RememberedError returns the error that makes request r wait for lease l after the store has lost that lease. The
+// requesting run saw l in an earlier read, and must assume that its holder is still running the job. left is the
+// longest time for which l can remain valid.
 func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	no.Left = left
@@ -49,7 +49,7 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 }
 
 // renewalTime returns the timestamp for a renewal of l. The timestamp never goes backwards, even if the store's clock
-// does. If it did, waiting runs would conclude that the store had lost data, and would wait for a full TTL.
+// does, because waiting runs would take an earlier timestamp as evidence of data loss and wait for a full TTL.
 func (l *Slot) renewalTime(at Moment) time.Time {
 	if l.Renewed.After(at.Now) {
 		return l.Renewed.Add(time.Microsecond)

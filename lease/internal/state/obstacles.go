@@ -46,8 +46,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// Ignore provisional (unconfirmed) leases, which run no job. A job acquires them while another of its stores is
-		// down, and a tick that passes during such an outage must be reported as missed, not as skipped.
+		// Ignore provisional leases, whose job cannot start until other stores grant the lease too. If those stores are
+		// down, the ticks that pass must be reported as missed, not as skipped because the key was held.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}
@@ -61,8 +61,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 
 // occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is renewed.
 //
-// For a released lease, only the minimum hold time counts, because the caller gets the job's running time from the
-// history. If there is no minimum hold time, the result is the start of the lease.
+// A released lease is an exception: the result is the end of its minimum hold time, or the start of the lease if it has
+// none. The caller gets the period in which the job was running from the history instead.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {

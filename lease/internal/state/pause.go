@@ -80,8 +80,8 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 // pause returns the key's active pause that ends last, or nil.
 func (d *Document) pause(at Moment) *Pause { return d.pauseFor(backends.Request{}, at) }
 
-// pauseFor returns the longest active pause that applies to r, or nil. If r was started from inside another lockrun
-// job, pauses that also cover that job do not apply.
+// pauseFor returns the pause that blocks r, or nil. If several do, it returns the one that ends last. If r is nested
+// inside a running job, pauses that also cover that job are ignored, so that the job can finish.
 func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 	own, _ := d.ownPauses()
 	all := append(own, d.rulesInForce(at)...)
@@ -100,9 +100,9 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused but request r may run anyway. That is the case if r was started from
-// inside a running job to which the same pause applies. r may then skip the queue, because the runs ahead of it are
-// still blocked by the pause.
+// passesPause reports whether the key is paused but request r is exempt. A pause lets running jobs finish, so it does
+// not block a run nested inside a job that the same pause covers. An exempt request may skip the queue, because the
+// runs ahead of it are still blocked by the pause.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
@@ -173,9 +173,9 @@ func (d *Document) ResumeBulk(at Moment) error {
 // must have read after reading the key's document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// d.Pause may be a copy of a store-wide pause from d.Rules. Advance d.Rules.Changed to the copy's timestamp,
-	// because a copy that is newer than the rules is never removed. Otherwise the key could stay paused indefinitely if
-	// the store had lost the original pause.
+	// If the store has lost a store-wide pause, the key's copy of that pause (d.Pause) can be newer than d.Rules. Such
+	// a copy stays in force, and could keep the key paused indefinitely. Advance d.Rules.Changed so that the copy can
+	// be removed.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}

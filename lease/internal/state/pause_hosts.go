@@ -19,8 +19,8 @@ const (
 	undrainedAge = 100 * 24 * time.Hour
 )
 
-// isDrain reports whether p is a drain, which pauses a host rather than a set of keys. The result is also true for a
-// drain in a fallback store that applies only to the jobs of one primary store.
+// isDrain reports whether p is a drain, which pauses a host rather than a set of keys. Any scope that does not select
+// keys counts, because in a fallback store the scope of a drain can name a primary store as well as a host.
 func (p Pause) isDrain() bool {
 	_, ofKeys := p.Scope.Prefix()
 	return !ofKeys

@@ -11,8 +11,8 @@ import (
 // versions of lockrun, which support only one pause per key.
 //
 // Older versions honour only Document.Pause, so that field holds the active pause that ends last. Any other active
-// pauses go at the end of Document.Pauses, which older versions treat as history. They count as active only while they
-// are at the end. An older version that pauses or resumes the key appends to the list, and thereby ends them.
+// pauses are appended to Document.Pauses, which older versions treat as history. Only the trailing entries of that list
+// can be active, so an older version cancels them when it appends an entry by pausing or resuming the key.
 //
 // The role is encoded in the nanosecond digits of Pause.At, as is a copy of the Bulk flag. Version 0.2.0 would drop a
 // new field, but it preserves those digits and never sets them itself.
@@ -114,16 +114,18 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 // liftedCopy reports whether the ended pause p shows that an older version of lockrun resumed this key during a
 // store-wide pause. All hosts then treat the key as exempt from the store-wide pause.
 //
-// Older versions see only a copy of the store-wide pause in the key's document, and resuming the key ends that copy.
-// However, if another pause begins exactly when the copy ends, the copy was merely replaced, and the result is false.
+// Older versions see only the key's copy of the store-wide pause. They end that copy both when they resume the key and
+// when they pause it again. p therefore counts as a resume only if no other pause began at the moment when p ended.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether d.Rules, the store-wide pause rules, may be stale and must be read again. Call it
-// if the rules were read before the key's document. A change between the two reads is detectable, because every change
-// to the rules is also written to the documents of the affected keys.
+// NeedsCurrentRules reports whether the caller must reread d.Rules, the store-wide pause rules. Call it if the rules
+// were read earlier than the key's document.
+//
+// Every change to the rules updates RulesSeen in the affected keys, so a newer RulesSeen shows that d.Rules is stale.
+// Rules that pause this key are always reread, because the pause may since have been lifted.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }

@@ -47,9 +47,9 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
-		// The write succeeded but did not grant a lease. This happens when the write only recorded that other runs had
-		// crashed, or undid a lease that this run had been granted earlier. Send the request again to find out why this
-		// run is refused.
+		// The write succeeded without granting a lease: it only recorded other runs' crashes, or cancelled this run's
+		// lease because the run id was already done. Request the lease again to get either a lease or the reason for
+		// the refusal.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -105,8 +105,8 @@ func (a *acquireCall) send(ctx context.Context) error {
 
 	// If Wait has just found this run to be first in the queue, skip reading the queue again.
 	//
-	// This shortcut does not apply to runs that need several keys. Such runs keep their position when they move from
-	// one key's queue to another, so one of them may have joined ahead of this run since Wait returned.
+	// A run that needs several keys must still read the queue. Multi-key runs keep their position when they move
+	// between queues, so another multi-key run may have joined ahead of this one since Wait returned.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -120,9 +120,9 @@ func (a *acquireCall) send(ctx context.Context) error {
 
 // mayAssumeNewKey reports whether Acquire may skip its initial read by guessing that the key does not exist yet.
 //
-// Only a run's first request may guess. Later, the run may already have seen another holder's lease, and the seemingly
-// missing key would look like data loss. A run with --replace never guesses, because it would compute a wrong queue
-// position and keep using it.
+// Only a run's first request may guess. By a later request, the run may have seen another holder's lease, and would
+// mistake an empty document for data loss. A run with --replace never guesses, because it computes its queue position
+// only once, from the first document that it sees.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
@@ -186,8 +186,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	// Notify the caller that the key is free, unless the lease is only provisional. A run with a provisional lease also
-	// needs a lease from another store, and that store may still refuse the run.
+	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call for a
+	// provisional lease, because the run also needs a lease from another store, which may still refuse it.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -218,7 +218,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	return nil
 }
 
-// granted cleans up after the store has granted the lease.
+// granted is called once the store has granted the lease. It removes the run from the queue of waiters.
 func (a *acquireCall) granted(ctx context.Context) {
 	a.b.owners.add(a.r.Owner).creating.Store(false)
 	a.b.queue.forget(a.r.Owner)
@@ -255,8 +255,8 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	switch {
 	case a.d == nil: // the store did not respond
 	case isHeld && no.Drained, ends && a.r.Job != "":
-		// Leave the queue without adding the refusal to the history. This applies if an operator has drained this host
-		// (taken it out of service), or if the key is not the job's main key but an additional one passed with --with.
+		// If an operator has drained this host, or the refused key is only an additional one passed with --with, leave
+		// the queue without adding the refusal to the key's history.
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
@@ -294,8 +294,8 @@ func (b *backend) Probe(ctx context.Context, request full.Request) error {
 	}))
 }
 
-// Abandon releases any lease that a failed Acquire may have created. If Acquire sent a write, Abandon rewrites the
-// key's document even when it finds no lease, so that a write that is still in flight fails its version check.
+// Abandon releases any lease that a failed Acquire may have created. A write sent by Acquire may still be in flight, so
+// Abandon rewrites the key's document even if it finds no lease there. The delayed write then fails its version check.
 func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	defer b.queue.leaveQueue(ctx, r.Owner)
 	if b.owners.get(r.Owner) == nil {
@@ -311,9 +311,9 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		// Clean up the key's old data, which normally happens only when a lease is released. If a job needs leases from
-		// two stores and the other store always refuses it, every lease in this store is abandoned instead of released,
-		// and the data would never be cleaned up.
+		// Clean up the key's old data, as a release would. Otherwise some keys would never be cleaned: if a job needs
+		// leases from two stores and the other store always refuses, every lease in this store is abandoned and none is
+		// released.
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)

@@ -33,8 +33,8 @@ type reportCall struct {
 // Normally the job has just ended and the lease is still live, so a single write based on the cached document is
 // enough. In two cases Report must read the store first:
 //
-//   - The job ended a second or more ago. Report then corrects the status of the ticks that have passed since, and
-//     needs the store-wide pause rules to do so.
+//   - The job ended a second or more ago. Scheduled runs since then wrongly appear to have been blocked by the job,
+//     and Report needs the store-wide pause rules to correct their status.
 //   - The lease has already ended. Report then needs the stored state of the run id, and any record of how the lease
 //     ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
@@ -66,7 +66,7 @@ func (c *reportCall) send(ctx context.Context) error {
 // earlier call left in c, because the update is retried after a write conflict.
 func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	ago := boottime.Now() - c.endedAt
-	if ago < time.Second { // for a short delay, the store's current time is more reliable than a computed one
+	if ago < time.Second { // the job has only just ended, so the store's current time is the more reliable end time
 		ago = 0
 	}
 

@@ -95,9 +95,9 @@ type hedge struct {
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Give the first attempt a context that the caller can no longer cancel once this function has returned. If the
-	// second attempt wins, the first may be stuck on a dead connection, and must be left to time out. A timeout makes
-	// the store client discard the connection, whereas a cancellation would leave it in use.
+	// Forward a cancellation of ctx to the first attempt only until this function returns. If the second attempt wins,
+	// the first may be stuck on a dead connection and must be left to time out, because the store client discards a
+	// connection after a timeout but reuses it after a cancellation.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -128,9 +128,9 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first makes the first attempt to release the lease, using the existing connections. If the attempt fails before the
-// second attempt has started, first returns the error immediately. If the second attempt is already running, first
-// retries instead, because returning an error would cancel the second attempt.
+// first makes the initial attempt to release the lease, using the existing connections. It returns an error immediately
+// unless the second attempt is already running. In that case it retries, because returning an error would cancel the
+// second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 

@@ -59,8 +59,8 @@ func (l *held) restoreTerms(d *state.Document) {
 // changeOrDisown updates the key's document by calling decide. If the lease turns out to be lost, it also frees the
 // resources that this process holds for the lease.
 //
-// Do not use it to store the job's result. Freeing the resources can make this process appear dead before the result is
-// stored, and a waiting run would then repeat the job.
+// Do not use changeOrDisown to store the job's result. Some stores rely on those resources to detect that the holder is
+// alive, so freeing them before the result is stored would look like a crash, and a waiting run would repeat the job.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
 	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
@@ -112,8 +112,8 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 	return r, err
 }
 
-// finish performs the steps of a release that follow recording the run's result, such as saving the job's output. The
-// parameter via is a backend whose connection is known to work.
+// finish completes a release after the run's result has been recorded. For example, it saves the job's output. It sends
+// its requests through via, whose connection is known to work.
 func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
 	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
 		if err := s.Sync(ctx); err != nil { // a success must be durable, or a power failure could repeat the job

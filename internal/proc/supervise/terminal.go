@@ -64,7 +64,8 @@ func inPipeline() bool {
 	return false
 }
 
-// foreground returns the terminal's foreground process group, or 0.
+// foreground returns the terminal's foreground process group, or 0 if there is no terminal or the
+// query fails.
 func (tt *terminal) foreground() int {
 	if tt.fd == 0 {
 		return 0
@@ -146,9 +147,9 @@ func (t *Tree) onStop(sig syscall.Signal) {
 // suspend sends the stop signal sig to lockrun's own process group, so that the shell sees its job
 // stop when the command stops. The guard keeps running and enforces the deadline.
 //
-// suspend may return before the process stops, because the kernel can deliver the signal to another
-// thread. The signal's default action therefore stays in place until resume is called, and no code
-// may assume that the process has already been stopped.
+// Callers must not assume that lockrun has stopped by the time suspend returns, because the kernel
+// can deliver the signal to another thread. For the same reason, the SIGTSTP handler that suspend
+// removes is not reinstalled until resume is called.
 func (t *Tree) suspend(sig syscall.Signal) {
 	t.tty.giveBack()
 	t.tty.suspended = true
@@ -178,8 +179,9 @@ func (t *Tree) resumeOrphan(now time.Duration) {
 	}
 }
 
-// resume sends SIGCONT to the command. It first returns the command to the foreground where
-// appropriate, because terminal access from the background would stop the command again.
+// resume sends SIGCONT to the command. If lockrun is in the foreground and the command should have
+// the terminal, resume first moves the command to the foreground, because terminal access from the
+// background would stop the command again.
 func (t *Tree) resume() {
 	if t.tty.suspended {
 		t.tty.suspended = false

@@ -28,9 +28,9 @@ const (
 	// scanPoll is the longer interval used when each poll requires a scan of /proc.
 	scanPoll = 200 * time.Millisecond
 
-	// filterTime is how long to wait for a filter such as tee to write a failed command's final
-	// output. The wait is short because lockrun cannot distinguish a filter from a daemon, and a
-	// daemon must not delay the release of the lease.
+	// filterTime is how long to wait after a command fails, so that a background process such as
+	// tee can write the command's final output. The wait is short because that process could also
+	// be a daemon, which must not delay the release of the lease.
 	filterTime = 500 * time.Millisecond
 )
 
@@ -169,10 +169,10 @@ func (t *Tree) nextRoundAt() time.Duration {
 
 // finish ends supervision and returns the job's result.
 //
-// If some processes could not be killed, lockrun reports to the user that the lease stays held
-// until it expires. The guard (watchdog process) would normally release the lease after lockrun
-// exits, so finish revokes that instruction (see guard.CrashOrders). The guard itself keeps
-// running, and holds the files in Job.Keep open until the remaining processes are dead.
+// If some processes could not be killed, the lease must stay held until it expires, as lockrun
+// reports to the user. finish therefore instructs the guard process not to release the lease after
+// lockrun exits (see guard.CrashOrders). The guard keeps running, and holds the files in Job.Keep
+// open until the remaining processes are dead.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
 		t.recordCause(CauseDeadline)

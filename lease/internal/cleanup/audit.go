@@ -26,7 +26,7 @@ func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 
 // pruneAuditLog removes expired audit log entries, and the entries of keys that were removed as idle.
 func (p *pruner) pruneAuditLog(ctx context.Context) error {
-	if len(p.removed) == 0 {
+	if len(p.removed) == 0 { // the audit log is empty; see loadAuditedKeys
 		return nil
 	}
 

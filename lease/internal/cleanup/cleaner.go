@@ -26,9 +26,9 @@ func New(store *storage.Client, gate *legacy.Gate, inUse InUse, updateRoster Ros
 	return &Cleaner{store: store, legacy: gate, inUse: inUse, updateRoster: updateRoster}
 }
 
-// AfterRecord performs any cleanup that is due after a record or run state was added to d. If --pause-after has paused
-// the key, it also records that in the audit log. Most calls send no requests. Errors are ignored, because a later call
-// repeats the work.
+// AfterRecord performs any cleanup that is due after a record or run state was added to d. It also writes an audit log
+// entry if the key was paused automatically by --pause-after. Usually nothing is due, and no request is sent. Errors
+// are ignored, because a later call repeats the work.
 func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.Moment) {
 	if act, found := d.AutoPauseRecord(at); found {
 		ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)

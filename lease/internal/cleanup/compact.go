@@ -66,8 +66,8 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	return cmp.Or(s.delete(ctx, dropped), failure)
 }
 
-// expirePages returns the number of the oldest history page that is still needed, and removes expired records from that
-// page.
+// expirePages finds the oldest history page that is still needed, removes the expired records from that page, and
+// returns its index.
 func (s *sweeper) expirePages(ctx context.Context) (first int, err error) {
 	g := &s.d.Log
 	first = g.FirstNeeded(s.retention.Runs)

@@ -80,9 +80,9 @@ func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, conte
 
 func (s *sweeper) needsPage(name string) bool { return numberIn(name) >= int64(s.d.Log.First) }
 
-// needsStop reports whether cleanup must keep the named stop request (a document that requests a lease's holder to
-// stop). The request is kept if its lease is still live. It is also kept if its fencing token is newer than s.d,
-// because the lease was then granted after s.d was read.
+// needsStop reports whether cleanup must keep the named stop request, because the lease that it targets may still be
+// live. A lease with a fencing token above s.d.Token is assumed to be live, because it was granted after cleanup read
+// the key's document.
 func (s *sweeper) needsStop(name string) bool {
 	token := numberIn(name)
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil

@@ -34,8 +34,8 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	return c.store.Explain("forget a key", err)
 }
 
-// invalidate is the first step of forgetting a key. It replaces the key's document with a minimal one that marks all of
-// the key's existing data as obsolete. The result known is true if the key existed.
+// invalidate is the first step of Forget. It replaces the key's document with a minimal one that marks all of the key's
+// existing data as obsolete, and reports whether the key existed.
 func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()

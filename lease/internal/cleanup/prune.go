@@ -170,8 +170,8 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 }
 
 // removeKey removes an idle key. If the key has no archived data and is already safe to delete (see UntilRemovable),
-// removeKey deletes its document. Otherwise it marks the key as forgotten, and leaves the deletion to later steps of
-// the prune.
+// removeKey deletes its document. Otherwise it only marks the key as removed, and leaves the deletion to later steps of
+// Prune.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
 		if d.Token > p.retired.Load() {
@@ -193,7 +193,8 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 	return p.store.Replace(ctx, it, d.Encode(at))
 }
 
-// cleanDirectories cleans every kind of per-key document. prefix returns the name prefix to scan for each kind.
+// cleanDirectories cleans every kind of per-key document. It scans only the documents whose names start with
+// prefix(kind).
 func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind) string) error {
 	for _, directory := range directories {
 		err := p.eachKey(ctx, prefix(directory.kind), func(s *sweeper, _ backends.Item, names []string) error {

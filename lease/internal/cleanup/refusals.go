@@ -20,8 +20,8 @@ import (
 // packSize is the number of refusal records that are combined into one document.
 const packSize = 32
 
-// RecordRefusal adds a refused run to the key's history. It occasionally cleans up too, because a paused key never
-// reaches the cleanup that follows a release.
+// RecordRefusal adds a refused run to the key's history, and occasionally cleans up old refusal records. It cannot rely
+// on the usual cleanup after a lease is released, because a paused key grants no leases.
 func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner string, rec backends.Record) error {
 	v, err := c.writeRefusal(ctx, d, owner, rec)
 	if err != nil || jitter.N(packSize) != 0 || d.Gone() {
@@ -77,8 +77,8 @@ func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	})
 }
 
-// makeKnown creates the key's document if it is missing. The records of refused runs are stored separately, but reports
-// ignore them and prune deletes them if their key has no document.
+// makeKnown creates the key's document if it is missing. Without that document, reports would ignore the key's refusal
+// records and Prune would delete them.
 func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	return c.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.Gone() {
@@ -136,8 +136,8 @@ func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	return nil
 }
 
-// pack combines the named refusals into one document. Its name is deterministic, so concurrent cleaners do not create
-// duplicates.
+// pack combines the named refusal records into one document. The document is named after the newest record, so cleaners
+// that pack the same records concurrently do not create duplicates.
 func (s *sweeper) pack(ctx context.Context, names []string) error {
 	if s.dry {
 		return s.delete(ctx, names)

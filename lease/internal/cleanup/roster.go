@@ -23,12 +23,12 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn elects one host per tick to update the key's roster (its summary of runs per host), and reports
-// whether this host won. Hosts whose runs were refused race to write tick to a marker document. If the store loses the
-// marker, the only effect is an extra update.
+// takeRosterTurn elects one host per scheduled run to update the key's roster (its summary of runs per host), and
+// reports whether this host won. Of the hosts whose runs were refused, the winner is the first to write the scheduled
+// time, tick, to a marker document. If the store loses the marker, the only effect is an extra update.
 //
-// The election avoids a quadratic cost, because each update reads the records of all hosts. One update per tick is
-// enough, because the default retention keeps at least two ticks' worth of records.
+// Each update reads the records of all hosts, so without an election the cost would be quadratic in the number of
+// hosts. One update per scheduled run is enough, because the default retention keeps the records of at least two.
 //
 // With a shorter retention there are few records to read, so takeRosterTurn always returns true.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
@@ -53,8 +53,8 @@ func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 
 	switch kept := s.retention.Runs; {
 	case kept < state.PageSize+state.MinRecent:
-		// The history limit is so low that any run may push an old record out of the history, even without a
-		// compaction. Update the host roster after every run, so that each record is counted before it is dropped.
+		// So few records are kept that every run may delete an old one. Update the roster after every run, so that it
+		// counts each record before the record is deleted.
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stepThroughRunStates cleans the next batch of archived run ids, of which there may be millions. Document.Cursor
-// records where the next run continues.
+// stepThroughRunStates calls cleanRunStates on the next batch of the key's archived run ids. A key may have millions,
+// so the position is saved in Document.Cursor and the next cleanup continues from there.
 func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	prefix := storage.RunStates.Dir(s.d.Key)
 	after := ""

@@ -11,12 +11,14 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TrimSnapshots deletes a key's obsolete snapshots of job output. It is not part of the regular cleanup in AfterRecord,
-// so that jobs that take no snapshots avoid the extra request. Unlike Prune, TrimSnapshots does not search the archived
-// history for the run that wrote a snapshot, because that search can take 100 requests.
+// TrimSnapshots deletes a key's obsolete snapshots of job output. It is separate from AfterRecord to save a request for
+// jobs that take no snapshots.
+//
+// If a run's record is no longer in the key's document, TrimSnapshots infers how the run ended from its snapshot. Only
+// Prune searches the archived history for the record, because that search can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
-	// List the output snapshots first, and read the key's document second. In the opposite order, a run could start in
-	// between, and the list would include a snapshot of a run that the document does not show.
+	// List the output snapshots before reading the key's document. Otherwise a run that started between the two
+	// requests would be missing from the document, and its snapshot could be deleted while the job is still running.
 	names, err := c.store.List(ctx, storage.Snapshots.Dir(key))
 	if err != nil || len(names) == 0 {
 		return err

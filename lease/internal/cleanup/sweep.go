@@ -17,7 +17,8 @@ import (
 // sweepStep is the maximum number of documents of each kind that one run cleans.
 const sweepStep = 64
 
-// sweeper removes the obsolete data of one key. Runs use it with a work limit, and Prune without one.
+// sweeper removes the obsolete data of one key. It handles a limited number of documents when cleaning up after a run,
+// and all of them during Prune.
 type sweeper struct {
 	*Cleaner
 	d         *state.Document
@@ -46,7 +47,7 @@ func (s *sweeper) unexpired(data []byte) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// change applies edit to the key's document and writes it, unless the key has been forgotten in the meantime.
+// change applies edit to the key's document and writes it. It does nothing if the key has been removed in the meantime.
 func (s *sweeper) change(ctx context.Context, edit func(*state.Document)) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Request)
 	defer cancel()
@@ -103,15 +104,15 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 // remove deletes each document unless it has changed since it was read. Use it for names that can be reused, where a
 // delayed unconditional delete could destroy newer data.
 //
-// If the store has no conditional delete, remove uses a conditional write instead.
+// If the store has no conditional delete, remove uses a conditional write in one of two ways.
 //
 // A document of archived ticks is overwritten with a newline and left in place. There are few such documents, because
 // each covers 100 days.
 //
-// Documents of archived run ids are too numerous to leave in place. Each is replaced with an empty tombstone, and
-// deleted only if that write succeeded. A delayed delete is then harmless, because no other process overwrites or
-// deletes a tombstone while its name is in use. If the delete is lost, cleanRunStates removes the tombstone once hosts
-// no longer write to that name.
+// Documents of archived run ids are too numerous to leave in place. Each is replaced with an empty tombstone, and then
+// deleted unconditionally if that write succeeded. A delayed delete cannot destroy newer data, because other processes
+// never overwrite a tombstone. Nor do they delete it until the period in which hosts write to that name has ended (see
+// closed). After that, cleanRunStates removes any tombstone left by a lost delete.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

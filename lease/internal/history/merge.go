@@ -141,7 +141,8 @@ func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// put pushes mark onto the heap of open or closed cursors, unless its cursor is exhausted.
+// put pushes mark onto the heap m.open if open is true. Otherwise it closes mark's cursor and pushes mark onto
+// m.closed. If the cursor has no more records, mark is dropped.
 func (m *historyMerge) put(mark bookmark, open bool) {
 	more := false
 	if mark.cursor != nil {
@@ -216,8 +217,8 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 // closedComesFirst reports whether a closed cursor may have a newer record than all open cursors, and so must be
 // reopened.
 //
-// When too many cursors are open, differences of up to a millisecond are ignored. They may be rounding errors, because
-// some timestamps come from document names, which have only millisecond precision.
+// If too many cursors are already open, the closed cursor must be ahead by more than a millisecond. A smaller lead may
+// be a rounding error, because some timestamps come from document names, which have only millisecond precision.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0

@@ -80,8 +80,9 @@ func sameRecord(a, b *backends.Record) bool {
 
 // snapshots reads the documents of the given keys.
 //
-// A holder that releases its lease and exits just after the read would appear to have crashed. If any holder has
-// exited, the documents are therefore read again, and only leases that are still present count as crashes.
+// A lease whose holder has exited usually indicates a crash, but the holder may instead have released the lease just
+// after the read. If any holder has exited, snapshots therefore reads the documents again, and counts only the leases
+// that are still present as crashes.
 func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, error) {
 	all, err := r.documents(ctx, keys)
 	if len(r.Keys) > 0 {
@@ -155,8 +156,8 @@ func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapsho
 	return all, nil
 }
 
-// listQueues returns the waiting runs of each key, in queue order. prefix returns the name prefix to list for each kind
-// of queue entry.
+// listQueues returns the waiting runs of each key, in queue order. For each kind of queue entry, it lists the documents
+// whose names start with prefix(kind).
 func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) string) (map[string][]backends.Queued, error) {
 	if err := r.store.Ready(ctx); err != nil {
 		return nil, err

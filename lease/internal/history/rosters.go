@@ -24,8 +24,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// Load the roster (the summary of runs per host) only if the key may have a schedule, because other keys have
-		// no roster. A key with no runs may still have a schedule, for example if it has always been paused.
+		// Only scheduled keys have a host roster, so skip the read for other keys. Assume that a key with no runs is
+		// scheduled: it may, for example, have been paused since before its first run.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)

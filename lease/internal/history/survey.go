@@ -62,8 +62,9 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 	return nil
 }
 
-// maxCachedKeys bounds the memory used to cache documents between polls. If there are more keys than this, the cache is
-// disabled. That costs little, because such stores typically hold small documents, such as one per customer order.
+// maxCachedKeys bounds the memory used to cache documents between polls. With more keys than this, the cache is
+// disabled. Stores with so many keys, for example one per customer order, typically have small documents that are cheap
+// to read again.
 const maxCachedKeys = 20_000
 
 // limitCopies shrinks the document cache r.copies to the documents of the given keys. If there are more than

@@ -21,7 +21,7 @@ func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	return e.Missed()
 }
 
-// started returns the ticks (scheduled times) in the intervals r.Within for which a run was started.
+// started returns the scheduled times for which a run was started. It searches only the intervals in r.Within.
 func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error) {
 	if len(r.Within) == 0 {
 		return nil, nil

@@ -13,8 +13,8 @@ import (
 // readUnresolved adds each key's unresolved runs to entries, if the caller requested them through ctx. A run is
 // unresolved if its last permitted attempt was interrupted.
 //
-// A run that appears unresolved in the key's document is also looked up in the archive, because an older version of
-// lockrun may have resolved the run and then archived its state.
+// The key's document alone can be misleading, because an older version of lockrun may have resolved a run and moved its
+// state to the archive. readUnresolved therefore checks the archive too.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil
@@ -29,8 +29,8 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalRunStates fills in the state of run ids that have used their last permitted attempt (FinalAttempts). If a
-// snapshot of a key's document lacks that state, it is loaded from the archive.
+// restoreFinalRunStates ensures that each snapshot has the state of the run ids that have used their last permitted
+// attempt (FinalAttempts). It loads any missing states from the archive.
 func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot

@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// migratedName is the name of the document that marks the migration of the store's own 0.1.0 data as complete.
+// migratedName is the name of a marker document that is written once this store's data has been migrated from version
+// 0.1.0.
 const migratedName = string(storage.Migrations) + "layout"
 
 // Gate checks one store for data from older versions, and caches the result.
@@ -64,8 +65,8 @@ func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request)
 	return "", err
 }
 
-// Preview is like Admit, for callers that only check whether r would run. It does not write to the store, but may add a
-// run state to d; see RestoreCopied.
+// Preview is a read-only version of Admit, for callers that only check whether the lease request r would be granted. It
+// may mark r.RunID as done in d, in memory only; see RestoreCopied.
 func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if err := cmp.Or(g.RequireMigrated(ctx, d), doneEarly(d.Layout, r)); err != nil {
 		return err
@@ -101,8 +102,8 @@ func (g *Gate) heldByOldJob(key string) error {
 // RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0. Without this check,
 // operator commands would show a key as free while a 0.1.0 job holds it.
 func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
-	// Look for tokens in the run records too. A store that only receives copies of records (--record) grants no leases,
-	// so its d.Token stays 0 even though it is in use.
+	// Skip the check if the key has a fencing token, because the key is then already in use in the current layout. Look
+	// in the run records too, because d.Token stays 0 in a store that only receives copies of records (--record).
 	hadLease := func(r backends.Record) bool { return r.Token > 0 }
 	if d.Layout.Checked || d.Token > 0 || d.Log.Newest(hadLease) != nil {
 		return nil
@@ -110,8 +111,8 @@ func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
 	return g.checkLayout(ctx, "")
 }
 
-// RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It also succeeds if any key exists
-// in the current layout.
+// RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It accepts an unmigrated store
+// that a version later than 0.1.0 already uses, as shown by any key in the current layout.
 func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	unmigrated := g.checkLayout(ctx, "")
 	if !errors.Is(unmigrated, layout0.ErrUnmigrated) {
@@ -149,8 +150,10 @@ func (g *Gate) expire() {
 	g.next = time.Time{}
 }
 
-// checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires "lockrun migrate". A
-// caller that is about to grant a lease passes the lease's key, and other callers pass "".
+// checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires "lockrun migrate".
+//
+// A caller that is about to grant a lease passes the lease's key, because in some stores version 0.1.0 must be locked
+// out of each new key individually (see layout0.KeyFencer). Other callers pass "".
 func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	source := g.source()
 	switch source.(type) {
@@ -192,8 +195,8 @@ func requireNote(ctx context.Context, store *storage.Client, name string) error 
 	return err
 }
 
-// Checks returns a failed doctor check if "lockrun migrate" must be run. Other errors are left to the store's own
-// checks.
+// Checks returns a failed check for "lockrun doctor" if the store needs "lockrun migrate". If the store cannot be read,
+// Checks returns nothing, and leaves that error to the store's own checks.
 func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	err := g.checkLayout(ctx, "")
 	if !errors.Is(err, backends.ErrVersion) {
@@ -215,8 +218,8 @@ func (g *Gate) UpgradeNow(ctx context.Context) {
 	}
 }
 
-// Upgrade migrates an embedded (SQLite) store from version 0.1.0. While 0.1.0 jobs still hold keys, or the store is
-// read-only, later calls repeat the migration at most once per second.
+// Upgrade migrates an embedded (SQLite) store from version 0.1.0. The migration cannot complete while 0.1.0 jobs still
+// hold keys or the store is read-only. In that case later calls repeat it, at most once per second.
 func (g *Gate) Upgrade(ctx context.Context) error {
 	if g.upgraded.Load() {
 		return nil
@@ -251,8 +254,9 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 	return nil
 }
 
-// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error. Callers must not
-// mistake the failure for a store outage, because a job started by lockrun 0.1.0 may still hold the key.
+// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error. A caller that
+// mistook the failure for a store outage might run the job anyway, while a job started by lockrun 0.1.0 still holds the
+// key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}

@@ -187,7 +187,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	d.AdoptLimit(r, at)
 
 	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call for a
-	// provisional lease, because the run also needs a lease from another store, which may still refuse it.
+	// provisional lease, because the run also needs a lease from another store or on another key, and that lease may
+	// still be refused.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -294,8 +295,9 @@ func (b *backend) Probe(ctx context.Context, request full.Request) error {
 	}))
 }
 
-// Abandon releases any lease that a failed Acquire may have created. A write sent by Acquire may still be in flight, so
-// Abandon rewrites the key's document even if it finds no lease there. The delayed write then fails its version check.
+// Abandon releases any lease that a failed Acquire may have created. If Acquire sent a write, that write may still be
+// in flight, so Abandon rewrites the key's document even if it finds no lease there. The delayed write then fails its
+// version check.
 func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	defer b.queue.leaveQueue(ctx, r.Owner)
 	if b.owners.get(r.Owner) == nil {

@@ -51,8 +51,8 @@ func (q *queue) listEnds(ctx context.Context, d *state.Document, r backends.Requ
 // listBack returns the names of the last entries of a queue, oldest first. Stores can only list forwards, so it finds
 // them by a binary search on the timestamps in the names.
 //
-// It returns at least "need" names. The search starts at the entry "after", which must be followed by at least that
-// many entries.
+// It returns at least "need" names, unless waiters leave the queue during the search. The search starts at the entry
+// "after", which must be followed by at least that many entries.
 func (q *queue) listBack(ctx context.Context, directory, after string, need int, at state.Moment) ([]string, error) {
 	page, tooLate := need+3, at.Now.UnixMicro()
 

@@ -28,8 +28,8 @@ const (
 	// These are the bounds of the polling delay for a standby that waits outside the queue. The delay starts short, so
 	// that the end of a short job is noticed quickly, and then doubles.
 	//
-	// docs/large-fleets.md promises that a standby notices the end of a job within 30 seconds. The maximum is lower, to
-	// leave room for the extra wait after a store outage (backends.Caution).
+	// docs/large-fleets.md promises that a standby notices the end of a job within 30 seconds. The maximum delay plus
+	// the extra wait after a store outage (backends.Caution) must not exceed that time.
 	firstReserveDelay = 4 * time.Second
 	maxReserveDelay   = 25 * time.Second
 )

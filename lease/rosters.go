@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosters maintains a roster for each scheduled job. A roster summarises the job's runs per host. It is updated during
-// occasional cleanup, not after every run.
+// rosters maintains a roster for each scheduled job. A roster summarises the job's runs per host. With the default
+// retention, it is updated only during occasional cleanup.
 type rosters struct {
 	client  *storage.Client
 	history *history.Reports

@@ -66,9 +66,9 @@ func Token(ctx context.Context) int64 {
 	return 0
 }
 
-// Held returns the fencing token and slot number of the current run's lease on key. ctx must come
-// from [Client.Run]. The key can be the main key passed to Run, or an additional key from [With] or
-// [WithSlot]. For any other key, the token is 0.
+// Held returns the fencing token and slot number of the current run's lease on key. The key can be
+// the main key passed to [Client.Run], or an additional key from [With] or [WithSlot]. The token is
+// 0 for any other key, or if ctx does not come from Run.
 func Held(ctx context.Context, key string) (token int64, slot int) {
 	if s := scopeOf(ctx); s != nil {
 		return s.find(key).token, s.find(key).slot

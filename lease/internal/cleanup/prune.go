@@ -25,7 +25,7 @@ type pruner struct {
 	backends.PruneOptions
 
 	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
-	retired atomic.Int64 // the highest fencing token passed to retire so far; new keys get higher tokens
+	retired atomic.Int64 // a lower bound for the fencing tokens of new keys, already stored by retire
 	mu      sync.Mutex
 	sum     backends.Pruned
 	removed map[string]bool // for each key in the audit log, whether it was removed as idle

@@ -28,9 +28,11 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 // time, tick, to a marker document. If the store loses the marker, the only effect is an extra update.
 //
 // Each update reads the records of all hosts, so without an election the cost would be quadratic in the number of
-// hosts. One update per scheduled run is enough, because the default retention keeps the records of at least two.
+// hosts. One update per scheduled run is enough, because the default retention keeps the refusals of two scheduled runs
+// even with the maximum number of hosts, so none is deleted between updates.
 //
-// With a shorter retention there are few records to read, so takeRosterTurn always returns true.
+// A shorter retention gives no such guarantee, but leaves few records to read, so takeRosterTurn then always returns
+// true.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true

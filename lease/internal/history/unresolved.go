@@ -14,7 +14,7 @@ import (
 // unresolved if its last permitted attempt was interrupted.
 //
 // The key's document alone can be misleading, because an older version of lockrun may have resolved a run and moved its
-// state to the archive. readUnresolved therefore checks the archive too.
+// state to the archive. readUnresolved therefore checks the archive too, but only for the run ids in FinalAttempts.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil

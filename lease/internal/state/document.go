@@ -153,9 +153,9 @@ type LayoutNote struct {
 
 	// Early is a cut-off time: all ticks up to it count as done.
 	//
-	// Version 0.1.0 recorded a run under the nearest tick, which could be in the future. Early is when the last such
-	// run succeeded. For example, an hourly job that ran at 10:40 was recorded under 11:00, and setting Early to 10:40
-	// keeps the 10:00 tick from running again.
+	// Version 0.1.0 recorded a run under the nearest tick, which could be in the future. If that tick was still in the
+	// future during the migration, Early is when the last such run succeeded. For example, an hourly job that ran at
+	// 10:40 was recorded under 11:00, and setting Early to 10:40 keeps the 10:00 tick from running again.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown

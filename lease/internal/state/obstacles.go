@@ -46,8 +46,9 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// Ignore provisional leases, whose job cannot start until other stores grant the lease too. If those stores are
-		// down, the ticks that pass must be reported as missed, not as skipped because the key was held.
+		// Ignore provisional leases, whose job cannot start until the run has its leases on all of its stores and keys.
+		// If one of those stores is down, the ticks that pass must be reported as missed, not as skipped because the
+		// key was held.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}

@@ -275,8 +275,9 @@ const maxBroken = 16
 
 // Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// Unlock records the run as "unlocked", and that outcome stands even if the holder later reports a result. A lease on
-// an additional key (--with) has no run record, so Unlock adds the token to d.Broken, which the holder checks instead.
+// Unlock records the run as "unlocked", and that outcome stands even if the holder later reports a result, so the job
+// does not count as a success. A lease on an additional key (--with) has no run record, so Unlock adds the token to
+// d.Broken, which the holder checks instead.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token

@@ -82,8 +82,8 @@ func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts
 	if runState.Attempts == 0 || (d.running(id) && !markedFailed) {
-		// The run id has not started or is still running, so there is no failure to look up. Returning here avoids
-		// parsing the run history on every lease renewal.
+		// The run id has not started, or its lease has not been released, so there is no reported failure to look up.
+		// Returning here avoids parsing the run history on every lease renewal.
 		return nil
 	}
 
@@ -144,7 +144,7 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 }
 
 // hasStarted reports whether a job with this run id may have started. An attempt does not count while its lease is
-// provisional, that is, while the run is still waiting for other stores to grant the lease too.
+// provisional, that is, until the run has its leases on all of its stores and keys and has confirmed them.
 func (d *Document) hasStarted(id string) bool {
 	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
@@ -264,7 +264,8 @@ const (
 	// RecentRunStates is the number of run ids that stay in the key's document when the rest are archived.
 	RecentRunStates = 8
 	// recentSchedules is how many of a key's schedules keep their latest tick in the key's document instead of the
-	// archive. Older versions of lockrun need the tick there, because they cannot read archived ticks.
+	// archive. Older versions of lockrun need the tick there, because they cannot read the compact ranges in which
+	// ticks are archived.
 	recentSchedules = 4
 )
 

@@ -122,8 +122,9 @@ func (b *bookkeeper) newRecords() []backends.Record {
 //
 // A scheduled run is processed once. A manual run (one without a schedule) is processed every time, which is harmless.
 //
-// A manual run is ignored while its lease is provisional, that is, while other stores have yet to grant it. If one of
-// those stores is down, a single run can acquire many such leases, which would look like many manual runs.
+// A manual run is ignored while its lease is provisional, that is, while the run still needs leases from other stores
+// or on other keys. If one of its stores is down, a single run can acquire many such leases, which would look like many
+// manual runs.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:

@@ -34,7 +34,7 @@ type Slot struct {
 	Released    bool          `json:"released,omitempty"` // the lease was released, but the slot stays occupied until Hold
 	Recorded    bool          `json:"recorded,omitempty"` // the run's record is in the log, or none is needed
 
-	Provisional   bool `json:"provisional,omitempty"` // other stores have yet to grant the lease; cleared by the first renewal
+	Provisional   bool `json:"provisional,omitempty"` // the run still needs other stores or keys; cleared by the first renewal
 	CrashReported bool `json:"told,omitempty"`        // a later run has reported that this run crashed
 
 	Terms

@@ -69,6 +69,7 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 //   - decide refused the request based on an old read. The blocking lease may since have been released, or a script may
 //     have renewed the caller's own lease.
 //   - The write conflicted and runID is set. The other writer may have moved that run id's state to the archive.
+//   - The write conflicted and v only assumed that the key was new; see ChangeNew.
 //
 // ChangeFrom also reads again if the store-wide pause rules in v may be stale; see NeedsCurrentRules. Although the
 // rules are a separate document, changing them still causes a conflict, because each change is then also written to the

@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// These errors explain why --catch-up skipped the most recent tick although it has not succeeded. They occur when lockrun is
-// started between ticks instead of on schedule.
+// These errors explain why --catch-up skipped the most recent tick although it has not succeeded. They typically occur when
+// lockrun is started between ticks instead of on schedule.
 var (
 	ErrNotOwed = errors.New("the run was due while the job was paused, or before the job had this schedule")
 	ErrTooOld  = errors.New("the tick is too old")

@@ -32,9 +32,9 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the time reserved for acquiring the lease in the optional fallback store. Without it, a slow main store
-// could use up the whole timeout. The job would then start without the fallback's lease, and could overlap with a run that
-// holds only that lease.
+// advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store. Without it, a slow main
+// store could use up the whole timeout. The job would then start without the fallback's lease, and could overlap with a run
+// that holds only that lease.
 //
 // About half of the time is for the request itself. The rest is for renewing the run's other leases afterwards.
 const advisoryTime = 2500 * time.Millisecond

@@ -174,7 +174,7 @@ func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe checks whether all of the run's keys are free, without acquiring them. If several keys are unavailable, it returns
+// Probe checks whether all of the run's keys are free, without acquiring them. If several probes return errors, it returns
 // only one of the errors; see [obstacle].
 func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()

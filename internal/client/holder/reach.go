@@ -72,7 +72,8 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 }
 
 // Read calls f, which reads from the store, and retries after temporary failures. It records whether each try reached the
-// store, so that [Reach] can detect an outage. Use Read inside the callback passed to Reach.
+// store, so that the run knows whether the store has failed, and how long it has been responding since. Use Read inside the
+// callback passed to Reach.
 func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, error)) (T, error) {
 	return Retry(ctx, o.timeout(), func(ctx context.Context) (T, error) {
 		value, err := f(ctx)

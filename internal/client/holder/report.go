@@ -197,8 +197,7 @@ func (r *report) timeLeft() time.Duration {
 	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
-// Repeated reports whether the job was started a second time (with the same run id) before this run's result reached the
-// store.
+// Repeated reports whether the job was started again (with the same run id) before this run's result reached the store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
 
 // Vanished reports whether the release found the lease missing from the store even though it had not expired.

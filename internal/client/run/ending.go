@@ -57,7 +57,9 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 // classify stops renewing the lease, and determines the run's outcome from the job's result.
 //
 // If lockrun stopped the job because the lease was lost, the outcome is Lost, even if the job exited with 0. A job that
-// ended for any other reason keeps its result even if the lease was lost, because the job would otherwise be run again.
+// ended for any other reason keeps its result even if the lease was lost, because the job would otherwise be run again. The
+// outcome is nevertheless Lost if some of the job's processes could not be killed, or if the lease was lost after a store
+// client panicked.
 //
 // If the job never started, the outcome is NotStarted, which does not count towards --attempts.
 func (r *Run) classify(job Result) Ending {

@@ -240,7 +240,8 @@ func (c *Acquisition) fallbackDown(err error) {
 }
 
 // others returns the secondary stores to check before the job starts, in case one of them shows that the key is paused or
-// that the run id has already succeeded. It omits unavailable stores, and the store that receives the lease request first.
+// that the run id has already succeeded. The result includes the store that keeps a copy of the history. It omits stores
+// that are known to be unavailable, and the store that receives the lease request first.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)

@@ -14,8 +14,8 @@ import (
 // headStart is how long Expire waits for one store before it also contacts the next.
 const headStart = 300 * time.Millisecond
 
-// Expire ends all leases of a run whose processes are dead. If a store stays unavailable for longer than limit, its leases
-// are left to expire on their own.
+// Expire ends a run's leases on key and on the additional keys. All of the run's processes must be dead. If a store stays
+// unavailable for longer than limit, its leases are left to expire on their own.
 //
 // Runs acquire leases from the first store to the last. Expire works in the opposite order, so that a run that acquires the
 // first lease finds the others already free.

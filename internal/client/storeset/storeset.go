@@ -181,8 +181,8 @@ func (s *Set) One(role Role) *Member {
 // Name returns the name of the main store.
 func (s *Set) Name() string { return s.Main().Name() }
 
-// Check validates the URL of each store by opening it, which does not use the network. Check ignores errors other than an
-// invalid URL, because they are reported when the store is used.
+// Check validates the URL of each store by opening it, which does not use the network. If a store cannot be opened for
+// another reason, Check ignores the error, and the store is treated as unavailable when it is used.
 func (s *Set) Check() error {
 	for _, m := range s.Members {
 		_, err := m.Open()

@@ -39,8 +39,9 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip
-// those minutes, because later polls read them too and would mistake their records for new ones.
+// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip those
+// minutes, because later polls search them for records that were written late, and would mistake the existing records for
+// new ones.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -153,9 +154,9 @@ func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. The cached
-// roster becomes stale when an operator removes a host, so the feed rereads it periodically, and at every poll while a
-// host has stopped sending requests (p.silent).
+// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. New run records
+// keep the cached roster current, but do not show that an operator has removed a host. The feed therefore rereads the roster
+// periodically, when the key changes, and at every poll while a host has stopped sending requests (p.silent).
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))

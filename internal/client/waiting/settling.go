@@ -18,9 +18,9 @@ import (
 // write. If a request fails, the settling period starts again, and the usual time limits for store failures apply.
 
 const (
-	// ReportTime is how long a run waits, once the store is responding, before it reruns a tick or run id that has no
-	// recorded result. The original job may have finished during an outage, and its host needs this time to record the
-	// result.
+	// ReportTime is how long the store must have been responding without a failure before a run repeats a tick or run id
+	// whose last attempt has no recorded result. The original job may have finished during an outage, and its host needs
+	// this time to record the result.
 	ReportTime = 4 * time.Second
 
 	// requeueTime is how long a run waits after an outage before it acquires a free key, so that other waiting runs can
@@ -36,9 +36,9 @@ func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	return caution
 }
 
-// caution returns flags for the next lease request. The flags allow the store to refuse a free key shortly after an
-// outage, so that other runs have time to reconnect. settledAt is the earliest time at which one of the flags is no longer
-// needed.
+// caution returns flags for the next lease request. The flags allow the store to refuse a free key shortly after an outage,
+// so that other runs have time to record their results and rejoin the queue. settledAt is the earliest time at which one of
+// the flags is no longer needed.
 func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever

@@ -59,7 +59,7 @@ type Seen struct {
 	replacer replacer
 
 	waits              bool // the run has begun to wait for the key or the store
-	hasQueued          bool // the run has joined the queue, so it skips the requeueTime delay after an outage
+	hasQueued          bool // the run has no queue position to restore after an outage, so it skips the requeueTime delay
 	failedSince        bool // the store has failed since the latest refusal
 	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }

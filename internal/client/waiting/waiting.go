@@ -156,8 +156,8 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// Restart the --wait period if the store has just recovered from an outage. The job that holds the key may have
-	// finished during the outage, and its host needs time to release the lease.
+	// Restart the --wait period if the store has just recovered from an outage, but do not extend it past --standby. The job
+	// that holds the key may have finished during the outage, and its host needs time to release the lease.
 	//
 	// For example, a run with --wait 30s and --standby 2h may have waited an hour for the store. It now waits another 30
 	// seconds for the key instead of giving up immediately.
@@ -168,7 +168,8 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	return m.limit
 }
 
-// storeDeadline returns the time at which the run stops waiting for an unavailable store to recover.
+// storeDeadline returns the time at which the run stops waiting for an unavailable store to recover. A run that is already
+// queued for its key may wait longer; see outageDeadline.
 func (m *moment) storeDeadline() time.Duration {
 	if m.IfDown != Awaits {
 		return noWait
@@ -288,8 +289,8 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// Enter the queued phase only when the key is known to be busy. After a transient refusal, the key is merely reserved by
-	// another run, which may never start its job.
+	// With the default outage policy (Awaits), a transient refusal does not move the run to the queued phase. The key may
+	// merely be reserved by another run that never starts its job.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -404,8 +405,8 @@ func (m *moment) afterFailure(err error) Step {
 	}
 
 	// If the latest retry hung until the run's deadline, send one more short request before giving up, because the store may
-	// have recovered while that retry was stuck. Do not shorten every retry's timeout instead, or no request to a slow store
-	// would succeed.
+	// have recovered while that retry was stuck. Do not shorten every retry's timeout instead, because a slow store would
+	// have less time to respond.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 

@@ -25,8 +25,9 @@ const (
 	intervalPerCost   = 1000
 )
 
-// defaultHoldTime is how long the guard (watchdog) process keeps a SQLite lease held while the job
-// may still be alive. It is used only if the lease's expiry time is unknown.
+// defaultHoldTime is how long the guard (watchdog) process keeps a SQLite lease held after killing
+// the job, if it cannot confirm that all of the job's processes are dead. It is used only if the
+// lease's expiry time is unknown.
 const defaultHoldTime = time.Minute
 
 // Assignment describes the job that the guard (watchdog) process must supervise.
@@ -40,7 +41,7 @@ type Assignment struct {
 	Daemons proctable.Groups // process groups that earlier jobs left running
 
 	Adopts   bool          // lockrun is a subreaper, so it inherits the job's orphans
-	Surveyed time.Duration // boottime.Now at the last complete scan for the job's processes
+	Surveyed time.Duration // the guard knows every job process that started before this boottime.Now value
 }
 
 // Assign sends the guard the job to watch. The message is buffered in the socket, so the guard

@@ -102,6 +102,7 @@ func (j *job) spares(p proctable.Process) bool {
 // last time, and then forgets the group ID, which the kernel may reuse once the group is empty.
 //
 // Without /proc the ID is kept, because it is the only way to signal the job's remaining processes.
+// The kernel does not reuse the ID while the group has members.
 func (j *job) commandEnded() {
 	if SeesProcesses() {
 		j.scan()

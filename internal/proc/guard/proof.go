@@ -86,9 +86,9 @@ func (p *proof) noneFromJob() bool {
 	return exact && harmless && syscall.Getppid() == p.self.Parent
 }
 
-// allHarmless reports whether all of the given processes are known to be dead or unrelated to the
-// job. It has two side effects: it records zombies in p.dead, and kills processes whose environment
-// identifies them as part of the job.
+// allHarmless reports whether it is certain that none of the given processes, and none of their
+// descendants, is a live process of the job. It has two side effects: it records zombies in p.dead,
+// and kills suspect processes whose environment identifies them as part of the job.
 func (p *proof) allHarmless(children []int) bool {
 	all := true
 
@@ -127,9 +127,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// The last complete scan, at time p.Surveyed, found every job process that existed then, and the
-	// guard has killed them all. An older process that is still alive is therefore not part of the
-	// job. proctable.Tick allows for rounding in the start time.
+	// The guard has found and killed every job process that started before the time p.Surveyed. An
+	// older process that is still alive is therefore not part of the job. proctable.Tick allows for
+	// rounding in the start time.
 	old := other.Start+proctable.Tick < p.Surveyed
 
 	// The job has its own process group, so a process in lockrun's group belongs to lockrun's

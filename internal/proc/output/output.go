@@ -35,7 +35,8 @@ type Tail struct {
 
 	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "".
 	// What the command writes to this log is captured if Follow is true and lockrun's own stdout or
-	// stderr appends to the same file.
+	// stderr appends to the same file. Output on the inherited streams is captured regardless of
+	// Follow.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines

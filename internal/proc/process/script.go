@@ -104,7 +104,7 @@ func (s *Script) add(p proctable.Process) {
 // A process counts as such an orphan if:
 //
 //   - it started after `since`,
-//   - it is in one of the given process groups, and
+//   - it is in one of the given process groups, but is not the group leader, and
 //   - its parent is in a different process group.
 //
 // The last condition excludes unrelated commands that the script's parent shell runs in the same

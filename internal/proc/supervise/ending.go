@@ -16,7 +16,7 @@ import (
 
 // fatal lists the signals that by default make a Go program dump its goroutine stacks and exit.
 // Catching them affects only signals sent by a process, as with kill(2). A real fault, such as an
-// invalid memory access, still crashes lockrun.
+// invalid memory access, still causes the usual panic or crash.
 var fatal = append([]syscall.Signal{
 	unix.SIGQUIT, unix.SIGABRT, unix.SIGILL, unix.SIGTRAP, unix.SIGBUS, unix.SIGFPE, unix.SIGSEGV, unix.SIGSYS,
 }, fatalOfSystem...)

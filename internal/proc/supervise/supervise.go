@@ -45,7 +45,7 @@ type Job struct {
 	Grace       time.Duration // delay between SIGTERM and SIGKILL
 	Timeout     time.Duration // maximum running time, including system suspend; 0 means no limit
 	Descendants Policy        // what happens to processes that outlive the command
-	Retried     bool          // the command will be retried if it fails; its background processes are then not left running
+	Retried     bool          // a failed command will be retried, so background processes may be left running only after a success
 
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File

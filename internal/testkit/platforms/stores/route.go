@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -31,6 +32,10 @@ type route struct {
 
 var routes atomic.Int32
 
+// firewall serialises the calls of nft. nft rereads the rule set whenever another process changes it, so dozens of concurrent
+// calls would keep restarting each other for minutes.
+var firewall sync.Mutex
+
 // The firewall marks each connection when it is opened.
 const routeRules = `table ip TABLE {
 	chain marks { type filter hook output priority -160; ip daddr SUBNET ct state new meta l4proto tcp ct mark set MARK; }
@@ -42,7 +47,12 @@ func newRoute(h *host) *route {
 	r := &route{host: h, id: routes.Add(1)}
 	r.resolveTo(1, 2, 3)
 	r.nft(routeRules)
-	h.Cleanup(func() { _ = exec.Command("nft", "delete", "table", r.table()).Run() })
+	h.Cleanup(func() {
+		firewall.Lock()
+		defer firewall.Unlock()
+
+		_ = exec.Command("nft", "delete", "table", r.table()).Run()
+	})
 
 	return r
 }
@@ -69,6 +79,9 @@ func (r *route) subnet() string { return r.address(0).String() + "/24" }
 func (r *route) table() string  { return fmt.Sprint("route", r.id) }
 
 func (r *route) nft(commands string) string {
+	firewall.Lock()
+	defer firewall.Unlock()
+
 	return r.run("nft", strings.NewReplacer("TABLE", r.table(), "SUBNET", r.subnet(), "MARK", fmt.Sprint(r.id)).Replace(commands))
 }
 

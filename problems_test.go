@@ -123,7 +123,7 @@ func TestCheckNamesSilentHostsAndStillPasses(t *testing.T) {
 		}
 	}
 
-	c.lockrun("check").want(t, 0, `stopped trying to run their scheduled jobs: "web-2"`)
+	c.lockrun("check").want(t, 0, `gone silent: "web-2"`)
 	c.lockrun("pause --host web-2 --quiet").want(t, 0)
 	c.lockrun("check").want(t, 0)
 }

@@ -41,7 +41,7 @@ func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
 }
 
 func goneSilent(hosts []string) string {
-	return fmt.Sprintf("these hosts have stopped trying to run their scheduled jobs: %s; check that cron is running there, or retire a host with lockrun forget --host NAME", someKeys(hosts))
+	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, so check that cron is running there, or retire a host with lockrun forget --host NAME", someKeys(hosts))
 }
 
 // checkHostAlone reports whether the command is about a host, and rejects anything else that it names.

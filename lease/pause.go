@@ -58,7 +58,8 @@ func (b *backend) PauseRules(ctx context.Context) (all []backends.PauseRule, _ e
 	return all, b.store.Explain("read the pause rules", err)
 }
 
-// CopyPauseRules implements backends.RulePauser.
+// CopyPauseRules implements backends.RulePauser. Rewriting the key's document also makes the compare-and-swap of a
+// concurrent lease request fail, so that the request sees the new pause when it retries.
 func (b *backend) CopyPauseRules(ctx context.Context, key string) error {
 	return b.store.Explain("pause a key", b.rewrite(ctx, key, (*state.Document).CopyRules))
 }

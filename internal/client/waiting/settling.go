@@ -28,9 +28,9 @@ const (
 	requeueTime = lateReleaseTime + time.Second
 )
 
-// Caution returns the restrictions to attach to a lease request that is sent at the given time. They allow a store that may
-// just have recovered from an outage to refuse a free key, so that other runs can first report their results and rejoin the
-// queue.
+// Caution returns the restrictions to attach to a lease request that is sent at the given time. Shortly after a possible
+// store outage, they can make the request fail even though the key is free. This gives the runs that were disconnected time to
+// report their results and rejoin the queue.
 func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	caution, _ := (&moment{Run: run, Seen: seen, now: now}).caution()
 	return caution

@@ -145,8 +145,8 @@ func (d *Document) Encode(at Moment) []byte {
 // document.
 func (d *Document) NextRev(at Moment) int64 { return max(d.Rev+1, at.Now.UnixMicro()) }
 
-// LayoutNote records the status of a key's migration from version 0.1.0. If version 0.2.0 drops it, the next run simply
-// checks for old data again.
+// LayoutNote records the status of a key's migration from version 0.1.0. A host with version 0.2.0 discards this field
+// when it rewrites the document. That is harmless, because the next run then checks for old data again.
 type LayoutNote struct {
 	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
 	Checked bool `json:"checked,omitempty"`

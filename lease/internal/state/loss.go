@@ -23,8 +23,8 @@ func (l *Slot) LostIn(d *Document, born int64) bool {
 	return renewalUndone || tokenFell || bornAgain
 }
 
-// KnownTo reports whether the key's document d still accounts for lease l, which was seen in an earlier read. It does
-// if d shows that the lease has ended, or contains the lease with the same or a later renewal.
+// KnownTo reports whether the key's document d is consistent with lease l, which was seen in an earlier read. Either d
+// shows that the lease has ended, or d has the same or a later renewal. Otherwise the store may have lost a write.
 func (l *Slot) KnownTo(d *Document) bool {
 	if later := l.copyIn(d); later != nil {
 		ended := later.Recorded && (later.Job == "" || later.Released)

@@ -14,12 +14,12 @@ import (
 //
 // A run with --replace stops the current holders and then starts its own job. Only the newest such run may proceed.
 // d.Queue.Replacer stores that run's ticket (queue position), even if the run never had to wait.
-//
-// The newest --replace run also goes before all ordinary waiters, because it would stop them as soon as they started.
-// They learn about it from the key's document, because they do not watch the queue behind them.
 func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
 // replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil otherwise.
+//
+// The newest --replace run has priority over ordinary waiters, because it would stop them as soon as they started. It
+// is recorded in the key's document, because waiters do not watch for later arrivals in the queue.
 func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
 	first := d.Queue.First
 	if r.Replace || !at.Now.Before(first.Until) || d.passesPause(r, at) {

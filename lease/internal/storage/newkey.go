@@ -15,8 +15,8 @@ import (
 // consecutive new keys, the client assumes that the next key is also new, and writes without reading.
 //
 // The write succeeds only if the key does not exist and the store-wide pause rules are unchanged. The second condition
-// also protects the lower bound for new fencing tokens, which is stored with those rules. Because there is no read, the
-// store's time is estimated from a recent response.
+// also ensures that the minimum for new fencing tokens, which is stored with those rules, is current. Without a read,
+// the store's time is estimated from a recent response.
 //
 // If either condition fails, or the lease would be refused, the client falls back to a normal read.
 

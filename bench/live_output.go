@@ -33,14 +33,14 @@ func measureLiveOutput(b *bench) {
 				options = append(options, "--ttl", ttl.String(), "--wait", "forever")
 				return relay(t, lockrunOn(t, b.lockrun, distantStore(t, store, far), options...), far)
 			}
-			return race(b.handovers, handover(liveOutput), handover(), 1.05)
+			return race(b.pairs, handover(liveOutput), handover(), 1.05)
 		})
 	}
 
 	for _, to := range destinations {
 		b.row("1 GB into "+to.name+", against `--keep-output`", func(t tb) string {
 			live, kept := newPrinter(t, b.lockrun, to.line, gigabyte, liveOutput), newPrinter(t, b.lockrun, to.line, gigabyte)
-			return race(b.handovers, live.print, kept.print, 1.1)
+			return race(b.pairs, live.print, kept.print, 1.1)
 		})
 	}
 

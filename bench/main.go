@@ -38,6 +38,7 @@ type sizes struct {
 	runs      int // of each command that is timed
 	rounds    int // of each measurement with contenders
 	handovers int
+	pairs     int // samples of each side in a slow comparison that must detect a difference of a few percent
 	queue     int // processes that wait for one key
 	keys      int // of a large store
 
@@ -48,8 +49,8 @@ type sizes struct {
 }
 
 var (
-	full  = sizes{runs: 200, rounds: 3, handovers: 5, queue: 100, keys: 100_000, standbys: 120, hosts: 320, roster: 500, jobs: 10_000}
-	quick = sizes{runs: 10, rounds: 1, handovers: 3, queue: 20, keys: 300, standbys: 12, hosts: 40, roster: 50, jobs: 300}
+	full  = sizes{runs: 200, rounds: 3, handovers: 5, pairs: 20, queue: 100, keys: 100_000, standbys: 120, hosts: 320, roster: 500, jobs: 10_000}
+	quick = sizes{runs: 10, rounds: 1, handovers: 3, pairs: 3, queue: 20, keys: 300, standbys: 12, hosts: 40, roster: 50, jobs: 300}
 )
 
 // The tables, in the order in which they are printed. The slow ones run only on request.

@@ -32,10 +32,10 @@ func comparePrevious(b *bench) {
 	const far = 20 * time.Millisecond
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
-		b.againstPrevious("a run on "+store+" "+over(far), b.handovers, func(t tb, program string) sampler {
+		b.againstPrevious("a run on "+store+" "+over(far), b.pairs, func(t tb, program string) sampler {
 			return wholeRun(t, lockrunOn(t, program, distantStore(t, store, far)))
 		})
-		b.againstPrevious("a handover on "+store+" "+over(far), b.handovers, func(t tb, program string) sampler {
+		b.againstPrevious("a handover on "+store+" "+over(far), b.pairs, func(t tb, program string) sampler {
 			return relay(t, waitingOn(t, program, distantStore(t, store, far)), far)
 		})
 	}

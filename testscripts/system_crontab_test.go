@@ -40,8 +40,8 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))
 	apply(lostKey, 1, "compared with /etc/cron.d/shop.cron", "warning")
 
-	check(t, os.Mkdir(h.file("etc/cron.d/folder"), 0o755))
-	apply(lostKey, 1, "warning: cannot compare the new crontab with /etc/cron.d/folder", "nothing to compare with")
+	check(t, os.Mkdir(h.file("etc/cron.d/directory"), 0o755))
+	apply(lostKey, 1, "warning: cannot compare the new crontab with /etc/cron.d/directory", "nothing to compare with")
 }
 
 func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {

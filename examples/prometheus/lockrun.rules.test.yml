@@ -228,7 +228,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: another run took over after a crash'
-              description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
+              description: 'The crashed run may have left incomplete work. The run that took over has a LOCKRUN_ATTEMPT greater than 1.'
       - {eval_time: 40m, alertname: LockrunTakeover, exp_alerts: []}
 
   - name: "LockrunTakeover: in the very first that is known of the key"
@@ -243,7 +243,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: another run took over after a crash'
-              description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
+              description: 'The crashed run may have left incomplete work. The run that took over has a LOCKRUN_ATTEMPT greater than 1.'
       - {eval_time: 45m, alertname: LockrunTakeover, exp_alerts: []}
 
   - name: "LockrunTakeover: many, long ago"

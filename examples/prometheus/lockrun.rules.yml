@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: another run took over after a crash'
-          description: 'The crashed run may have left incomplete work. A job can detect a takeover by checking whether LOCKRUN_ATTEMPT is greater than 1.'
+          description: 'The crashed run may have left incomplete work. The run that took over has a LOCKRUN_ATTEMPT greater than 1.'
 
       - alert: LockrunFailed
         # Exclude a service that another host has taken over: it is healthy and running, although its last exit code is not 0.

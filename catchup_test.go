@@ -130,7 +130,7 @@ func TestSchedulesThatShareAKeyKeepTheirGapsOrWarn(t *testing.T) {
 	c.at("12 02:00:01").start(weekdays, "--catch-up 7d").ran(t, "08 09 12 ").want(t, 0)
 
 	// Nobody counts Saturdays while the other schedule is in force.
-	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "tick 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
+	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "runs from 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
 }
 
 func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {

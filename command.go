@@ -284,7 +284,7 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 		delay = max(delay, c.Cfg.LockDelay)
 	}
 	if timeLeft > 0 && timeLeft <= delay {
-		c.UI.Notice("the command exited with %d, and --timeout leaves no time for another try", last.Code)
+		c.UI.Notice("the command exited with %d, and --timeout leaves no time for a retry", last.Code)
 		return false
 	}
 	if !c.inputAllowsRetry(last, c.input.CheckPipes()) {

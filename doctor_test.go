@@ -95,7 +95,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a store too slow for the lease", jobStore(t), faults{"status": dawdles}, "", "--ttl 150ms", 1, []string{"FAILED job heartbeat every 50ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
 		{"an unreadable history", jobStore(t), faults{"history": fails(os.ErrPermission)}, "", "", 1,
 			[]string{`cannot read the history of "k": permission denied; fix the problem with the store first`}, nil},
-		{"conflicting settings", jobStore(t), nil, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings exits 64"}, []string{"job ttl"}},
+		{"conflicting settings", jobStore(t), nil, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings would exit 64"}, []string{"job ttl"}},
 		{"a timeout with room", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest recent run"}, nil},
 		{"a timeout without", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
 		{"risky options", jobStore(t, time.Hour), nil, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,

@@ -151,7 +151,7 @@ func TestMessagesOfVerbs(t *testing.T) {
 		{"release --key k --token " + token, 0, `released the lease of "k" \(token \d+\) on memory: after `},
 		{"release --key k --token " + token, codeLost, `the lease of "k" with token \d+ is no longer held: .*; stop the work that depends on the lock`},
 		{"unlock k --force", codeNo, `nothing to unlock: "k" is not held`},
-		{"acquire --key k --holder ann", 0, `acquired token \d+ of "k" on memory:`},
+		{"acquire --key k --holder ann", 0, `acquired token \d+ for the lock "k" on memory:`},
 		{"unlock k --force", 0, `unlocked "k"; the job on ann will be stopped at its next heartbeat`},
 		{"pause k", 0, `runs of "k" are skipped until it is resumed`},
 		{"resume k", 0, `"k" can run again`},

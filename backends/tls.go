@@ -60,7 +60,7 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 		return u.TLS()
 	case "", "false":
 	default:
-		return nil, u.wrong("tls has an invalid value", "use tls=true, or one of the less secure values verify-ca and skip-verify")
+		return nil, u.wrong("the tls parameter has an invalid value", "use tls=true, or one of the less secure values verify-ca and skip-verify")
 	}
 
 	if u.Param("ca") != "" {

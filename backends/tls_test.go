@@ -16,7 +16,7 @@ func TestTLSParameters(t *testing.T) {
 	for _, c := range []struct{ query, why string }{
 		{"?ca=/nowhere.pem", "the CA certificate file cannot be read: open /nowhere.pem: no such file"},
 		{"?tls=true&key=" + noPEM, "the key parameter is set without the cert parameter"},
-		{"?tls=yes", "tls has an invalid value"},
+		{"?tls=yes", "the tls parameter has an invalid value"},
 		{"?server_name=x", "server_name is set, but TLS is off"},
 		{"?tls=true&cert=/nowhere.pem", "the client certificate and its key cannot be loaded"},
 	} {

@@ -107,7 +107,7 @@ func (s *settings) check() error {
 	case timing.Grace < 0 || timing.Grace >= s.TTL-timing.Heartbeat:
 		return fmt.Errorf("a grace period of %s is invalid for a TTL of %s; use a positive duration shorter than two thirds of the TTL", timing.Grace, s.TTL)
 	case s.LockDelay < 0:
-		return fmt.Errorf("a lock delay of %s is negative; use 0 for none", s.LockDelay)
+		return fmt.Errorf("a lock delay of %s is invalid; use a positive duration, or 0 for no delay", s.LockDelay)
 	case s.Slots < 1:
 		return fmt.Errorf("a limit of %d slots is invalid; use at least 1", s.Slots)
 	case s.Schedule != "" && s.RunID != "":

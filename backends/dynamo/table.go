@@ -137,7 +137,7 @@ func (s *Store) checkTable(ctx context.Context) backends.Check {
 		check.Cause = "this is a global table, so several regions can grant the same lease"
 		check.Remedy = "set the same region= in the URL on all hosts"
 	case units > 0 && units < writeUnitsPerRun:
-		check.Cause = fmt.Sprintf("the table has %d write units per second, and a run consumes up to %d", units, writeUnitsPerRun)
+		check.Cause = fmt.Sprintf("the table is provisioned for %d write units per second, and a run consumes up to %d", units, writeUnitsPerRun)
 		check.Remedy = "switch the table to on-demand billing if many jobs start concurrently"
 	}
 

@@ -136,7 +136,7 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	case status == 404:
 		return "check the project and database in the URL, or create the database: gcloud firestore databases create --project " + s.project
 	case status == 429:
-		return "check the quotas and the billing of project " + s.project
+		return "check the quotas and billing status of project " + s.project
 	}
 	return ""
 }

@@ -41,9 +41,9 @@ var advice = map[code]struct {
 	outOfRange: {"the topic has lost records", "", false},
 	noTopic:    {"the topic does not exist", "run lockrun init", true},
 	noLeader:   {"the partition has no leader", "start the brokers that are down", false},
-	6:          {"another broker leads the partition now", "", false},
+	6:          {"the broker is no longer the partition's leader", "", false},
 	7:          {"the replicas did not respond in time", "", false},
-	tooLarge:   {"the record is larger than the topic allows", "raise max.message.bytes of the topic", false},
+	tooLarge:   {"the record is larger than the topic allows", "increase max.message.bytes on the topic", false},
 	17:         {"the topic name is invalid", "use letters, digits, '.', '_' and '-'", true},
 	19:         {"fewer replicas are in sync than the topic's min.insync.replicas requires", "start the brokers that are down", false},
 	noRight:    {"the user is not authorised to use this topic", "grant the user the Read, Write and Describe permissions on the topic", true},
@@ -62,7 +62,7 @@ var advice = map[code]struct {
 	errNotKafka: {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the response is incomplete", "", false},
 	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", "set message.timestamp.type=LogAppendTime on the topic", true},
-	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "use another topic that is dedicated to lockrun", true},
+	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "switch to another topic, and use it only for lockrun", true},
 	errImpostor: {"the server could not prove its identity during SCRAM authentication, so it may be an impostor", "check host and port", true},
 }
 

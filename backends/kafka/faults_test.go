@@ -178,7 +178,7 @@ func TestWrongURLs(t *testing.T) {
 
 // A healthy broker cannot be made to give these answers.
 func TestErrorCodes(t *testing.T) {
-	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "another broker leads", 7: "did not respond in time",
+	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "no longer the partition's leader", 7: "did not respond in time",
 		56: "cannot use its disk", 999: "error 999; check the broker's log", errEmpty: "incomplete"} {
 		backendtest.Fails(t, new(link).explain(t.Context(), c), backendtest.Temporary, want)
 	}

@@ -85,7 +85,7 @@ func checkURL(u *backends.URL) error {
 
 	switch {
 	case len(u.Hosts) == 0 || topic == "":
-		return u.Wrong("the URL must name brokers and a topic", example)
+		return u.Wrong("the URL must specify one or more brokers and a topic", example)
 	case strings.HasPrefix(topic, "__"):
 		return u.Wrong("topic names that begin with __ are reserved by Kafka", example)
 	case partitions < 1 || partitions > 1000:

@@ -28,8 +28,8 @@ func testRetention(t *testing.T, k *testserver.Kafka) {
 		refusal, warning string
 	}{
 		{store: hour},
-		{store: hour, ttl: 2 * time.Hour, refusal: "only 1h0m0s, but this lease needs 2h.*retention.ms=34646400000"},
-		{store: hour, runID: "1", refusal: "the record of a completed run needs 7d"},
+		{store: hour, ttl: 2 * time.Hour, refusal: "only 1h0m0s, but this lease must be kept for 2h.*retention.ms=34646400000"},
+		{store: hour, runID: "1", refusal: "the record of a completed run must be kept for 7d"},
 		{store: week},
 		{store: week, runID: "1", warning: "only 7d"},
 		{store: week, runID: "1", doneAge: 7 * 24 * time.Hour},

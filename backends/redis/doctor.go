@@ -104,7 +104,7 @@ func (e *exam) checkRights(ctx context.Context) error {
 	case needed != nil:
 		cause = "the user lacks Redis permissions that every run needs"
 	case slices.Contains(useful, "+asking"):
-		cause = "the user lacks permission for ASKING, so jobs may be stopped while the cluster is resharded"
+		cause = "the user lacks permission for the ASKING command, so jobs may be stopped while the cluster is resharded"
 	case useful != nil:
 		cause = "the user lacks Pub/Sub permissions, so waiting runs are not notified when a lock is released and must poll"
 	}

@@ -28,7 +28,7 @@ var advice = []struct {
 	{"NOAUTH", "set the password in the URL or with password_file", true},
 	{"protected mode", "set a password on the Redis server, or configure its bind addresses", true},
 	{noPasswordNeeded, "check host and port; if this is the right server, remove the password", true},
-	{"CROSSSLOT", "use redis+cluster:// on all hosts (with TLS, rediss+cluster://), since this is a cluster", true},
+	{"CROSSSLOT", "the server is part of a cluster, so use redis+cluster:// (rediss+cluster:// for TLS) on all hosts", true},
 	{"not allowed in cluster mode", "use redis+cluster:// without a database number, since this is a cluster", true},
 	{slotIsMoving, "wait until the slot migration has finished, or complete it with redis-cli --cluster fix", false},
 	{"DB index", "correct the database number in the URL", true},
@@ -39,7 +39,7 @@ var advice = []struct {
 	{"CLUSTERDOWN", "check CLUSTER INFO: the cluster has no majority, or no server for this key", false},
 	{"LOADING", "wait until the server has loaded its data", false},
 	{"MISCONF", "check the server's log and disk: the server rejects writes because it cannot save its data", false},
-	{"OOM", "raise maxmemory, since the server is full", false},
+	{"OOM", "raise maxmemory, because the server has reached its memory limit", false},
 	{"NOREPLICAS", "check the replicas: too few are connected to the master", false},
 	{isFull, "raise maxclients", false},
 }

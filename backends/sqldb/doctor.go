@@ -91,8 +91,8 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 
 	check := backends.Checked(s, "schema", used, nil)
 	if len(others) > 0 {
-		check.Cause += "; a lock table also exists in " + strings.Join(others, ", ") + ", so other database users may not share this user's locks"
-		check.Remedy = "specify the schema on all hosts, with table=SCHEMA." + s.tableName
+		check.Cause += "; a lock table also exists in " + strings.Join(others, ", ") + ", so other database users might not see this user's locks"
+		check.Remedy = "specify the same schema in the URL on all hosts, with table=SCHEMA." + s.tableName
 	}
 
 	return check

@@ -98,7 +98,7 @@ var remedies = []struct {
 	{"1130 28000 3159", "allow the user to connect from this host; if the server requires TLS, add tls=true", true},
 	{string(noTLS), "enable TLS on the server, or disable it in the URL (for PostgreSQL, also in PGSSLMODE)", true},
 	{string(weakLogin), "enable TLS and SCRAM authentication on the server, or relax the client's channel_binding or require_auth setting", true},
-	{string(clearPassword), "add tls=true, and ca=FILE if the server's certificate is from a private CA", true},
+	{string(clearPassword), "add tls=true to the URL, and also ca=FILE if the server's certificate is from a private CA", true},
 	{string(poolerDenies), "check the user name and password; some connection poolers require the project ID in the user name", true},
 	{string(poolerRefuses), "check the log and the limits of the connection pooler", false},
 	{"3F000", "create the schema, or correct its name in the URL", true},
@@ -138,7 +138,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 		}
 	}
 	if r.lacksFunction() {
-		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or another store", true
+		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or choose another store", true
 	} else if r.code.in(notOurs) {
 		e.Err = backends.InWords("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
 		e.Remedy, e.Permanent = "lockrun left the existing table unchanged; choose another name with ?table=NAME and run lockrun init", true

@@ -48,7 +48,7 @@ func testSchemas(t *testing.T, p *testserver.Postgres) {
 	}
 
 	backendtest.Findings(t, driver.Init(t, shop+"?table=shop.lockrun"), "^$")
-	backendtest.Findings(t, first, "^advice schema: billing; .* also exists in shop.* may not share this user's locks")
+	backendtest.Findings(t, first, "^advice schema: billing; .* also exists in shop.* might not see this user's locks")
 
 	scope, err := first.(backends.Scoped).Scope(t.Context())
 	if err != nil || !strings.HasSuffix(scope, "database lockrun, schema billing, table lockrun") {

@@ -20,7 +20,7 @@ const (
 	codeCorrupt, codeFull, codeCantOpen, codeProtocol, codeNotADB      = 11, 13, 14, 15, 26
 )
 
-const restore = "restore the database from a backup, or move it and its -wal and -shm files away while no jobs are running"
+const restore = "restore the database from a backup, or move it and its -wal and -shm files to another directory while no jobs are running"
 
 // temporary reports whether a retry may succeed: another process holds the lock, or has just created a -wal or -shm file and not yet
 // set its mode.

@@ -160,7 +160,7 @@ func (s *Store) file() string {
 func checkLocation(path string) error {
 	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
-			Remedy: "specify a file on a local disk with --backend sqlite:///PATH or XDG_STATE_HOME, or use a database server", Permanent: true}
+			Remedy: "point --backend sqlite:///PATH or XDG_STATE_HOME at a local disk, or use a database server", Permanent: true}
 	}
 	if mountedAlone(path) {
 		return backends.Permanent("the database file is mounted without its directory, so SQLite's write-ahead log is not shared with other containers",

@@ -100,7 +100,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 		return check
 	}
 
-	return backends.Checked(s, "size", "the path has no quota; the servers' memory is not checked", nil)
+	return backends.Checked(s, "size", "the path has no quota; lockrun does not check how much memory the servers have left", nil)
 }
 
 // quotaOf parses a node like "count=5,bytes=-1=;countHardLimit=9".

@@ -44,7 +44,7 @@ func (s *Store) firstRefusal(answers []answer) error {
 
 // stuck is the error for a document whose transactions keep failing.
 func (s *Store) stuck(name string) error {
-	return &backends.Error{Err: fmt.Errorf("the znode %s cannot be changed", s.path(name)),
+	return &backends.Error{Err: fmt.Errorf("repeated attempts to change the znode %s failed", s.path(name)),
 		Remedy: "check whether another program writes to the znode or has created child znodes"}
 }
 

@@ -92,7 +92,7 @@ func (d *days) addOfWeek(entry string) error {
 	if name, found := strings.CutSuffix(strings.ToUpper(entry), "L"); found {
 		n, err := weekDays.value(name)
 		if err != nil {
-			return advice{fmt.Errorf("%.60q does not name a day; for example, use FRIL for the last Friday of the month", entry)}
+			return advice{fmt.Errorf("%.60q does not name a day; put a weekday before the L, as in FRIL for the last Friday of the month", entry)}
 		}
 
 		d.last |= 1 << (n % 7)

@@ -189,7 +189,7 @@ func (f *configFile) read(prefix string, table map[string]any) layer {
 		_, isTable := table[key].(map[string]any)
 		switch {
 		case o == nil && isTable && prefix != "": // TOML reads [jobs.a.b] as a table b in [jobs.a]
-			f.reject(prefix+key, "the name of this job has a dot, so put it in quotes: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
+			f.reject(prefix+key, "a job name that contains a dot must be quoted: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
 			continue
 		case o == nil, o.notInFile, prefix != "" && key == "key":
 			f.reject(prefix+key, "unknown option %s; %s", key, fileAdvice(key))
@@ -212,7 +212,7 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 		text, _ := table[key].(string)
 		switch {
 		case optionByKey(key) != nil:
-			f.reject(where+"."+key, "%s is not a valid option in [%s]; move the line above the first table", key, where)
+			f.reject(where+"."+key, "%s is not a valid option in [%s]; move the line above the first [table] header", key, where)
 		case key != "url" && key != "password_file":
 			f.reject(where+"."+key, "unknown option %s in [%s]; the valid options are url and password_file", key, where)
 		case text == "":

@@ -33,7 +33,7 @@ func tooCostly(text string) (line int, why string) {
 
 		switch {
 		case s.at.depth > maxDepth:
-			why = "tables or lists are nested too deeply; write settings like ttl = \"45m\", at the top or under [jobs.KEY]"
+			why = "tables or lists are nested too deeply; write settings like ttl = \"45m\" at the top of the file or under [jobs.KEY]"
 		case s.names > maxNameBytes:
 			why = "the file is too large to parse, because it has many settings under very long [table] names; shorten the names"
 		default:

@@ -32,14 +32,14 @@ a = 1
 `
 	problems := parseConfig("f.toml", text).problems
 	wanted := []string{
-		"f.toml:2: unknown option ttk; lockrun help run lists the options",
+		"f.toml:2: unknown option ttk; for the list of options, see lockrun help run",
 		"f.toml:3: wait must be a string in quotes",
 		"f.toml:4: exit_code must be a table like { skipped = 0 }",
 		"f.toml:5: key must be a string",
 		"f.toml:6: jobs.flat is not a table; write [jobs.flat]",
 		"f.toml:9: unknown option tttl; did you mean ttl?",
 		"f.toml:10: unknown option key",
-		`f.toml:11: the name of this job has a dot, so put it in quotes: [jobs."x.y"]`,
+		`f.toml:11: a job name that contains a dot must be quoted: [jobs."x.y"]`,
 		"f.toml:14: unknown option uri in [backends.one]; the valid options are url and password_file",
 		"f.toml:13: [backends.one] has no url",
 		"f.toml:16: url must be a non-empty string",

@@ -157,5 +157,5 @@ func fileAdvice(key string) string {
 	if near := meant("--"+key, keys); near != "" && optionByKey(key) == nil {
 		return "did you mean " + near[len("--"):] + "?"
 	}
-	return "lockrun help run lists the options (in a config file, use _ instead of -)"
+	return "for the list of options, see lockrun help run (in a config file, use _ instead of -)"
 }

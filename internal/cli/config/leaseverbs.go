@@ -83,7 +83,7 @@ func checkAcquire(in *Input) {
 	case in.Key == "":
 		in.Reject(noKey)
 	case !in.Given("while-pid") && in.Flagged("heartbeat"):
-		in.Reject("--heartbeat needs --while-pid, because the lease is not renewed automatically without it")
+		in.Reject("--heartbeat needs --while-pid, which enables automatic lease renewal")
 	}
 }
 

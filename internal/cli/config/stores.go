@@ -128,7 +128,7 @@ func (s *resolver) store(option, raw string) Store {
 
 	if isURL(raw) {
 		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag && s.verb.RunOptions != WrapsRuns {
-			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can read the password in --"+option+" (with ps); use a password_file")
+			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can run ps to read the password in --"+option+"; use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
 	}

@@ -67,7 +67,7 @@ func (s *resolver) cautionSpelling() {
 	}
 
 	if cron, err := schedule.Parse(c.Schedule); err == nil && cron.Has(t) {
-		s.caution("the run id %s overrides the schedule set by %s, so the job could run twice for that scheduled time; "+
+		s.caution("the run id %s overrides the schedule set by %s and spells a scheduled time differently, so the job could run twice for that time; "+
 			"write the run id as %s, or pass --schedule too",
 			c.RunID, s.chosen["schedule"].from, nameOfTick(t))
 	}

@@ -132,7 +132,7 @@ func (s *resolver) validateAttempts() {
 	namedElsewhere := forCrontab || (s.verb.RunOptions == ExaminesRun && !s.flagged("attempts"))
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
-		s.conflict("%s needs --schedule or --run-id to identify the run whose attempts are counted", []string{"attempts"}, from)
+		s.conflict("%s needs --schedule or --run-id, because attempts are counted per scheduled time or run id", []string{"attempts"}, from)
 	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
 		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; use --on-unavailable fail, and add --wait to tolerate a store outage",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)

@@ -117,7 +117,7 @@ func (s *resolver) putExitCode(pair string) error {
 		return s.numericExitName(int(jobCode))
 	}
 	if names := ExitNames(s.codes); !slices.Contains(names, name) {
-		return fmt.Errorf("is not NAME=N, where NAME is one of: %s", strings.Join(names, ", "))
+		return fmt.Errorf("must have the form NAME=N, where NAME is one of: %s", strings.Join(names, ", "))
 	}
 	code, err := strconv.ParseUint(text, 10, 8)
 	if err != nil {

@@ -125,7 +125,7 @@ func (a *adoption) sharedKeys(plans []*plan) []Finding {
 		return nil
 	}
 
-	text := fmt.Sprintf("keys like %q may collide with another application's keys in the store, and only one of the colliding jobs would run; "+
+	text := fmt.Sprintf("unprefixed keys like %q may collide with another application's keys in the store, and only one of the colliding jobs would run; "+
 		"give this application its own namespace with --prefix NAME/", plans[i].key())
 	return []Finding{{Line: plans[i].line, Text: text, Doubt: true}}
 }

@@ -24,7 +24,7 @@ func Check(text string, o Options) []Finding {
 		case j.shell.wrapped():
 			f.checkWrapped(j)
 		default:
-			f.note(j.line, `the job has no lock; wrap it with lockrun crontab, or write "# lockrun: skip" above it`)
+			f.note(j.line, `the job has no lock; run lockrun crontab to add one, or write "# lockrun: skip" above the job`)
 		}
 	}
 

@@ -76,7 +76,7 @@ func (f *filter) checkJobLine(line int, text string) {
 	case wrong != "":
 		f.refuse(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:
-		f.risk(line, "%s never starts a job on the days %s, since that range runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
+		f.risk(line, "in %s, the weekday range %s matches no days because it runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
 	case days != "" && h.Cron == Cronie:
 		f.doubt(line, fmt.Sprintf("some versions of cronie do not accept the weekday range %s; write %s", ui.Quoted(days), forwards))
 	case h.Cron != Vixie:

@@ -47,7 +47,7 @@ func hidingPipe(p *plan, _ *others) string {
 	text := `a pipeline returns the exit code of its last command, so the failure of an earlier command counts as a success; ` +
 		`set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
 	if i := slices.IndexFunc(pipes, func(joint pipe) bool { return among(filters, joint.from.name()) }); i >= 0 {
-		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, so to keep that from failing the job, write "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
+		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, which pipefail treats as a failure, so also write "{ %[1]s ... || test $? = 1; }"`, pipes[i].from.name())
 	}
 	return text
 }

@@ -88,7 +88,7 @@ func disagreeingMarks(p *plan, _ *others) string {
 	case p.mark.skipsAndLocks():
 		return `the job has lock options but is also marked "# lockrun: skip", so every host would run it` + remedy
 	case p.mark.twoKeys:
-		return fmt.Sprintf("the job has two keys, and only %q is used", p.mark.flags.Last("key")) + remedy
+		return fmt.Sprintf("the job is given different values of --key, and only %q is used", p.mark.flags.Last("key")) + remedy
 	}
 	return ""
 }
@@ -105,7 +105,7 @@ func stillLocked(p *plan, _ *others) string {
 	if p.locked == nil {
 		return ""
 	}
-	return `the job is marked "# lockrun: skip" but already calls lockrun; run lockrun crontab --undo, then convert the crontab again`
+	return `the job is marked "# lockrun: skip" but still takes a lock, because its line already calls lockrun; run lockrun crontab --undo, then convert the crontab again`
 }
 
 // keepsOptions finds a line with a lock whose options are not those that are asked for now.
@@ -141,7 +141,7 @@ func keepsOptions(p *plan, _ *others) string {
 		return ""
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("the job already calls lockrun, so it keeps its old options (%s); %s", strings.Join(names, ", "), remedy)
+	return fmt.Sprintf("the job already calls lockrun, so changes to its options (%s) are not applied; %s", strings.Join(names, ", "), remedy)
 }
 
 // refusedSettings finds a mistake in the crontab's variables, or in a line that was edited. Check reports a bad schedule.

@@ -113,7 +113,7 @@ func sharedLockFile(p *plan, o *others) string {
 	}
 
 	return fmt.Sprintf(`the job shares a lock file with line %d, which prevents overlap only on the same host; `+
-		`add "# lockrun: --with NAME --wait 1h" to both jobs`, other.line)
+		`add "# lockrun: --with NAME --wait 1h" to both jobs, where NAME is a key for them to share`, other.line)
 }
 
 // heldKeys returns the keys that the job has for itself while it runs.
@@ -161,7 +161,7 @@ func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurther
 func unprefixedKey(p *plan, o *others) string {
 	for _, further := range p.settings.With {
 		if other := o.byKey.beside(p.prefix+further.Name, p, nil); other != nil && p.prefix != "" {
-			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix is added only to a job's own key; write %s",
+			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix does not apply to additional keys; write %s",
 				ui.Quoted(further.Name), other.line, ui.Quoted(other.key()))
 		}
 	}

@@ -127,7 +127,7 @@ func TestDoubts(t *testing.T) {
 			"0 1 * * * dump >/tmp/a.sql\n0 2 * * * upload /tmp/a.sql", "0 1 * * * a >>/var/a.log\n0 2 * * * mail ops </var/a.log",
 			"0 1 * * * cd /b && pg_dump -f $(date).sql\n0 2 * * * rsync /b/ vault:",
 		}},
-		{options, `3: the additional key "a" does not match the key of line 2, because --prefix is added only to a job's own key; write "eu/a"`, []string{
+		{options, `3: the additional key "a" does not match the key of line 2, because --prefix does not apply to additional keys; write "eu/a"`, []string{
 			"# lockrun: defaults --prefix eu/\n@daily a # lockrun: --key a\n@daily b # lockrun: --with a",
 		}},
 		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h is too short for`, []string{"@daily a"}},
@@ -244,9 +244,9 @@ func TestMarksWithoutTheirEffect(t *testing.T) {
 		"#Ansible: a\n# lockrun: ok\n@daily a":                            "3: Ansible would add this job a second time",
 		"# lockrun: ok --ttl 5m\n" + wrapped:                              "2: the job already calls lockrun",
 		"@daily lockrun -k k --schedule @daily -c 'a # lockrun: skip'":    `1: the "# lockrun:" comment is inside the quoted command`,
-		"# lockrun: skip\n" + wrapped:                                     `2: the job is marked "# lockrun: skip" but already calls lockrun`,
-		"# lockrun: --key b\n" + wrapped:                                  "2: the job already calls lockrun, so it keeps its old options (--key)",
-		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job already calls lockrun, so it keeps its old options (--timeout)",
+		"# lockrun: skip\n" + wrapped:                                     `2: the job is marked "# lockrun: skip" but still takes a lock`,
+		"# lockrun: --key b\n" + wrapped:                                  "2: the job already calls lockrun, so changes to its options (--key) are not applied",
+		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job already calls lockrun, so changes to its options (--timeout) are not applied",
 	} {
 		_, findings := Wrap(text, options)
 		if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], want) {

@@ -171,7 +171,7 @@ func (f *filter) parseJob(number int, line string, above context) *job {
 	j.ticks, err = schedule.ParseIn(j.times, "UTC")
 	switch {
 	case j.times == "@reboot" && j.mark.flags != nil:
-		f.doubt(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; call lockrun in the line itself`)
+		f.doubt(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; add lockrun and those options to the job's command yourself`)
 		return nil
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil

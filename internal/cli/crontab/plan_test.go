@@ -62,7 +62,7 @@ func TestMarksSetOptions(t *testing.T) {
 		}
 
 		once, _ := Wrap(text, o)
-		if twice, findings := Wrap(once, o); twice != once || strings.Contains(fmt.Sprint(findings), "old options") {
+		if twice, findings := Wrap(once, o); twice != once || strings.Contains(fmt.Sprint(findings), "changes to its options") {
 			t.Errorf("%s: converting again gives %v", text, findings)
 		}
 	}
@@ -217,8 +217,8 @@ func TestUndo(t *testing.T) {
 		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", says: "--key mine"},
 		{text: "@daily lockrun -k mine -c a # lockrun: --key mine", want: "@daily a # lockrun: --key mine"},
 		{text: "# lockrun skip\n0~5 * * * * a\n@daily b"},
-		{text: "@daily t=$(lockrun acquire -k k) && a", says: "keeps its lock"},
-		{text: "@daily sh -c 'lockrun -k k -- a'", says: "keeps its lock"},
+		{text: "@daily t=$(lockrun acquire -k k) && a", says: "lockrun was not removed"},
+		{text: "@daily sh -c 'lockrun -k k -- a'", says: "lockrun was not removed"},
 	} {
 		got, findings := Undo(c.text, options)
 		if got != cmp.Or(c.want, c.text)+"\n" || len(findings) != min(len(c.says), 1) || !strings.Contains(fmt.Sprint(findings), c.says) {

@@ -163,7 +163,7 @@ func (r *rollout) checkStore(was, e *entry) {
 
 	stays := func(st config.Store) bool { return slices.ContainsFunc(e.plan.settings.Backends, st.Same) }
 	if !slices.ContainsFunc(was.plan.settings.Backends, stays) {
-		r.doubtOnce(e.line, "the job moves to another store, so hosts would run it twice during the rollout; "+
+		r.doubtOnce(e.line, "this change moves the job to another store, so the job would run twice until all hosts have the new crontab; "+
 			"first configure both stores on all hosts, as in -b OLD -b NEW")
 	}
 }

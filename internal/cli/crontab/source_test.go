@@ -167,7 +167,7 @@ func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
 
 func TestAdoptionWarnsOfNewKeysWithoutAPrefix(t *testing.T) {
 	_, findings := Adopt("@daily /srv/shop/bin/backup.sh\n@daily report", options)
-	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: keys like "backup" may collide`) {
+	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: unprefixed keys like "backup" may collide`) {
 		t.Errorf("got %v", findings)
 	}
 
@@ -215,7 +215,7 @@ func TestAJobThatWouldRunTwiceDuringTheRollout(t *testing.T) {
 		{named + job, "# lockrun: defaults --prefix eu/\n" + named + job, `--key send --prefix ''"`},
 		{"# lockrun: defaults --prefix eu/\n" + named + job, "# lockrun: defaults --prefix eu/\n" + job, `--key send"`},
 		{"@daily lockrun -b prod -k send -- manage.py send --days 1", job, `--key send"`},
-		{named + job, "# lockrun: --key send -b other\n" + job, "moves to another store"},
+		{named + job, "# lockrun: --key send -b other\n" + job, "moves the job to another store"},
 
 		{named + job, named + "@hourly manage.py send --days 2", ""},
 		{named + job, "# lockrun: --key send -b prod -b other\n" + job, ""},

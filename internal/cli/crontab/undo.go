@@ -94,7 +94,7 @@ func (f *filter) cutCalls(j *job) string {
 	}
 
 	if readShell(unescape(command), j.vars, f.Program, f.Verbs).wrapped() {
-		f.note(j.line, "this line keeps its lock, because it is not a simple lockrun invocation; edit it by hand")
+		f.note(j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
 		return j.command
 	}
 	return command

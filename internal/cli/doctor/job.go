@@ -15,7 +15,7 @@ import (
 // checkJob compares the job's settings with its history. Conflicting settings are reported even without a key.
 func (e *Exam) checkJob() {
 	for _, p := range e.Cfg.Conflicts {
-		e.fail("job", "settings", p.Text, fmt.Sprintf("a run with these settings exits %d", e.ExitCode(p.Exit)))
+		e.fail("job", "settings", p.Text, fmt.Sprintf("a run with these settings would exit %d", e.ExitCode(p.Exit)))
 	}
 	if e.Cfg.Key == "" || len(e.Cfg.Conflicts) > 0 {
 		return
@@ -122,7 +122,7 @@ func (e *Exam) checkPod(grace time.Duration) {
 // checkRisks points out options that give up a guarantee.
 func (e *Exam) checkRisks() {
 	if e.Cfg.OnLost == "continue" {
-		e.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; protect the job's writes with LOCKRUN_TOKEN")
+		e.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; use the fencing token in LOCKRUN_TOKEN to reject stale writes")
 	}
 	switch e.Cfg.OnUnavail {
 	case "run":

@@ -60,7 +60,7 @@ Common options:
         --schedule "0 2 * * *"  allow one success per tick (scheduled time)
         --standby 2h            take over the tick if its host dies
         --attempts 1            start each tick at most once, e.g. for payments
-        --catch-up 7d           first run the ticks that were missed
+        --catch-up 7d           run missed ticks before this one
         --timeout 1h            stop the command after this time
         --ttl 10m               survive a store outage of nearly five minutes,
                                 but a dead host blocks the job for ten minutes

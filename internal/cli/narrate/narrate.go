@@ -59,7 +59,7 @@ func (n *Narrator) Granted() {
 	r := n.run
 
 	if r.Lease != nil {
-		n.UI.Info("acquired token %d of %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
+		n.UI.Info("acquired token %d for the lock %q on %s (waited %s)", r.Lease.Token, n.Cfg.Key, r.Store.Name(), ui.Duration(r.Request.Waited))
 		n.announceTick()
 		if warning := secondStartWarning(r.Request, r.Lease.Interrupted()); warning != "" {
 			n.warn(warning + n.next(n.advise().History(n.Cfg.Key)))
@@ -85,12 +85,12 @@ func (n *Narrator) announceTick() {
 			req.Key, req.RunID, ui.Duration(r.Tick.Started.Sub(r.Tick.At)))
 	case n.aheadOfItsTick():
 		n.UI.Alarm("tick %s of %q is not due yet; if this run succeeds, "+
-			"the tick is marked as done and will not run at its scheduled time (lockrun forget with this --run-id undoes that)", req.RunID, req.Key)
+			"the tick is marked as done and will not run at its scheduled time; to remove the mark, run lockrun forget with the same key and --run-id", req.RunID, req.Key)
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
-		n.UI.Alarm("tick %s of %q and later ticks were not tracked while the key was used with no schedule or one other than %q; "+
-			"those ticks will not be reported as missed or run by --catch-up; give each job its own key",
+		n.UI.Alarm("scheduled runs from %s onwards were not tracked while the key %q was used without the schedule %q, "+
+			"so they will not be reported as missed and --catch-up will not run them; give each job its own key",
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
 }
@@ -110,7 +110,7 @@ func (n *Narrator) announceOutage() {
 		n.UI.Alarm("%s; using the fallback (%s) instead, so another host may run this job at the same time, and there is no fencing token",
 			outage, n.Cfg.Fallback.Shown())
 	case n.run.Lease != nil:
-		n.UI.Alarm("%s; the command runs WITHOUT A LOCK in that store (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
+		n.UI.Alarm("%s; the command runs WITHOUT A LOCK in the unavailable store (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
 	default:
 		n.UI.Alarm("%s; the command runs WITHOUT A LOCK (--on-unavailable run) (key %q)", outage, n.Cfg.Key)
 	}
@@ -232,7 +232,7 @@ func (n *Narrator) Missed(step run.Step, err error) {
 	case run.WriteRecord:
 		n.UI.Info("cannot write the run record: %v", err)
 	case run.CopyRecord:
-		n.UI.Warn("cannot copy the run to the --record store: %v (key %q)", err, n.Cfg.Key)
+		n.UI.Warn("cannot copy the run record to the --record store: %v (key %q)", err, n.Cfg.Key)
 	case run.SaveSnapshot:
 		n.UI.Info("--live-output: %v", err)
 	case run.ShareTicks:

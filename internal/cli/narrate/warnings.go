@@ -41,7 +41,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
 	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
-		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; the running job may still stop, because --replace has already sent it a stop request; "+
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; --replace has already sent a stop request, so the running job may stop later; "+
 			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
 	case isHeld && scheduled && n.droppedByHold(held):
 		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because an earlier run with --hold-at-least keeps the lock for another %s; "+
@@ -184,7 +184,7 @@ func changedLineWarning(req backends.Request, history []backends.Record) string 
 		return ""
 	}
 
-	return fmt.Sprintf("%q still runs on %s with the schedule %q, but this host has changed to %q, so the job runs on both schedules; "+
+	return fmt.Sprintf("%q still runs on %s with the schedule %q, but this host now uses %q, so the job runs on both schedules; "+
 		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 

@@ -45,7 +45,7 @@ func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
 	var answer *acquireResult
 	renewer, err := process.Start(cmd, orders, &answer)
 	if err != nil {
-		return failAcquire(c, run.Internal, "cannot start the background process: %v", err)
+		return failAcquire(c, run.Internal, "cannot start the background process that renews the lease: %v", err)
 	}
 
 	dismiss := func(a acquireResult) acquireResult {

@@ -32,7 +32,7 @@ func checkTimeLimit(in *config.Input) {
 	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
 		in.Within = 0
 	case !in.Flagged("prefix"): // a script's $KEY may be empty
-		in.Reject("an argument is missing; usage: lockrun check KEY... --succeeded-within D")
+		in.Reject("the KEY argument is missing; usage: lockrun check KEY... --succeeded-within D")
 	}
 }
 
@@ -44,7 +44,7 @@ func doCheck(c *Call) error {
 		switch {
 		case err != nil, found.Jobs > 0, found.Troubled > 0:
 		case cfg.Prefix != "":
-			c.UI.Warn("nothing was checked: no job whose key begins with %q has run on %s", cfg.Prefix, from.Name())
+			c.UI.Warn("nothing was checked: no job with the key prefix %q was found in %s", cfg.Prefix, from.Name())
 		default:
 			c.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
 		}

@@ -44,7 +44,7 @@ func doComplete(c *Call) error {
 	case "hosts":
 		search(c, found.addHosts)
 	default:
-		c.UI.Err("cannot complete %s; use keys, stores or hosts", ui.Quoted(kind))
+		c.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
 		return Misused
 	}
 

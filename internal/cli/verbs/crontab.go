@@ -29,7 +29,7 @@ var crontabRow = &config.Verb{
 		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
 		"    lockrun crontab --apply jobs.cron\n" +
 		"Give each application its own --prefix, and choose a --timeout longer than your longest job. By default, " +
-		"--adopt adds --ttl 10m and a --standby that outlasts the timeout and the TTL.\n" +
+		"--adopt adds --ttl 10m and a --standby longer than the timeout plus the TTL.\n" +
 		"For a file in /etc/cron.d, add --system to both commands, and --to /etc/cron.d/NAME to the second.\n" +
 		"Without --apply, lockrun reads FILE or stdin, prints the converted crontab, and changes nothing. Each job gets a key, " +
 		"its schedule, and the options that you pass. @reboot lines and lines that already use a lock are left unchanged. " +
@@ -92,7 +92,7 @@ func doCrontab(c *Call) error {
 	}
 
 	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
-		const danger = "each crontab line would call %s, a temporary binary that Go deletes; install lockrun and run the installed binary"
+		const danger = "each crontab line would call %s, a temporary binary from go run that will be deleted; install lockrun and run the installed binary"
 		if c.Cfg.Apply {
 			c.UI.Err("nothing was changed: "+danger, o.Program)
 			return No
@@ -235,7 +235,7 @@ func crontabOptions(c *Call) (crontab.Options, error) {
 		return o, fmt.Errorf("crontab %w", err)
 	}
 	if system := schedule.SystemZone(); !c.Cfg.Check && !c.Cfg.Undo && !schedule.SameZone(zone, system) {
-		c.UI.Warn("the schedules use TZ=%s, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
+		c.UI.Warn("the generated schedules use TZ=%s from your environment, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
 	}
 
 	o.Zone = zone

@@ -165,7 +165,7 @@ func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Cr
 func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, error) {
 	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
 	if removesAll && !c.Cfg.Force {
-		c.UI.Err("the file has no job, so nothing was changed; to remove all jobs, add --force")
+		c.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
 		return nil, No
 	}
 
@@ -205,7 +205,7 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		fmt.Fprintf(&list, "%-*s  %s  %s\n", verbWidth, change.Verb, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
 	}
 
-	intro := "\nOnce the removed jobs are gone from every host, delete them from the store, or lockrun check will report them as late:\n"
+	intro := "\nOnce every host has this crontab, delete the removed jobs from the store, or lockrun check will report them as late:\n"
 	for _, change := range changes {
 		if !change.Retired {
 			continue

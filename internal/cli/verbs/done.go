@@ -16,7 +16,7 @@ import (
 var doneRow = &config.Verb{
 	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
 	Help: "mark a tick or run id as succeeded without running it",
-	Long: "Use this command when the work was completed but no run recorded a success. No host starts that tick or run id afterwards. " +
+	Long: "Use this command when the work was completed but no run recorded a success. All hosts will then skip that tick or run id. " +
 		"To undo this, use lockrun forget KEY --run-id ID.\n" +
 		"Exits 75 if that run still holds the key, and 1 if the key appears to be mistyped.",
 
@@ -54,8 +54,8 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 		By: c.operator(), Host: host, PID: os.Getpid()})
 
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
-		c.UI.Err("nothing was marked, because that run has not ended: %v; wait for it%s", held,
-			show.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, break its lease first", show.LeaseOf(held)))
+		c.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
+			show.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock first", show.LeaseOf(held)))
 		return Unfinished
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func warnOfOddTick(c *Call, marked storeset.Marked) {
 		c.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
 			show.Then("; to undo that", show.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
-		c.UI.Alarm("the store has no schedule for %q, so --run-id was used exactly as typed; "+
+		c.UI.Alarm("the store has no schedule for %q, so --run-id was treated as plain text, not as a scheduled time; "+
 			"if you meant a scheduled run, repeat the command with --run-id %s", key, asTick)
 	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
 		c.UI.Warn("the run id %q looks like a time, but scheduled runs use a different format, so none of them was marked as done; "+

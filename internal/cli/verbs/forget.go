@@ -66,7 +66,7 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 	case id != "":
 		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
 	default:
-		c.UI.Notice("forgot %q and removed its history, completed run ids and any pause", key)
+		c.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
 	}
 
 	c.recordAct(ctx, set, backends.Forgotten)

@@ -12,9 +12,9 @@ import (
 
 var hostsRow = &config.Verb{
 	Name: "hosts",
-	Help: "list the participating hosts and when each was last seen",
+	Help: "list the hosts that run jobs and when each was last seen",
 	Long: "A host is listed once it has tried to run a job at three consecutive ticks (scheduled times). If it later misses " +
-		"three ticks at which other hosts tried to run the job, it is reported as silent, and the command exits 1.\n" +
+		"three ticks at which other hosts tried to run the job, it is reported as silent, and lockrun hosts exits 1.\n" +
 		"lockrun pause --host NAME stops a host from starting jobs, and lockrun forget --host NAME removes it from the list.",
 
 	Access:  config.Reads,
@@ -52,7 +52,7 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 	case in.Host == "":
 		in.Reject("--host is empty; pass a name listed by lockrun hosts")
 	case len(in.Keys) > 0 || in.All || in.Prefix != "" || in.RunID != "":
-		in.Reject("--host applies to all jobs on a host, and cannot be combined with a selection of keys or runs; remove either --host or the selection")
+		in.Reject("--host applies to all jobs on a host, so it cannot be combined with a key, --all, --prefix or --run-id; remove either --host or those arguments")
 	}
 	return true
 }
@@ -106,7 +106,7 @@ func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
-		c.UI.Err("nothing to forget: host %q does not participate in any job; see lockrun hosts", c.Cfg.Host)
+		c.UI.Err("nothing to forget: host %q is not listed for any job; see lockrun hosts", c.Cfg.Host)
 		return No
 	}
 	c.recordAct(ctx, set, backends.Forgotten)

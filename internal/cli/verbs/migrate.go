@@ -19,8 +19,8 @@ import (
 var migrateRow = &config.Verb{
 	Name: "migrate",
 	Help: "migrate data written by an older version of lockrun",
-	Long: "Migration permanently locks the old binaries out of the store. migrate exits 75 if an old binary is running a job. " +
-		"The command deletes nothing and is idempotent.",
+	Long: "After migration, the old binaries can never use the store again. migrate exits 75 if an old binary is running a job. " +
+		"Migration deletes nothing and is idempotent.",
 
 	Access: config.Writes, Insists: "record",
 	Options: "from print",

@@ -15,7 +15,7 @@ import (
 // doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
 // a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
 func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
-	const mistyped = "%s has no recent run from the host %q; did you mean %q? Only the name that you typed was drained. " +
+	const mistyped = "%s has no recent run from the host %q; did you mean %q? The drain applies only to the host name that you typed. " +
 		"To undo the drain: %s"
 
 	host := c.Cfg.Host

@@ -83,7 +83,7 @@ func (c *Call) waitingFor(keys []string) { c.UI.Notice("waiting for %s to end", 
 // stillRunning ends pause --wait.
 func (c *Call) stillRunning(running []string, err error) error {
 	if err == nil && len(running) > 0 {
-		c.UI.Err("paused, but jobs are still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
+		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
 		return No
 	}
 	return err
@@ -91,7 +91,7 @@ func (c *Call) stillRunning(running []string, err error) error {
 
 func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
 	if !paused.Known {
-		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix for many keys",
+		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix to pause a group of keys",
 			paused.Keys[0], set.Name())
 	}
 

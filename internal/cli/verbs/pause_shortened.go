@@ -28,7 +28,7 @@ func (c *Call) watchPause(ctx context.Context, set *storeset.Set) (warnIfShorten
 
 		after := c.currentPause(ctx, set) // nil if it is over already
 		if after == nil || outlasts(before, after) {
-			c.UI.Alarm("this pause replaces a longer one that %s had set %s; run lockrun pause again if the longer pause is still needed",
+			c.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
 				before.By, describeEnd(before))
 		}
 	}

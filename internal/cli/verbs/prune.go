@@ -17,7 +17,7 @@ var pruneRow = &config.Verb{
 	Name: "prune",
 	Help: "delete data that is older than its retention period",
 	Long: "prune never removes a lease, a pause or a queue entry. " +
-		"The done_days setting determines how long the completion record and attempt count of each tick or run id are kept.",
+		"The done_days setting determines how long the store remembers whether a tick or run id has succeeded, and how many times it was attempted.",
 
 	Access:  config.Writes,
 	Options: "prefix idle print",
@@ -48,7 +48,7 @@ func prune(ctx context.Context, c *Call, set *storeset.Set) error {
 
 func tellPruned(c *Call, out io.Writer, name string, sum backends.Pruned) {
 	if sum.Skipped > 0 {
-		c.UI.Warn("%s: skipped %s that this lockrun cannot read; upgrade lockrun on this host",
+		c.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))
 	}
 	if c.Cfg.Print {

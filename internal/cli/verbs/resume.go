@@ -71,11 +71,11 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 	case named && len(resumed.Scopes) > 0:
 		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(resumed.Scopes))
 	case named && len(resumed.Left) > 0:
-		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; use the same --all or --prefix as in the pause command", c.Cfg.Keys[0])
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group, run lockrun resume with the --all or --prefix option that paused it", c.Cfg.Keys[0])
 	case named:
 		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
-		return "no pause was set with exactly this --all or --prefix option; to end the pauses that were set with other options: " + resumeCommands(resumed.Scopes)
+		return "resume needs the same --all or --prefix as the pause command; to end the pauses that were set with other options: " + resumeCommands(resumed.Scopes)
 	}
 	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
 }

@@ -91,7 +91,7 @@ func announce(c *Call, page web.Options, addr net.Addr) {
 	}
 
 	if a, ok := addr.(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
-		c.UI.Warn("anyone who can reach %s can read the page: it has no authentication", addr)
+		c.UI.Warn("anyone who can reach %s can view the dashboard, because it has no authentication", addr)
 	}
 	c.UI.Notice("the page is at http://%s/", addr)
 }

@@ -89,7 +89,7 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 		c.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check the processes on %s", job.Key, job.Holder)
 	default:
 		c.UI.Err("%q on %s has not stopped within %s, and the stop request remains in effect%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
-			show.AdviserFor(c.Cfg).ThenUnlock("if that host is gone", job))
+			show.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock", job))
 	}
 
 	return false

@@ -125,7 +125,7 @@ func (c Checkpoint) Err() error {
 }
 
 func replayError(f *file, err error) error {
-	return fmt.Errorf("cannot read the file on %s again: %w", nameOf(f.fds[0]), ui.Cause(err))
+	return fmt.Errorf("cannot reread the file redirected to %s: %w", nameOf(f.fds[0]), ui.Cause(err))
 }
 
 // Close restores the inherited descriptors and stops watching the pipes.

@@ -124,7 +124,7 @@ func (h helper) awaitMessage() (guard.Kind, int64, error) {
 func (h helper) awaitReady() error {
 	kind, version, err := h.awaitMessage()
 	if err != nil || kind != guard.Ready || version != guard.Version || h.Readable(0) {
-		return errors.New("a helper process failed during startup; check the process and memory limits")
+		return errors.New("a helper process failed during startup; check the limits on memory and on the number of processes")
 	}
 	return nil
 }

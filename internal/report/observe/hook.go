@@ -46,7 +46,7 @@ type hookOrders struct {
 // runHook runs command with sh -c. It returns when all its processes are gone, or shortly after the deadline of ctx. The error
 // leaves out the command, which may contain a password.
 func runHook(ctx context.Context, command string, env []string, stdin []byte, stderr *os.File) error {
-	problems := []string{"the hook's parent process was killed"} // unless the helper answers
+	problems := []string{"the lockrun process that supervises the hook was killed"} // unless the helper answers
 	orders := hookOrders{Command: []byte(command), Stdin: stdin, Slack: supervise.InheritedSlack()}
 	h, err := process.Start(&exec.Cmd{Args: []string{HookHelper}, Env: env, Stderr: stderr}, orders, &problems)
 	if err != nil {

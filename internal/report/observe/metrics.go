@@ -53,7 +53,7 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 		return findTotals(o.cfg.MetricsFile)
 	}
 	if defaultStore == "" {
-		return totalsFile{}, errors.New("there is no directory in which to store the counters; set HOME, or add --metrics-file")
+		return totalsFile{}, errors.New("there is no directory in which to store the Pushgateway counters; set HOME, or add --metrics-file")
 	}
 
 	dir, mode := filepath.Dir(defaultStore), os.FileMode(0o700)
@@ -61,7 +61,7 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 		mode = 0o755 // other users may read root's store
 	}
 	if err := os.MkdirAll(dir, mode); err != nil {
-		return totalsFile{}, fmt.Errorf("cannot create a directory for the counters: %w; add --metrics-file", err)
+		return totalsFile{}, fmt.Errorf("cannot create a directory for the Pushgateway counters: %w; use --metrics-file to store them elsewhere", err)
 	}
 	return findTotals(filepath.Join(dir, "pushed.prom"))
 }

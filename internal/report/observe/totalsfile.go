@@ -35,7 +35,7 @@ func findTotals(path string) (totalsFile, error) {
 			return totalsFile{path: path}, nil
 		}
 		if isPlanted(path) {
-			return totalsFile{}, fmt.Errorf("%s is another user's symbolic link in a shared directory; use a different directory", path)
+			return totalsFile{}, fmt.Errorf("refusing to follow %s, because it is another user's symbolic link in a shared directory; use a different directory", path)
 		}
 
 		if !filepath.IsAbs(target) {
@@ -139,14 +139,14 @@ func (f totalsFile) read() (*metrics.Totals, error) {
 
 	t, err := metrics.ParseTotals(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s is corrupt or is not a lockrun metrics file: %w; move it away, or choose a different file", f.path, err)
+		return nil, fmt.Errorf("%s is corrupt or is not a lockrun metrics file: %w; rename it, or choose a different file", f.path, err)
 	}
 	return t, nil
 }
 
 func (f totalsFile) tooLarge() error {
 	return fmt.Errorf("%s has reached the limit of %d MB for a metrics file; "+
-		"move it away, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
+		"rename it to start a new file, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
 }
 
 // replace does not wait for the disk, because other runs are waiting for the lock.

@@ -61,7 +61,7 @@ func Hosts(ctx context.Context, from HostSource, cfg *config.Config, p *Page) (s
 	case p.asJSON:
 		JSONLines(p, lines)
 	case len(lines) == 0:
-		fmt.Fprintf(p, "no hosts yet in %s: a host is listed once it has tried to run a scheduled job three consecutive times\n", from.Name())
+		fmt.Fprintf(p, "no hosts yet in %s: a host is listed once it has tried to run a job at three consecutive scheduled times\n", from.Name())
 	default:
 		hostsTable(lines, now).print(p)
 	}

@@ -53,7 +53,7 @@ func (l *Log) remedy(r *backends.Record) string {
 	case r.Outcome == backends.NotStarted:
 		return "lockrun history shows why"
 	case r.Outcome == backends.Succeeded:
-		return "the output of recent successes is kept only with --live-output"
+		return "the output of a successful run is kept only with --live-output, and only for recent runs"
 	case r.Outcome == stillRunning, r.Outcome == missedHeartbeat, EndIsUnknown(r):
 		return "the output of an unfinished run is available only if the job uses --live-output and has already saved some output"
 	}

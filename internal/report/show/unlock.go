@@ -12,7 +12,7 @@ import (
 // covers work that outlives the holder, such as an SQL statement. Knowing that the host is dead does not make unlocking safe then.
 func (a Adviser) unlock(title string, l backends.State) Choice {
 	if delay := cause.LockDelay(&l); delay > 0 {
-		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s gives its remote work time to finish, "+
+		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s lets remote work such as an SQL query finish, "+
 			"and lockrun unlock would cancel that delay", ui.Duration(delay))}
 	}
 	return choose(title, "", a.line("unlock", l.Key, "--token", fmt.Sprint(l.Token)))

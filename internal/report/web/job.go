@@ -250,7 +250,7 @@ func (j *Job) failing(now time.Time) {
 		j.Detail += ". Running again on " + holder
 	}
 	if j.PausedItself {
-		j.Summary += ", and paused until it is resumed"
+		j.Summary += ", and paused automatically until you resume it"
 	}
 }
 
@@ -261,7 +261,7 @@ func (j *Job) running(now time.Time) {
 	case j.Health == health.Slow:
 		j.Summary = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
 		if j.Usual == 0 {
-			j.Summary = fmt.Sprintf("Running for %s, past two scheduled start times", span(took(h)))
+			j.Summary = fmt.Sprintf("Running for %s; two more scheduled times have passed", span(took(h)))
 		}
 		j.Detail = "On " + h.Holder + " since " + clock(h.StartedAt, now) + j.waiting()
 	case j.Slots > 1:

@@ -40,7 +40,7 @@ func (j *Job) unresolvedRemark(now time.Time) string {
 	if len(j.unresolved) == 1 {
 		return "1 unresolved run, started " + when
 	}
-	return fmt.Sprintf("%d unresolved runs, the newest started %s", len(j.unresolved), when)
+	return fmt.Sprintf("%d unresolved runs, of which the most recent started %s", len(j.unresolved), when)
 }
 
 func (p *Page) countUnresolved() (n int) {

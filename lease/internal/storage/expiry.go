@@ -62,7 +62,7 @@ func (c *Client) requireLifetime(what string, needed time.Duration) error {
 		return nil
 	}
 
-	cause := fmt.Sprintf("the store keeps records for only %s, but %s needs %s", inDays(age), what, inDays(needed))
+	cause := fmt.Sprintf("the store keeps records for only %s, but %s must be kept for %s", inDays(age), what, inDays(needed))
 
 	return backends.Permanent(cause, store.RetentionRemedy(max(needed, c.Retention.DoneAge)))
 }

@@ -104,7 +104,7 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 		return retrieve(ctx, provider, "check AWS_WEB_IDENTITY_TOKEN_FILE, and that the role in AWS_ROLE_ARN trusts the token's identity")
 	}
 
-	remedy := "to test the credentials, run aws sts get-caller-identity as this user"
+	remedy := "to test the credentials, run aws sts get-caller-identity as the OS user that runs lockrun"
 	if provider := processChain(base, &s.profile); provider != nil {
 		return retrieve(ctx, provider, remedy)
 	}

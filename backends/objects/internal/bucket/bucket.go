@@ -137,7 +137,7 @@ func (s *Store) blameLength(name string, err error) error {
 	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
 
 	if known, ok := errors.AsType[*backends.Error](err); ok && known.Remedy == "" && long && !s.vendor {
-		known.Remedy = "use a shorter key: the limit is 255 bytes, and each byte other than a-z, A-Z, 0-9, - and _ counts as three"
+		known.Remedy = "use a shorter key: the limit is 255 bytes, and each byte other than a-z, A-Z, 0-9, - and _ is escaped and takes three bytes"
 	}
 
 	return err
@@ -324,7 +324,7 @@ func (s *Store) creationRemedy() string {
 		return "set GOOGLE_CLOUD_PROJECT to the project for the new bucket"
 	}
 
-	return "check the URL and the credentials, or give an administrator the command that lockrun init --print shows"
+	return "check the URL and the credentials, or ask an administrator to create the bucket with the command that lockrun init --print shows"
 }
 
 // InitPlan implements backends.Initer.

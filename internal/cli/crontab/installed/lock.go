@@ -39,5 +39,5 @@ func Lock(env []string) (unlock func(), _ error) {
 	}
 
 	file.Close()
-	return nil, fmt.Errorf("another lockrun crontab --apply still holds the lock file %s after a wait of %s; try again when it has finished", path, ui.Duration(lockTimeout))
+	return nil, fmt.Errorf("another lockrun crontab --apply did not release the lock file %s within %s; try again when it has finished", path, ui.Duration(lockTimeout))
 }

@@ -88,6 +88,11 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 		}
 	}
 
+	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore acquire the other slots
+	// between r's grant and the start of r's job.
+	forbids := func(o *run) bool { return r.clashes(o) || len(unexcused) >= o.Slots }
+	limits = append(limits, limitIf(r.Old && !slices.ContainsFunc(unexcused, forbids), oldHost))
+
 	w.violateUnless(limits, NoOverlap, "%s runs beside %s", r.name, append(unexcused, running...)[0].name)
 }
 

@@ -141,6 +141,12 @@ func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
 				Run{At: 6 * ms, Key: "cdn", With: "web=2 db"},
 			}}},
 
+		{"a run with three slots cannot see the slot limit of a 0.2.0 run whose job starts late", "succeeded succeeded",
+			Plan{Seed: 914015206, Stores: []Store{{Piecemeal: true}}, Steps: []Step{
+				Run{At: 31 * ms, Old: true, Mishap: Mishap{Harm: Freeze, Request: 3, For: 364 * ms}},
+				Run{At: 245 * ms, Slots: 3, Job: 4842 * ms},
+			}}},
+
 		{"a run that could not give a key back passes a waiter", "succeeded succeeded succeeded",
 			Plan{Seed: 9404150, Steps: []Step{
 				Run{At: 2317 * ms, Job: 1845 * ms},

@@ -113,8 +113,8 @@ func (c Checkpoint) Replay() error {
 	return nil
 }
 
-// Err returns an error if an input file could not be read during the latest retry, in which case
-// the command received incomplete input.
+// Err returns an error if the latest retry of the command received incomplete input because an input
+// file could not be read.
 func (c Checkpoint) Err() error {
 	for _, f := range c.files {
 		if f.feed != nil && len(f.feed.failed) > 0 {
@@ -125,7 +125,7 @@ func (c Checkpoint) Err() error {
 }
 
 func replayError(f *file, err error) error {
-	return fmt.Errorf("cannot reread the file redirected to %s: %w", nameOf(f.fds[0]), ui.Cause(err))
+	return fmt.Errorf("cannot read the file on %s again: %w", nameOf(f.fds[0]), ui.Cause(err))
 }
 
 // Close restores the inherited descriptors and stops watching the pipes.

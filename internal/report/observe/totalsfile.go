@@ -139,14 +139,14 @@ func (f totalsFile) read() (*metrics.Totals, error) {
 
 	t, err := metrics.ParseTotals(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s is corrupt or is not a lockrun metrics file: %w; rename it, or choose a different file", f.path, err)
+		return nil, fmt.Errorf("%s is corrupt or is not a lockrun metrics file: %w; move it to another directory, or choose a different file", f.path, err)
 	}
 	return t, nil
 }
 
 func (f totalsFile) tooLarge() error {
 	return fmt.Errorf("%s has reached the limit of %d MB for a metrics file; "+
-		"rename it to start a new file, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
+		"move it to another directory, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
 }
 
 // replace does not wait for the disk, because other runs are waiting for the lock.

@@ -261,7 +261,7 @@ func (j *Job) running(now time.Time) {
 	case j.Health == health.Slow:
 		j.Summary = fmt.Sprintf("Running for %s, usually %s", span(took(h)), span(j.Usual))
 		if j.Usual == 0 {
-			j.Summary = fmt.Sprintf("Running for %s; two more scheduled times have passed", span(took(h)))
+			j.Summary = fmt.Sprintf("Running for %s; at least two more scheduled times have passed", span(took(h)))
 		}
 		j.Detail = "On " + h.Holder + " since " + clock(h.StartedAt, now) + j.waiting()
 	case j.Slots > 1:

@@ -22,8 +22,8 @@ type acquireCall struct {
 	memory *waiterMemory
 	turn   bool // true if Wait has just found no waiter ahead of this run
 
-	// The following fields hold the inputs (d, at) and the results (lease, crashes) of the most recent call to the
-	// decide method. If the store never responded, decide was not called and d is nil.
+	// Each call to the decide method saves its arguments in d and at, and its results in lease and crashes. d is nil if
+	// the store never responded, because decide was then never called.
 	d       *state.Document
 	at      state.Moment
 	lease   *held // nil if the write only records crashes or abandons a lease
@@ -47,9 +47,9 @@ func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
-		// The write succeeded without granting a lease: it only recorded other runs' crashes, or cancelled this run's
-		// lease because the run id was already done. Request the lease again to get either a lease or the reason for
-		// the refusal.
+		// The write succeeded but granted no lease. It either recorded other runs' crashes, or cancelled a lease from
+		// this run's earlier request because the run id has since succeeded. Send the request again to get a lease or
+		// the reason for the refusal.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -120,9 +120,9 @@ func (a *acquireCall) send(ctx context.Context) error {
 
 // mayAssumeNewKey reports whether Acquire may skip its initial read by guessing that the key does not exist yet.
 //
-// Only a run's first request may guess. By a later request, the run may have seen another holder's lease, and would
-// mistake an empty document for data loss. A run with --replace never guesses, because it computes its queue position
-// only once, from the first document that it sees.
+// The guess substitutes an empty document for the real one, so only a run's first request may guess. A run that had
+// already seen another holder's lease would conclude that the store had lost that lease. A run with --replace never
+// guesses, because it computes its queue position only once, from the first document that it sees.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
@@ -151,16 +151,16 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
-	// If the request is refused but has found crashes, return nil so that the document is still written and the crashes
-	// are flagged as reported.
+	// CollectCrashes has marked the crashes of earlier runs as reported in d. That change must be saved even if this
+	// run is refused, so return nil, because an error would cancel the write.
 	if backends.Positive(err) && len(a.crashes) > 0 {
 		return nil
 	}
 	return err
 }
 
-// take adds the run's lease to the key's document, or returns an error that explains why the lease is refused. The
-// caller sets turn if it already knows that no waiter is ahead of this run, and take then skips checking the queue.
+// take adds the run's lease to the key's document, or returns an error that explains why the lease is refused. If turn
+// is true, the run is already known to be first in the queue, so take does not check for earlier waiters.
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
@@ -186,9 +186,8 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call for a
-	// provisional lease, because the run also needs a lease from another store or on another key, and that lease may
-	// still be refused.
+	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call if the run still
+	// needs a lease from another store or on another key (r.Provisional), because that lease may be refused.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -256,8 +255,8 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	switch {
 	case a.d == nil: // the store did not respond
 	case isHeld && no.Drained, ends && a.r.Job != "":
-		// If an operator has drained this host, or the refused key is only an additional one passed with --with, leave
-		// the queue without adding the refusal to the key's history.
+		// Leave the queue without recording the refusal in this key's history. Either an operator has paused this host,
+		// or the key was passed with --with and is not the job's own key.
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
@@ -313,9 +312,8 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		// Clean up the key's old data, as a release would. Otherwise some keys would never be cleaned: if a job needs
-		// leases from two stores and the other store always refuses, every lease in this store is abandoned and none is
-		// released.
+		// Old data is normally cleaned up when a lease is released, but some keys never get that far. For example, if a
+		// job needs leases from two stores and the other store always refuses, every run ends here. Clean up here too.
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)

@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// errMustRead means that the cached document is not sufficient to record a job's result.
+// errMustRead means that the caller must reread the key's document before recording a job's result, because the result
+// is late or the cached document does not show the lease as live.
 var errMustRead = errors.New("cannot record the job's result from cached state; the key must be read from the store")
 
 // reportCall holds the state of one attempt to report a job's result.
@@ -33,8 +34,8 @@ type reportCall struct {
 // Normally the job has just ended and the lease is still live, so a single write based on the cached document is
 // enough. In two cases Report must read the store first:
 //
-//   - The job ended a second or more ago. Scheduled runs since then wrongly appear to have been blocked by the job,
-//     and Report needs the store-wide pause rules to correct their status.
+//   - The job ended a second or more ago. The key has remained held since then, so ticks in that interval wrongly
+//     appear to have been blocked by a running job. Correcting their status requires the store-wide pause rules.
 //   - The lease has already ended. Report then needs the stored state of the run id, and any record of how the lease
 //     ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
@@ -52,7 +53,7 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 }
 
 func (c *reportCall) send(ctx context.Context) error {
-	// Try the cached document first, unless this attempt uses the spare connection, which has no cached document.
+	// Try the cached document first. A hedged attempt cannot, because it uses a second connection with an empty cache.
 	if c.via.backend == c.b {
 		if err := c.b.store.ChangeCached(ctx, c.key, c.decidePrompt); !errors.Is(err, errMustRead) {
 			return err
@@ -62,8 +63,8 @@ func (c *reportCall) send(ctx context.Context) error {
 	return c.via.store.Change(ctx, c.key, c.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 }
 
-// begin returns the job's result as a state.Report, ready to be applied to the key's document d. It also clears what an
-// earlier call left in c, because the update is retried after a write conflict.
+// begin starts one attempt to write the job's result to the key's document d, and returns the state.Report to apply.
+// The write is retried after a conflict, so begin also resets the fields of c that the previous attempt set.
 func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	ago := boottime.Now() - c.endedAt
 	if ago < time.Second { // the job has only just ended, so the store's current time is the more reliable end time
@@ -135,11 +136,11 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey handles the end of a job for an additional key (one locked with --with) whose lease has
-// already ended.
+// decideGoneAdditionalKey updates a key that was locked with --with, if its lease ended before the job's result was
+// reported.
 //
-// It adds no history record, because the job's result belongs to the main key. It may still need to update the
-// --lock-delay, the time for which the key stays blocked after a job ends abnormally.
+// The result belongs in the history of the job's main key, so no record is added here. However, the result may still
+// determine whether this key stays blocked for --lock-delay.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &full.BrokenError{By: "broken by an operator"}

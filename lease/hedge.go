@@ -33,7 +33,8 @@ type route struct {
 	over     *atomic.Bool // set once the release has finished; nil if there is only one attempt
 }
 
-// check returns an error if the attempt must not change d.
+// check returns an error if this attempt to release the lease must not write d, either because the release has already
+// finished or because d comes from the wrong store.
 func (r route) check(d *state.Document) error {
 	switch {
 	case r.over != nil && r.over.Load():
@@ -57,7 +58,8 @@ type recorded struct {
 // releaseAttempt records a run's result in the key's document. It must be safe to call concurrently.
 type releaseAttempt func(context.Context, route) (recorded, error)
 
-// release records the run's result by calling attempt, and then cleans up using whichever connection succeeded.
+// release calls attempt to record the run's result. If that call is slow, release may make a second, concurrent call on
+// a new connection. It then cleans up using the connection that succeeded.
 func (l *held) release(ctx context.Context, end backends.End, attempt releaseAttempt) (recorded, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -81,7 +83,7 @@ type attemptResult struct {
 	err error
 }
 
-// hedge is a hedged request to release a lease, with up to two concurrent attempts.
+// hedge holds the state of one lease release, which starts a second, concurrent attempt if the first is slow.
 type hedge struct {
 	*held
 	attempt releaseAttempt
@@ -95,9 +97,9 @@ type hedge struct {
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Forward a cancellation of ctx to the first attempt only until this function returns. If the second attempt wins,
-	// the first may be stuck on a dead connection and must be left to time out, because the store client discards a
-	// connection after a timeout but reuses it after a cancellation.
+	// Once this function has returned, cancelling ctx must not cancel the first release attempt. That attempt may still
+	// be stuck on a dead connection after the second has succeeded. A timeout makes the store client discard the
+	// connection, whereas after a cancellation the client would reuse it.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -128,8 +130,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first makes the initial attempt to release the lease, using the existing connections. It returns an error immediately
-// unless the second attempt is already running. In that case it retries, because returning an error would cancel the
+// first makes the initial attempt to release the lease, using the existing connections. If it fails before the second
+// attempt has started, it returns the error. If it fails later, it retries, because returning an error would cancel the
 // second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
@@ -147,8 +149,8 @@ func (h *hedge) first(ctx context.Context) attemptResult {
 	return result
 }
 
-// second attempts the release on a new connection. Its errors are discarded, because a server that rejects new
-// connections may still respond to the first attempt.
+// second makes a second attempt to release the lease, on a new connection. It discards errors, because a server that
+// rejects new connections may still respond to the first attempt.
 func (h *hedge) second(ctx context.Context, results chan<- attemptResult) {
 	via, err := h.b.spare.get()
 	if err != nil {

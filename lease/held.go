@@ -72,8 +72,8 @@ func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide
 	return err
 }
 
-// disown frees the local state that this process keeps for the lease. That state is kept per run, not per lease, so
-// disown does nothing if the same run has since requested a newer lease, which still needs the state.
+// disown frees this process's in-memory state for the run that held the lease. It does nothing if the run has since
+// requested a newer lease, because that lease uses the same state.
 func (l *held) disown() {
 	if c := l.b.owners.get(l.slot.Owner); c != nil && c.token.Load() == l.slot.Token {
 		l.b.owners.remove(l.key, l.slot.Owner)
@@ -112,8 +112,8 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 	return r, err
 }
 
-// finish completes a release after the run's result has been recorded. For example, it saves the job's output. It sends
-// its requests through via, whose connection is known to work.
+// finish performs the steps of a release that follow recording the result, such as saving the job's output and cleaning
+// up. It uses the backend via, because that backend's connection is known to work.
 func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
 	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
 		if err := s.Sync(ctx); err != nil { // a success must be durable, or a power failure could repeat the job

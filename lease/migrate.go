@@ -29,8 +29,8 @@ type Migrated struct {
 
 // Migrate blocks version 0.1.0 from using a store, and merges that version's data into the current format without
 // deleting it. Migrate can safely be interrupted, repeated, or run concurrently with jobs and other migrations. If a
-// 0.1.0 job still holds a key, Migrate merges what it can and returns a *backends.HeldError. Both backends must have
-// been created by New.
+// 0.1.0 job still holds a key, Migrate merges what it can and returns a *backends.HeldError. The destination backend,
+// and o.From if it is set, must have been created by New.
 func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migrated, error) {
 	b, ok := unwrap(into)
 	if !ok {

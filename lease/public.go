@@ -7,11 +7,11 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 )
 
-// public adapts backend to the public backends.Backend interface. lockrun's own code unwraps it with full.Of in order
-// to pass a full.Request.
+// public wraps backend for external callers, whose backends.Request it converts to a full.Request. lockrun's own code
+// needs the extra fields of full.Request, so it removes the wrapper with full.Of.
 type public struct{ *backend }
 
-// publicIniter extends the public type with Init, for stores that require one-time initialisation.
+// publicIniter is the backend of a store that requires one-time initialisation. It adds an Init method to `public`.
 type publicIniter struct {
 	public
 	backends.Initer

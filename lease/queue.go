@@ -48,7 +48,7 @@ func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Reque
 	return q.waiterAhead(ctx, d, r, w, at)
 }
 
-// waiterAhead returns a refusal if earlier waiters block r, and nil otherwise.
+// waiterAhead returns a HeldError if r must wait for runs that are ahead of it in the key's queue.
 func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	nobodyWaits := w == nil && !d.MayHaveQueue(at)
 	if r.Replace || nobodyWaits {
@@ -56,8 +56,8 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	}
 
 	if w == nil && r.Ticket != 0 {
-		// The run needs several keys and is already waiting in another key's queue. Use its ticket (queue position)
-		// here too, so that only earlier waiters can block it.
+		// The run needs several keys and is waiting in another key's queue. Treat it as if it had joined this queue
+		// with the same ticket, so that runs that began waiting later cannot block it.
 		w = &waiter{name: storage.QueueEntries.Dir(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
 	}
 
@@ -68,8 +68,8 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	return o.HeldError(r, at)
 }
 
-// obstacleTo finds the waiters in the queue that block r. If the run is not queued yet (w is nil), obstacleTo starts
-// with the last few entries of the queue. Those waiters are usually enough to block r, which saves listing the whole
+// obstacleTo finds the waiters in the queue that block r. A run that is not queued yet (w is nil) is behind every
+// waiter, so the last few are usually enough to block it. obstacleTo checks those first, to avoid listing the whole
 // queue.
 func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (state.Obstacle, error) {
 	if w == nil {
@@ -121,9 +121,9 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
-// findObstacle determines whether earlier waiters block request r. The slice ahead holds the names of their queue
-// entries. findObstacle loads the entries in growing batches, and stops once the loaded waiters alone are enough to
-// block r. It also returns the loaded entries.
+// findObstacle checks whether r is blocked by the waiters ahead of it, given the names of their queue entries. It loads
+// the entries in growing batches, and stops as soon as it has found enough waiters to block r. The loaded entries are
+// returned in `read`.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
 	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {

@@ -14,8 +14,9 @@ import (
 // A run that joins a long queue lists only the first and last few entries. If every run listed the whole queue, the
 // total cost would be quadratic in the number of waiters.
 //
-// The last entries usually include a waiter that blocks the new run, and the run then waits behind that waiter. If they
-// include no such waiter, the run lists the whole queue, so a lease is never granted on the basis of a partial listing.
+// To know that it must wait, the new run only needs to find one waiter that has to go first, and the last entries
+// usually include one. If they do not, the run lists the whole queue, so a lease is never granted on the basis of a
+// partial listing.
 
 const (
 	shortQueue = 24 // a queue of up to this length is listed in full
@@ -93,9 +94,9 @@ func (q *queue) listBetween(ctx context.Context, directory, after string, w *wai
 	}
 }
 
-// obstacleNearby looks for waiters that block r among the entries just ahead of w, without listing the whole queue. It
-// lists those entries afresh, because other runs may have joined at the same time as w. If the result's Sufficient
-// field is false, the search was inconclusive and the caller must check the whole queue.
+// obstacleNearby checks whether waiter w is blocked by the waiters just ahead of it, which avoids listing the whole
+// queue. It lists that part of the queue again, because other runs may have joined at the same time as w. If the
+// result's Sufficient field is false, the check was inconclusive and the caller must check the whole queue.
 func (q *queue) obstacleNearby(ctx context.Context, d *state.Document, r backends.Request, w *waiter, asOf time.Time,
 	at state.Moment) (state.Obstacle, error) {
 	farthest := w.ahead[len(w.ahead)-1]

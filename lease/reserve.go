@@ -17,10 +17,10 @@ import (
 // "in reserve": they poll occasionally, need no connection in between, and join the queue when a ready standby leaves.
 // Both kinds acquire the lease like any other run, so mutual exclusion is unaffected.
 //
-// A reserve standby can miss a store outage between two polls. The outage may have delayed the job's result, so the
-// standby must allow time for the result to arrive before taking over. The caller must add this delay, because only the
-// caller knows how long the store has been reachable. A run is therefore put in reserve only if the caller opts in by
-// setting full.Request.OnReserve.
+// A store outage can delay a job's result, so after an outage a standby must allow time for the result to arrive before
+// taking over. A standby in reserve may not notice an outage between two polls, so it needs the same delay. Only the
+// caller can apply the delay, because only the caller knows how long the store has been reachable. A run is therefore
+// put in reserve only if the caller opts in by setting full.Request.OnReserve.
 
 const (
 	readyStandbys = 2
@@ -40,11 +40,11 @@ type reserve struct {
 	delay time.Duration // the most recent polling delay
 }
 
-// planWakeup chooses how long a standby outside the queue sleeps before it polls again. "no" explains why the key is
-// unavailable, and is nil if the key is free.
+// planWakeup chooses the delay before the next poll, for a standby that polls the key instead of joining its queue. The
+// argument is the latest refusal, or nil if the key is free.
 //
-// The delay normally doubles each time, but drops to the minimum if the key is free or only briefly blocked, because
-// the queued standby that should now take over may have died.
+// The delay normally doubles after each poll. If the key is free or only briefly blocked, a standby in the queue should
+// be about to take over. That standby may have died, so the delay is reset to the minimum.
 func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
 	if no == nil || no.Transient {
@@ -58,11 +58,11 @@ func mayBeReserve(r full.Request) bool {
 	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && r.OnReserve != nil
 }
 
-// keepInReserve reports whether a standby (a run waiting to take over if the holder fails) can stay out of the queue
-// because enough other standbys are queued.
+// keepInReserve reports whether enough standbys are already queued to take over the job, so that this standby can poll
+// instead of joining the queue.
 //
-// v.Extra must hold the queue entries of the standbys found by the previous poll. The queue is searched only if too few
-// of those are still waiting.
+// It first checks the standbys that the previous poll found, whose queue entries the caller must load into v.Extra. It
+// searches the queue only if too few of them are still waiting.
 func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
 	if !mayBeReserve(r) {
 		return false, nil
@@ -80,8 +80,8 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 	return s.ready != nil, err
 }
 
-// moveToReserve removes a standby (a run waiting to take over if the holder fails) from the queue if enough other
-// standbys are ahead of it. It reports whether it did.
+// moveToReserve takes the standby w out of the queue if enough other standbys are ahead of it, and reports whether it
+// did. While in reserve, the standby only polls the key occasionally.
 //
 // Standbys that start simultaneously all find the queue empty, so too many of them join. Each one therefore checks
 // again a few times shortly after joining, when the others have become visible.
@@ -103,8 +103,8 @@ func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Req
 	return true, nil
 }
 
-// findReady searches the queue ahead of w for standbys, which are runs waiting to take over r.RunID. It returns the
-// names of their queue entries, up to a maximum of readyStandbys. If w is nil, it searches the whole queue.
+// findReady returns the queue entry names of the first readyStandbys runs that are waiting to take over r.RunID. If
+// there are fewer, it may return none. It searches the entries ahead of w, or the whole queue if w is nil.
 func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (ready []string, _ error) {
 	after := ""
 	for n := 2 * readyStandbys; len(ready) < readyStandbys; n *= 8 {
@@ -131,8 +131,8 @@ func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Req
 // CloseIdleConnections implements full.Backend.
 //
 // It does nothing while this process may hold a lease, because a renewal would then need a new connection, which a
-// server at its connection limit would reject. Owners are registered before their first write, so holding the owners
-// mutex prevents a race with Acquire.
+// server at its connection limit would reject. There is no race with Acquire, which adds the run to b.owners before
+// writing a lease: ifNone keeps b.owners locked while the connections are closed.
 func (b *backend) CloseIdleConnections() {
 	if b.store.Can.IdleCloser == nil || b.queue.hasWaiters() {
 		return

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosters maintains a roster for each scheduled job. A roster summarises the job's runs per host. With the default
-// retention, it is updated only during occasional cleanup.
+// rosters maintains each scheduled job's roster, a summary of its runs per host. Records are added to the roster
+// before cleanup deletes them. With the default retention, the roster is updated only occasionally.
 type rosters struct {
 	client  *storage.Client
 	history *history.Reports
@@ -20,7 +20,8 @@ type rosters struct {
 
 var _ backends.Retirer = rosters{}
 
-// updateRoster adds the newest records to the roster of a key.
+// updateRoster brings the key's summary of runs per host up to date. r.change adds the newest records itself, so the
+// callback has nothing to do.
 func (r rosters) updateRoster(ctx context.Context, key string) error {
 	return r.change(ctx, key, func(*backends.Roster) error { return nil })
 }

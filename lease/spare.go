@@ -19,10 +19,10 @@ type spare struct {
 	users   int
 }
 
-// SetReopen sets the function that opens a second connection to the store. It is called by reopen.Enable.
+// SetReopen lets reopen.Enable supply the function that opens a second connection to the store.
 func (p public) SetReopen(open reopen.Func) { p.spare.open = open }
 
-// get returns the spare backend. After a success, the caller must call put.
+// get returns the second connection to the store, opening it if necessary. If get succeeds, the caller must call put.
 func (s *spare) get() (*backend, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,7 +43,7 @@ var errStalled = errors.New("the store was briefly unavailable")
 //
 //   - The lease may now be available to r.
 //   - The lease will never be granted to r, so there is no point in waiting.
-//   - The run is a standby that was polling from outside the queue (see reserve.go), and has now joined the queue.
+//   - The run is a standby that has just joined the queue, having only polled the key until now; see reserve.go.
 func (b *backend) Wait(ctx context.Context, r full.Request) error {
 	wasInReserve := false
 
@@ -58,9 +58,9 @@ func (b *backend) Wait(ctx context.Context, r full.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// This standby has just moved from the reserve into the queue, and its infrequent polls may have missed a
-			// store outage. Return so that the caller can start timing how long the store has been reachable, because a
-			// standby must not take over a job soon after an outage.
+			// This standby has just joined the queue. Until now it polled only occasionally, so it may have missed a
+			// store outage. A standby must not take over a job soon after an outage, so return and let the caller start
+			// timing how long the store has been reachable.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -159,8 +159,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 		if err != nil {
 			return nil, err
 		}
-		// Discard the queue entries that were loaded before w joined the queue. They may come from anywhere in the
-		// queue, but the code below assumes that every entry in v.Extra is ahead of w.
+		// The code below assumes that every queue entry in v.Extra is ahead of w. These entries were loaded before w
+		// had a position in the queue, so discard them.
 		v.Extra = nil
 	}
 
@@ -191,8 +191,8 @@ func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error
 	return w.planWakeup(d, v, no, ahead, at), err
 }
 
-// maintainEntry keeps waiter w in the queue, and reports whether earlier waiters block w. It renews w's queue entry and
-// the queue summary in d before they expire, unless w is first in the queue and the key is free.
+// maintainEntry renews w's queue entry and the queue summary in d before they expire, and reports whether earlier
+// waiters block w. If w is first in the queue and the key is free, its wait is over, so nothing is renewed.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	no *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -253,13 +253,13 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	return o, err
 }
 
-// reorder refreshes w.ahead, the list of waiters ahead of w, if other runs may have joined the queue in front of w.
-// That can happen in two situations:
+// reorder rereads w.ahead, the list of waiters ahead of w, if it may be stale. Runs normally join at the back of the
+// queue, but can be inserted ahead of w in two cases:
 //
-//   - After a store outage, runs are ordered by when they began waiting, not by when they reconnect. reorder refreshes
-//     the list once, after they have had time to join.
-//   - A run that needs several keys keeps its ticket when it moves to another key's queue, so it can join in the
-//     middle. If r also needs several keys, reorder refreshes the list on every call.
+//   - After a store outage, runs are ordered by when they began waiting, not by when they reconnect. The list is
+//     reread once, after they have had time to reconnect.
+//   - A run that needs several keys keeps its priority when it moves from one key's queue to another. If w also needs
+//     several keys, the list is reread on every call.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -276,8 +276,8 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 
 // keepEntryAlive refreshes w's queue entry so that the entry does not expire while the run retries Acquire.
 //
-// Normally Wait refreshes the entry. After the wait timeout, however, a run no longer calls Wait, although it still
-// retries Acquire if the key is only briefly blocked.
+// Wait normally does this. But a run that has passed its wait timeout and finds the key only briefly blocked keeps
+// retrying Acquire without calling Wait.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {
@@ -365,13 +365,13 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 	return turn
 }
 
-// freed reports whether a change notification is enough to show that the first waiter can acquire the lease. next is
-// the key's document from the notification. Even if the key looks free, the waiter must read the store in two cases:
+// freed reports whether the first waiter can try to acquire the lease without rereading the store, given next, the
+// key's document from a change notification. Even if next shows a free key, the result is false in two cases:
 //
-//   - r has a run id and the key has an archive. The notification omits the archive, which may show that the run id is
-//     done.
-//   - A lease appears to have expired. The notification omits the store's time, and if the store's clock was set back,
-//     a newly renewed lease could appear expired.
+//   - r has a run id and the key has an archive. The run id may be marked as done in the archive, which the
+//     notification does not include.
+//   - A lease appears to have expired. The notification does not include the store's time, and a newly renewed lease
+//     can look expired if the store's clock was set back.
 func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
 	v.Items, v.Stale = []backends.Item{next}, true

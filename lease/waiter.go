@@ -53,8 +53,8 @@ type waiter struct {
 	front []string         // names of the first entries, if only the ends of the queue were listed; see listEnds
 	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered is true if the list of waiters ahead of this run may be incomplete. After a store outage, runs are
-	// ordered by when they began waiting, so a run that reconnects later can join in front of this one.
+	// unordered is true if `ahead` may be incomplete and must be listed again. After a store outage, runs are queued in
+	// the order in which they began waiting, so a run that reconnects later can join in front of this one.
 	unordered bool
 
 	seen           time.Time // the store's time at the last check
@@ -121,8 +121,8 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	case r.Ticket != 0:
 		ticket, ahead = state.Ticket(r.Ticket, r.Owner), nil
 	case r.Caution.Unordered:
-		// The store has just recovered from an outage, so queue the run by the time at which it began waiting.
-		// queue.reorder later finds out which waiters are ahead of it.
+		// Runs could not join the queue during the outage that has just ended, so position this run by when it began
+		// waiting. queue.reorder later finds out which waiters are ahead of it.
 		ticket, ahead = state.Ticket(at.Now.Add(-r.Waited).UnixMicro(), r.Owner), nil
 	}
 
@@ -153,8 +153,8 @@ func (w *waiter) untilBeat(at state.Moment) time.Duration {
 // wakeup.
 func (w *waiter) due(at state.Moment) bool { return w.untilBeat(at) < w.pace.beat/3 }
 
-// refreshEntry writes w's queue entry with a new expiry. An entry that was deleted during an outage is recreated with
-// the same ticket.
+// refreshEntry extends the expiry of w's queue entry. If the entry was deleted during an outage, refreshEntry recreates
+// it at the same position in the queue.
 func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) error {
 	ctx, cancel := storage.Lingering(ctx)
 	defer cancel()
@@ -196,7 +196,7 @@ func (w *waiter) asOf(at state.Moment) time.Time {
 	return at.Now
 }
 
-// hasMissedBeat reports whether so much time has passed since w's last check that the store or this host must have been
+// hasMissedBeat reports whether w has not checked the key for so long that the store or this host must have been
 // unavailable.
 func (w *waiter) hasMissedBeat(at state.Moment) bool {
 	return w != nil && at.Now.Sub(w.seen) > w.pace.life-w.pace.beat
@@ -207,8 +207,8 @@ func (w *waiter) giveTurn(v storage.View) {
 	w.turn, w.turnAt = v, time.Now()
 }
 
-// takeTurn returns the store response that giveTurn saved when the lease became available to w. The response can be
-// used only once, and only within one second. Otherwise takeTurn returns false.
+// takeTurn returns the read that showed that it is w's turn, so that Acquire need not read the store again. It returns
+// false if giveTurn has not saved a read in the last second, or if that read has already been taken.
 func (w *waiter) takeTurn() (storage.View, bool) {
 	if w == nil || time.Since(w.turnAt) > time.Second {
 		return storage.View{}, false
@@ -273,8 +273,8 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	}
 }
 
-// withdraw removes a waiting --replace run from the key's document. Errors are ignored, because that information
-// expires with the queue entry.
+// withdraw removes the note in the key's document that the --replace run w is waiting. Errors are ignored, because the
+// note expires at the same time as w's queue entry.
 func (q *queue) withdraw(ctx context.Context, w *waiter) {
 	_ = q.store.Change(ctx, w.key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.WithdrawReplacer(path.Base(w.name)) {

@@ -25,8 +25,8 @@ type waiterMemory struct {
 
 	reserve reserve
 
-	// crashes holds other runs' crashes that this run tried to mark as reported, in a write that got no response. If
-	// the write was applied, a retry will skip them as already reported, so this run reports them from this copy.
+	// Before reporting another run's crash, this run marks the crash as reported in the store. If that write is applied
+	// but its response is lost, the retry skips the crash. crashes keeps a copy, so that the crash is still reported.
 	crashes []backends.Record
 }
 
@@ -58,10 +58,11 @@ func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Que
 	return m.leases[i].RememberedError(r, m.leases[i].expiryDeadline-boottime.Now(), at)
 }
 
-// noteLeases remembers the live leases in d, and any leases that the store has lost but that may still be in use.
+// noteLeases remembers other runs' live leases, so that this run still waits for them if the store loses data.
 //
-// A lost lease may have been renewed just before the loss, so it blocks this run for a full TTL from now. The wait is
-// usually much shorter, because it ends once the holder has noticed the loss, stopped its job and recorded the result.
+// If data loss erases a lease, its job may still be running. The lease may just have been renewed, so this run waits
+// for up to a full TTL after detecting the loss. The wait usually ends much sooner, once the holder has noticed the
+// loss, stopped its job and recorded the result.
 func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
 	var leases []seenLease
 

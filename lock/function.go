@@ -44,8 +44,9 @@ type stop struct {
 	err   error
 }
 
-// Deadlines starts a goroutine that cancels the function when the lease is about to expire. The
-// goroutine has its own timer, because a renewal request may hang. Later calls do nothing.
+// Deadlines implements run.Job. The first call starts a goroutine that cancels f.fn's context when
+// the lease is about to expire, and later calls do nothing. The goroutine has its own timer,
+// because a renewal request may hang.
 func (f *function) Deadlines(holder.Deadlines) {
 	f.watching.Do(func() {
 		go func() {
@@ -75,8 +76,8 @@ func lossOf(cause error) error {
 	return fmt.Errorf("%w: %v", ErrLost, cause)
 }
 
-// Work calls f.fn and passes the result to ended. If f.fn panics, ended is still called, and the
-// panic then propagates.
+// Work calls the user's function and passes the result to the `ended` callback. If the function
+// panics, Work calls the callback before the panic propagates.
 func (f *function) Work(_ func(), ended func(run.Result)) {
 	result := run.Result{Tries: 1, StartedAt: boottime.Now(), Panicked: true} // Panicked is cleared if f.fn returns
 	scope := newScope(f.ctx, f.run)
@@ -116,8 +117,8 @@ func (f *function) complete(result run.Result) run.Result {
 	return result
 }
 
-// errorOf returns lockrun's own error (ErrLost, ErrStopped or ErrUnrecorded) for a run that
-// acquired its lease, or nil. The result does not include the error returned by f.fn.
+// errorOf converts the ending of a run that acquired its lease into ErrLost, ErrStopped or
+// ErrUnrecorded. It returns nil if none applies, even if f.fn returned an error.
 func (f *function) errorOf(e run.Ending) (err error) {
 	switch {
 	case errors.Is(e.ReleaseErr, ErrLost):

@@ -67,9 +67,10 @@ func WithSlot(key string, n int) Option {
 // [Schedule] or [RunID].
 func Attempts(n int) Option { return func(s *settings) { s.Attempts = n } }
 
-// Standby makes Run wait up to d while another host runs the same scheduled time or run id, and
-// take over if that host dies. Run returns [ErrDone] if the other run succeeds, and [ErrHeld] if
-// the other run fails or exceeds its own time limit. This option requires [Schedule] or [RunID].
+// Standby makes Run wait up to d if another host is running the job for the same scheduled time or
+// run id, and take over if that host dies. Run returns [ErrDone] if the other run succeeds, and
+// [ErrHeld] if the other run fails or exceeds its own time limit. This option requires [Schedule]
+// or [RunID].
 func Standby(d time.Duration) Option { return func(s *settings) { s.Standby = d } }
 
 // About sets the job description shown by lockrun's status, check and history commands and on its

@@ -24,8 +24,8 @@ import (
 // Series tracks the progress of one invocation with --catch-up, which performs one run for each missed tick and a final run
 // for the current tick.
 //
-// To acquire the lease for a run, pass a storeset.Acquisition to [Series.Take]. First set the Acquisition's Name callback to
-// [Series.Name], which chooses the tick to run.
+// For each run, set the Name callback of a storeset.Acquisition to [Series.Name], which chooses the tick to run. Then
+// pass the Acquisition to [Series.Take] to acquire the lease.
 type Series struct {
 	window time.Duration
 
@@ -37,7 +37,7 @@ type Series struct {
 	ran     bool        // an earlier run of the series had the lease
 }
 
-// End describes how one run of the series ended.
+// End describes how one run in a [Series] of catch-up runs ended.
 type End struct {
 	Outcome backends.Outcome
 	Refusal error // why the lease was not granted
@@ -46,9 +46,9 @@ type End struct {
 
 // Run calls the callback for each missed or interrupted tick within window, and then for the current tick.
 //
-// It returns the result of the first failed run, or else that of the last run. After a success, it ignores the results of
-// ticks that this host did not need to run. For example, if this host runs one tick and another host runs the next, Run
-// returns the success, not the skip.
+// If any run fails, Run returns the result of the first failure. Otherwise it returns the last result, except that a
+// tick that this host did not need to run never overrides a success. For example, if this host completes one tick and
+// skips the next because another host runs it, Run returns the success.
 func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	s := &Series{window: window}
 
@@ -73,14 +73,15 @@ func Run[T any](window time.Duration, run func(*Series) (T, End)) (result T) {
 	}
 }
 
-// Behind reports whether the run in progress is catching up on an earlier tick, in which case another run would follow it.
+// Behind reports whether the run in progress is catching up on an earlier tick. Only such a run can be followed by
+// another run in the series.
 func (s *Series) Behind() bool { return !s.owed.IsZero() }
 
 // FirstBetweenTicks reports whether this is the key's first run and was started between two ticks instead of on schedule. An
 // example is a new job that is scheduled for 03:00 and first started at noon.
 func (s *Series) FirstBetweenTicks() bool { return s.unseen && s.current.BetweenTicks() }
 
-// Begun reports whether the series is past its first run.
+// Begun reports whether the series has already moved on from the first tick that it had to catch up on.
 func (s *Series) Begun() bool { return !s.passed.IsZero() }
 
 // StopRequested reports whether catching up must end early because the last run was asked to stop. lease is that run's

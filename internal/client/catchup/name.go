@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// These errors explain why --catch-up skipped the most recent tick although it has not succeeded. They typically occur when
-// lockrun is started between ticks instead of on schedule.
+// These errors explain why --catch-up declined to run the most recent tick, even though that tick has no successful
+// run. They typically occur when lockrun is started between ticks instead of on schedule.
 var (
 	ErrNotOwed = errors.New("the run was due while the job was paused, or before the job had this schedule")
 	ErrTooOld  = errors.New("the tick is too old")
@@ -49,9 +49,9 @@ func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	}
 }
 
-// passesOwedTick reports whether starting the run in c would overtake an older tick that still has to run. It is called just
-// after c has acquired its lease. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and
-// the next invocation catches up on any older tick.
+// passesOwedTick is called just after c has acquired its lease, and reports whether a tick older than c.Tick still has
+// to run first. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and the next
+// invocation catches up on any older tick.
 func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bool {
 	if c.Lease == nil || c.Outage != nil {
 		return false
@@ -81,9 +81,9 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		return err
 	}
 
-	// The current tick may still be in the future, because lockrun allows for schedulers that fire slightly early. Sleep
-	// until the tick is due. Otherwise, if cron starts lockrun every minute to check for missed ticks, a job scheduled for
-	// midnight could run before the day is over.
+	// A run that starts just before a tick is assigned to that tick, to allow for schedulers that fire early. Sleep
+	// until the tick is actually due. Otherwise, if cron starts lockrun every minute to check for missed ticks, the
+	// invocation just before midnight could start a midnight job before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
 		if !backends.Sleep(ctx, early) {
 			return ctx.Err()
@@ -140,8 +140,8 @@ func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.T
 
 // requestFor returns a copy of r that requests the lease for the given missed tick.
 //
-// It sets r.Standby so that the store refuses the lease if the tick has already failed. --catch-up must not rerun failed
-// ticks.
+// --catch-up must not rerun failed ticks. The store already enforces that rule for standbys, so the request sets
+// r.Standby.
 func (s *Series) requestFor(tick time.Time, r backends.Request) backends.Request {
 	r.RunID, r.Zone = holder.Tick{At: tick}.RunID(), s.current.Zone
 	r.Standby, r.Rerun = true, false
@@ -166,8 +166,8 @@ func windowStart(tick time.Time, window time.Duration) time.Time {
 // tooOld reports whether even the current tick was outside the catch-up window when the series started. If so, no tick runs.
 func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.window }
 
-// nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old, predates the schedule, or
-// fell within a pause.
+// nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old for --catch-up, was
+// due before the job began to use this schedule, or was due during a pause.
 func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b ledger) error {
 	c.Tick, c.Request.RunID, c.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
@@ -193,8 +193,8 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b led
 // decline skips the run without requesting a lease. It records the skip in the history with the message `why`, and returns an
 // error that wraps cause.
 //
-// If the tick has already succeeded, decline returns nil instead. The caller then requests the lease as usual, and the store
-// responds that the tick is done.
+// If the tick has already succeeded, the run should be reported as done rather than skipped. decline then returns nil,
+// so that the caller requests the lease as usual and gets that response from the store.
 func decline(ctx context.Context, c *storeset.Acquisition, cause error, why string) error {
 	answer := c.Probe(ctx, c.Request)
 
@@ -219,8 +219,8 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 // read loads the state of the job's ticks (scheduled times). If the job uses several stores, read queries the main store,
 // because no other store tracks all missed ticks.
 //
-// The first call also determines the current tick, using the store's timestamp in the same response. This replaces the clock
-// query that a scheduled run would otherwise send, so --catch-up costs no extra request if no tick was missed.
+// A scheduled run normally reads the store's clock to determine the current tick. The first call of read takes the time
+// from its own response instead, so --catch-up costs no extra request if no tick was missed.
 func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
@@ -250,8 +250,8 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 
 // hasFailed reports whether the run for the current tick has ended without success.
 //
-// A failed tick is absent from the ledger b, but so is a tick that is being rerun or that predates the schedule's first run.
-// hasFailed queries the store to distinguish these cases.
+// The ledger b does not list failed ticks. It also omits ticks that are being rerun or were due before the schedule's
+// first run, so a tick's absence does not prove a failure, and hasFailed has to query the store.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {
 		return false

@@ -32,7 +32,7 @@ func newLedger(expr, zone string, key *backends.Entry) ledger {
 // owedBetween returns the oldest missed or interrupted tick that lies strictly between `after` and `before`. It returns the
 // zero time if there is none.
 //
-// To keep the ticks in order, a tick still counts as missed while another host is catching up on it.
+// A tick that another host is catching up on is returned too, so that this host does not run a later tick first.
 func (b ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range b.stretches {
 		if s.Fate == backends.TickPaused || !s.Last.After(after) {
@@ -55,9 +55,8 @@ func (b ledger) owedBetween(after, before time.Time) time.Time {
 	return time.Time{}
 }
 
-// runsOnTime reports whether the given tick is being run on schedule rather than caught up: its run is in progress, and
-// started before the next tick was due. If the key allows concurrent runs (--slots), later ticks need not wait for such a
-// run.
+// runsOnTime reports whether tick has a run in progress that started before the next tick was due. That is an ordinary
+// scheduled run rather than a catch-up run, so later ticks need not wait for it if --slots allows concurrent runs.
 func (b ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(b.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(b.cron.After(tick))
@@ -110,10 +109,10 @@ func (b ledger) predates(tick time.Time) bool {
 	return !slices.ContainsFunc(b.key.Schedules, seen) && !slices.ContainsFunc(b.key.Recent, ranBefore)
 }
 
-// excused reports whether tick should be skipped because the key was paused when the tick was due.
+// excused reports whether tick should be skipped because it was due during a pause that had already ended when this
+// invocation began, at `start`.
 //
-// This applies only if the pause had ended by `start`, the time at which this invocation began. An invocation that began
-// during the pause is treated like any other run: it may wait for the pause to end and then run the tick.
+// An invocation that began during the pause may wait for the pause to end and then run the tick, like any other run.
 func (b ledger) excused(tick, start time.Time) bool {
 	if b.fateOf(tick) != backends.TickPaused || health.PauseOf(b.key) != nil {
 		return false

@@ -19,8 +19,8 @@ const (
 	// AbandonTime is the timeout for cleaning up after a cancelled lease request.
 	AbandonTime = time.Second
 
-	// quickAbandon is the timeout for cleaning up after a failed lease request. It is short so that a run that gives up on
-	// an unavailable store exits within a second after --backend-timeout has elapsed.
+	// quickAbandon is the timeout for cleaning up after a failed lease request. It is short so that, when the store is
+	// unavailable, the run exits no more than a second after --backend-timeout expires.
 	quickAbandon = 600 * time.Millisecond
 )
 
@@ -54,8 +54,8 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 	return answer, err
 }
 
-// acquirer is the operation that Acquire runs. It sends the lease requests, and leaves all decisions about
-// waiting to the waiter.
+// acquirer holds the state of one call to Acquire, and implements the operation interface. It sends the lease requests,
+// while the embedded waiter decides when to wait, retry or give up.
 type acquirer struct {
 	*waiter
 	store full.Backend
@@ -150,18 +150,19 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	return answer
 }
 
-// enterReserve prepares a reserve standby for a long sleep. Like any standby, the run is waiting to take over if another
-// host fails, but it polls the key occasionally instead of joining the key's queue.
+// enterReserve is called before a long sleep by a standby that is "in reserve": one that polls the key occasionally
+// instead of joining the key's queue.
 //
-// The run would not notice an outage while it sleeps, so enterReserve resets its measurement of the store's uptime.
+// An outage during the sleep would go unnoticed, so the run discards its record of how long the store has been
+// continuously reachable.
 func (a *acquirer) enterReserve() {
 	a.contact.update((*waiting.Contact).StopObserving)
 	a.inReserve.Store(true)
 	a.disconnectInReserve()
 }
 
-// disconnectInReserve closes idle connections if the run is "in reserve", which means that it waits by polling the store
-// occasionally.
+// disconnectInReserve closes idle connections if the run is a reserve standby. Such a run only polls the store
+// occasionally, and needs no connection between polls.
 func (a *acquirer) disconnectInReserve() {
 	if !a.inReserve.Load() {
 		return

@@ -17,7 +17,7 @@ import (
 // MaxKeys is the maximum number of additional keys per run.
 const MaxKeys = 16
 
-// Key is a key that a run holds in addition to its own key.
+// Key describes an additional key (--with) that a run locks together with its main key.
 type Key struct {
 	Name  string
 	Slots int // how many runs may hold the key concurrently
@@ -98,8 +98,9 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 	return r
 }
 
-// refusalFor returns err, marked as transient if r has a run id and was refused only because another run is ahead in the
-// key's queue. That other run may be dead, so the caller should retry instead of skipping the job.
+// refusalFor marks the refusal err as transient if r has a run id and is blocked only by an earlier run in the queue.
+// The caller then retries instead of skipping the job, because if the earlier run is dead, the work for that run id
+// might otherwise never be done.
 //
 // The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
 func refusalFor(r full.Request, err error) error {
@@ -137,7 +138,7 @@ func (f additionalKey) LastSeen(r backends.Request) *backends.HeldError {
 	return f.Backend.LastSeen(f.request(r))
 }
 
-// additionalLease is the lease of an additional key.
+// additionalLease is a run's lease on a key given with --with.
 type additionalLease struct{ full.Lease }
 
 // Renew renews the lease. If the lease is lost, the error names the key.
@@ -162,11 +163,11 @@ func nameLoss(key string, err error) error {
 	return err
 }
 
-// Release releases the lease on an additional key.
+// Release releases the lease on an additional key (--with).
 //
-// ErrLost is ignored because it is ambiguous here. An additional key has no history, so the store returns ErrLost both if
-// the lease was really lost and if this call repeats a release that already succeeded. To detect a real loss, the caller
-// (leases.Release) renews the lease before releasing it.
+// Such a key has no history, so the store cannot tell a retry of a successful release from the release of a lost lease,
+// and returns ErrLost for both. Release therefore ignores ErrLost. The caller, leases.Release, detects a real loss by
+// renewing the lease first.
 func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	end.Output, end.At = "", nil
 
@@ -179,8 +180,9 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 // Report releases the lease on an additional key when the job has ended. If an operator has forcibly unlocked the key,
 // Report returns an error that names the key.
 //
-// The store's receipt is discarded, because it cannot distinguish a lost lease from one that an earlier try has already
-// released. To detect a lost lease, the caller (leases.Report) renews the lease before releasing it.
+// Report returns an empty Receipt, because the store sets Receipt.Gone both if the lease was lost and if this call
+// repeats a successful release. To detect a lost lease, the caller (leases.Report) renews the lease before releasing
+// it.
 func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
 	end.Output, end.At = "", nil
 

@@ -17,8 +17,8 @@ import (
 // Advisory makes a store optional: the store can still refuse a run, for example because the key is held, but if it is
 // unavailable the run continues without it. Use [Combine] to join the result to the required stores.
 //
-// A fallback store is wrapped in this way while the main store is available. Another host that cannot reach the main store
-// locks only the fallback store, so this run must lock the fallback store too, or the two runs could overlap.
+// Advisory is used for the fallback store while the main store is available. The run still tries to lock the fallback
+// store, to avoid overlapping with a host that cannot reach the main store and locks only the fallback.
 //
 // note is prepended to the reason in each run record. onFailure is called the first time that the store fails.
 func Advisory(store full.Backend, note string, onFailure func(error)) full.Backend {
@@ -32,9 +32,9 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store. Without it, a slow main
-// store could use up the whole timeout. The job would then start without the fallback's lease, and could overlap with a run
-// that holds only that lease.
+// advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store, even if a slow main
+// store has used up the timeout. Otherwise the job would start without that lease, and could overlap with a run that
+// holds a lease only in the fallback store.
 //
 // About half of the time is for the request itself. The rest is for renewing the run's other leases afterwards.
 const advisoryTime = 2500 * time.Millisecond
@@ -109,8 +109,8 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	return advisoryLease{Lease: full.LeaseOf(granted), store: a}, nil
 }
 
-// Probe and LastSeen always return nil, as if the key were free. An optional (advisory) store can refuse a run only when the
-// run actually requests the lease with Acquire.
+// Probe and LastSeen always return nil, as if the key were free. If the key is held in this store, the run finds out
+// only when it calls Acquire.
 func (a *advisory) Probe(context.Context, full.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 

@@ -1,5 +1,5 @@
-// Package holder implements the client side of a lease. It acquires, renews and releases the lease on one or more stores, and
-// tracks how long the lease is valid. Both the command and package lock use it.
+// Package holder implements the client side of a lease. It acquires, renews and releases the lease on one or more
+// stores, and tracks how long the lease is valid. It is shared by the lockrun CLI and the Go API in package lock.
 //
 // The package does not deal with flags, messages or processes, and never stops the job. It publishes [Deadlines], which the
 // caller enforces independently, so that a slow store cannot delay stopping the job.
@@ -34,15 +34,15 @@ type Options struct {
 	Heartbeat time.Duration
 	Grace     time.Duration // how long the job has to stop before it is killed
 
-	// CatchUp is the value of --catch-up: how far back a later run looks for ticks that did not complete. If this run's
-	// result never reaches the store, the job could be repeated during that period, so [Lease.Release] takes CatchUp into
-	// account when it decides how long to retry.
+	// CatchUp is the value of --catch-up: how far back a later run looks for ticks that did not complete. It also
+	// extends the time for which [Lease.Release] retries writing the job's result, because a later run that finds no
+	// result could repeat the job.
 	CatchUp time.Duration
 
 	// Timeout limits one store request, including its retries. Zero selects the default.
 	//
-	// The request that releases a lease is an exception: its retries can continue beyond the timeout if Standby or CatchUp
-	// is set, or if Timeout is zero.
+	// Releasing a lease can be retried for longer, because another host might rerun the job if its result is missing.
+	// This applies only if Standby or CatchUp is set, or if Timeout is zero.
 	Timeout time.Duration
 
 	// Spent is the part of Timeout that the run has already used to read the store's clock or history.
@@ -64,19 +64,20 @@ type Options struct {
 	// Continues is true if the caller will start the job even when the store is unavailable (--on-unavailable run or
 	// fallback).
 	//
-	// If the store fails while this run is blocked by a lease or a pause, Acquire still waits until that lease or pause is
-	// due to expire. If that would exceed the run's wait limit, Acquire returns waiting.ErrLastSeen, and the job must not
-	// start.
+	// Even then, an outage does not let the run bypass a lease or pause that was already blocking it. Acquire waits
+	// until that lease or pause is due to expire. If the run may not wait that long, Acquire returns
+	// waiting.ErrLastSeen, and the job must not start.
 	Continues bool
 
-	// Others lists the job's stores except the first. [Veto] checks them before every lease request.
+	// Others lists the job's stores except the first. Before every lease request, [Veto] checks them for a pause or an
+	// earlier success of the run id.
 	Others []full.Backend
 
 	// Clock is the time source for deadlines. The default is the boot clock.
 	Clock func() time.Duration
 
 	// AwaitingStore sets the following fields.
-	started, nextTick time.Duration // see StoreWaitStart and NextTick in waiting.Run
+	started, nextTick time.Duration // when the wait for the store began, and when the next scheduled run is due
 	onDown            func(error)
 	contact           *contact // the store's observed availability, shared by all requests of the run
 }
@@ -88,7 +89,7 @@ func (o Options) timeout() time.Duration {
 	return o.Timeout
 }
 
-// Now reads the clock.
+// Now returns the current time from o.Clock, or from boottime.Now if o.Clock is nil.
 func (o Options) Now() time.Duration {
 	if o.Clock != nil {
 		return o.Clock()

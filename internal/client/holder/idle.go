@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// AwaitIdle waits for a gap between lease renewals: the last renewal has succeeded, and the next is not due soon. It returns a
-// timeout that fits into the gap. A request with that timeout cannot delay a renewal, even on a client that serves one request
-// at a time. ok is false if ctx or the lease ends first.
+// AwaitIdle waits until the caller can send a request without delaying a lease renewal, even on a client that serves
+// one request at a time. It returns when the last renewal has succeeded and the next is not due soon. The request must
+// use the returned timeout, so that it ends before the next renewal. ok is false if ctx or the lease ends first.
 func (l *Lease) AwaitIdle(ctx context.Context) (timeout time.Duration, ok bool) {
 	heartbeat := l.Timing.Heartbeat
 	shortestUseful := min(l.options.timeout(), heartbeat/2)

@@ -84,11 +84,11 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns the index of the key that
-// blocks the run, and one result per key. If no key blocks the run, the result at the returned index is nil.
+// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns an index i and one error
+// per key. If error i is nil, nothing blocks the run; otherwise key i does.
 //
-// If a key is busy, probeFirst also sends a real lease request for that key. Only a real request keeps the run in the key's
-// queue, or records the refusal when the run gives up.
+// A probe neither keeps the run in a queue nor records a refusal when the run gives up. If key i is busy, probeFirst
+// therefore follows the probe with a real lease request for that key.
 func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
@@ -110,8 +110,8 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 	// If the job's own key (index 0) was refused, return that refusal, because only that key shows whether the tick is
 	// already done or running.
 	//
-	// With --replace, errors from the other keys take priority. --replace stops the current holder of the job's own key,
-	// which must not happen while another key still blocks this run.
+	// The exception is a run with --replace, which would react to that refusal by stopping the key's holder. That must
+	// not happen while another key still blocks the run, so errors from the other keys take priority.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -130,8 +130,8 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 	return i, answers[i]
 }
 
-// markLeaving finds additional keys that are about to be released, and marks their refusals in answers as transient so that
-// the run retries. answers[0] is the result for the job's own key.
+// markLeaving makes the run retry if a --with key is held but about to be released, by marking that key's error as
+// transient. answers holds the result of probing or acquiring each key, starting with the job's own key.
 //
 // A key is about to be released if it is held by an earlier run of the same job, and that run is ending: either it has
 // already released the job's own key, or this run is stopping it with --replace.
@@ -149,8 +149,8 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 }
 
-// refusedAt cleans up after the request for the run's i-th key has returned the error answers[i]. If the store refused that
-// key, refusedAt releases the other keys. A run that is going to wait also joins the refused key's queue.
+// refusedAt handles a failure to acquire key i, whose error is answers[i]. If the store refused the lease, the run
+// releases its other keys and, if it is going to wait, joins the queue for key i.
 func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
 	err := answers[i]
 
@@ -174,8 +174,8 @@ func (k *keys) Wait(ctx context.Context, r full.Request) error {
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe checks whether all of the run's keys are free, without acquiring them. If several probes return errors, it returns
-// only one of the errors; see [obstacle].
+// Probe checks whether all of the run's keys are free, without acquiring them. If the check fails for more than one
+// key, [obstacle] chooses which error to return.
 func (k *keys) Probe(ctx context.Context, r full.Request) error {
 	r.Ticket = k.ticket.Load()
 

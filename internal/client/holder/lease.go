@@ -87,7 +87,7 @@ func (l *Lease) Interrupted() *backends.Record { return l.granted.Interrupted() 
 // FailedRenewals counts the renewals that did not succeed.
 func (l *Lease) FailedRenewals() int { return int(l.failures.Load()) }
 
-// Deadlines returns the current deadlines.
+// Deadlines returns the times at which the job must be stopped and the lease expires. Each renewal postpones them.
 func (l *Lease) Deadlines() Deadlines { return l.Timing.Deadlines(l.lastSent()) }
 
 func (l *Lease) lastSent() time.Duration {
@@ -140,7 +140,8 @@ func (l *Lease) Cause() error {
 // the panic may have left a mutex locked.
 func (l *Lease) Panicked() bool { return panics.Is(l.Cause()) }
 
-// enter changes the state and its cause, unless the state is final.
+// enter moves the lease to state s, and saves the error that caused the change. It does nothing if the lease is already
+// in a final state.
 func (l *Lease) enter(s State, cause error) {
 	l.mu.Lock()
 	was := l.state

@@ -31,7 +31,7 @@ type leases struct {
 // heldIn is one of a run's leases, together with the name of the store that granted it.
 type heldIn struct {
 	full.Lease
-	store string // the store's name; "" if the run's leases differ by key, not by store
+	store string // the store's name; "" if the leases are for several keys (--with) rather than several stores
 }
 
 // attach adds part, an existing lease in one store or on one key, to l. err is the error from looking up that lease.
@@ -50,7 +50,7 @@ func (l *leases) attach(part heldIn, err error) error {
 	return nil
 }
 
-// on adds the store's name to ErrLost.
+// on appends the store's name to err if err is ErrLost, to show in which store the lease was lost.
 func (h heldIn) on(err error) error {
 	if errors.Is(err, backends.ErrLost) && h.store != "" {
 		return fmt.Errorf("%w (on %s)", err, h.store)
@@ -58,8 +58,8 @@ func (h heldIn) on(err error) error {
 	return err
 }
 
-// Grant returns the Grant of the run's first lease, with Drift raised to the maximum over all leases. If the first lease has
-// no Warning, another lease's warning is used.
+// Grant combines the grants of the run's leases. It starts from the first lease's grant, and takes the largest
+// allowance for clock drift and the first non-empty warning among all the leases.
 func (l *leases) Grant() backends.Grant {
 	grant := l.all[0].Grant()
 	for _, h := range l.all[1:] {
@@ -77,7 +77,8 @@ func (l *leases) Grant() backends.Grant {
 // Request returns the request that acquired the first of the run's leases.
 func (l *leases) Request() backends.Request { return l.all[0].Request() }
 
-// Interrupted delegates to the first lease, because its store and key keep track of the job's earlier attempts.
+// Interrupted returns the record of the previous attempt if it was interrupted. It checks only the first lease, whose
+// store and key track the job's attempts.
 func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
 
 // Files returns the files that must stay open while the run's leases are held, such as lock files.
@@ -217,11 +218,10 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify returns the indexes of the leases in l.all that the caller must renew before releasing them. The renewal
-// reveals whether a lease has been lost.
-//
-// Without the renewal, the loss of an additional key would go unnoticed. With several stores, a loss in one store could be
-// noticed too late, after another store has recorded a success.
+// partsToVerify returns the indexes in l.all of the leases that must be renewed before release, to check that they have
+// not been lost. The check is needed in two cases:
+//   - The run holds additional keys (--with). Releasing such a key succeeds even if its lease was lost.
+//   - The release marks a run id as done. One store could record that success before another reports a lost lease.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
@@ -238,8 +238,8 @@ func (l *leases) partsToVerify(end backends.End) []int {
 // reportSteps returns the order in which to release the leases, as batches of indexes into l.all. The leases in one batch
 // are released concurrently.
 //
-// `gone` lists the leases that are known to be lost. With multiple stores these go first, because an operator may have
-// forcibly unlocked them, which changes the result that the remaining stores must record.
+// With multiple stores, the leases that are known to be lost (`gone`) are released first. The response may reveal that
+// an operator forcibly unlocked the lease, in which case the remaining stores must record a different result.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
 	if l.concurrent {

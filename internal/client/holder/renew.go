@@ -48,9 +48,8 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 	l.listener.Stop(reason)
 
-	// Renew the lease once more, for compatibility with lockrun 0.2.0. That version erases the lease's Stoppable field
-	// whenever it writes the key, and a renewal restores the field. A run with --replace needs the field to know that this
-	// job will stop on request.
+	// A run with --replace reads the lease's Stoppable field to learn that this job will stop on request. lockrun 0.2.0
+	// erases that field whenever it writes the key, so renew the lease once more to restore the field.
 	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
 		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
 		defer cancel()
@@ -81,8 +80,8 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	for l.sleepUntil(ctx, due, max(every/4, time.Second)) && l.State() < Lost {
 		ctx := l.withDeadlines(ctx)
 
-		// Compute the latest time for a retry before sending the request, so that time spent in the request
-		// counts towards the delay.
+		// If this renewal fails, the retry must start by `latest`, to leave time before the lease's next deadline.
+		// Compute it now, so that a slow request does not postpone it.
 		latest := l.options.Now() + backoff.Limit(ctx, l.Timing.TTL)
 		err := l.renew(ctx)
 
@@ -98,8 +97,8 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	}
 }
 
-// withDeadlines adds two deadlines to ctx for the retry backoff: the time to stop the job, and the lease's expiry. The
-// backoff shortens its delays so that a failed renewal is retried before each deadline. Neither deadline cancels ctx.
+// withDeadlines returns a context that shortens the backoff delays, so that a failed renewal is retried before the job
+// must stop, and again before the lease expires. The context is not cancelled at either time.
 //
 // The expiry matters because a job may still be running after it was asked to stop.
 func (l *Lease) withDeadlines(ctx context.Context) context.Context {
@@ -136,9 +135,8 @@ func (l *Lease) renew(ctx context.Context) error {
 		l.failures.Add(1)
 	}
 
-	// cutShort is true if the renewal timed out with a shorter timeout than usual, as happens when the lease is close to
-	// expiry. In that case keep the previous renewal's error, if any, because it says more about what is wrong with the
-	// store.
+	// Close to the lease's expiry, a renewal gets less time than usual, so a timeout says little about what is wrong
+	// with the store. In that case keep the previous renewal's error, if any.
 	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
 
 	switch {

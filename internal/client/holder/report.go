@@ -25,9 +25,9 @@ const (
 	shortestReport = 2 * time.Minute
 	longestReport  = 24 * time.Hour
 
-	// quickTry is the request timeout of a second, faster retry loop for recording a job's result. After an outage, a
-	// standby host waits only a few seconds before it repeats the job, and one hanging request with the normal timeout could
-	// use up that time.
+	// quickTry is the request timeout in tryQuickly, which resends a job's result alongside the normal retries. After
+	// an outage, a standby host waits only a few seconds for the result before it reruns the job. With the normal
+	// timeout, a single hung request could use up that time.
 	quickTry = 1500 * time.Millisecond
 )
 
@@ -102,8 +102,8 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly runs alongside the normal retry loop, and resends the job's result with a short timeout. It starts sending only
-// when the lease expires, because from then on a waiting host could run the job again.
+// tryQuickly keeps resending the job's result with a short timeout, in case the normal retry loop is stuck in a
+// request. It starts sending only when the lease expires, because from then on a waiting host could run the job again.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -136,9 +136,9 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	return result
 }
 
-// withDeadlines adds two deadlines to ctx for the retry backoff: the lease's expiry, and the time to give up sending the
-// job's result. The backoff shortens its delays so that a failed request is retried before each deadline. Neither deadline
-// cancels ctx.
+// withDeadlines returns a context that makes the backoff shorten its delays, so that a failed request is retried before
+// the lease expires, and before the run gives up sending its result. These two deadlines affect only the backoff and
+// never cancel the context.
 //
 // limit is the timeout of the current try.
 func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
@@ -150,8 +150,8 @@ func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context
 	return backoff.WithDeadline(ctx, r.Deadlines().Expiry-r.options.Now())
 }
 
-// mayBeLate reports whether the job's result should still be sent after the lease has expired. A run without a result counts
-// as a crash. That matters if it has a run id (the job could be run again) or uses --pause-after (the key could be paused).
+// mayBeLate reports whether the job's result is still worth sending after the lease has expired. Without the result,
+// the run counts as a crash, which could cause its run id to be run again or --pause-after to pause the key.
 func (r *report) mayBeLate() bool {
 	return (r.req.RunID != "" || r.req.PauseAfter > 0) && r.end.Outcome.Started()
 }
@@ -169,8 +169,8 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 
 // decidesRepeat reports whether recording the job's result could prevent another host from running the job again.
 func (r *report) decidesRepeat() bool {
-	// Recording the result cannot prevent a rerun if the job failed after lockrun received a shutdown signal, because a
-	// standby host reruns such a job in any case.
+	// If the job failed while lockrun was shutting down, a standby host reruns it whether or not the result is
+	// recorded.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
 	return r.mayBeLate() && !shutDown
 }
@@ -178,10 +178,10 @@ func (r *report) decidesRepeat() bool {
 // leaving reports whether this process has received a shutdown signal, and so should exit soon.
 func (r *report) leaving() bool { return r.end.Signal != "" }
 
-// timeLeft returns how much longer the report may be retried.
+// timeLeft returns how much longer the run may retry writing the job's result.
 func (r *report) timeLeft() time.Duration {
-	// Keep sending the result for as long as another host could rerun the job because the result is missing. Estimate that
-	// period from this run's options, assuming that all hosts use the same ones.
+	// Another host that finds no result may rerun the job, so keep retrying for as long as such a rerun could start.
+	// Estimate that period from this run's options, assuming that all hosts use the same options.
 	o := r.options
 	limit := min(max(o.Standby, o.CatchUp, o.Wait, shortestReport), longestReport)
 

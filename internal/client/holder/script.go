@@ -13,9 +13,9 @@ import (
 
 // This file renews and releases detached leases, which another process has acquired on behalf of a script.
 
-// longestAttach is how long to wait for an unavailable store when releasing the lease of a script that succeeded. The limit
-// is fixed, because the lease's run id and TTL are unknown until the store responds. It is long enough for a server restart
-// or a leader election.
+// longestAttach is how long to wait for an unavailable store when releasing the lease of a script that succeeded. It is
+// long enough for a server restart or a leader election. The limit cannot be derived from the lease's run id and TTL,
+// because they would have to be read from that same store.
 const longestAttach = 20 * time.Second
 
 // RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps the current TTL.
@@ -59,8 +59,8 @@ func ReleaseDetached(ctx context.Context, store full.Backend, key string, token 
 
 // firstContact calls f, the process's first request to the store, and retries it for up to limit.
 //
-// Even errors that look permanent are retried, with two exceptions. An interactive run returns them immediately, because
-// they may be configuration errors. ErrVersion (incompatible data in the store) is never retried.
+// An error that looks permanent is retried too, unless the run is interactive, where a possible configuration error
+// should be shown immediately. ErrVersion (incompatible data in the store) is never retried.
 func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -40,8 +40,8 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return dial.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// provisionalTTL returns the initial TTL of a lease that is one of several that the run needs. The TTL is just long enough
-// to acquire the remaining leases.
+// provisionalTTL returns the initial TTL to use when a run needs several leases. The TTL is just long enough to keep
+// one lease valid while the run acquires the rest.
 func provisionalTTL(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -63,9 +63,9 @@ func concurrently(n int, do func(i int) error) []error {
 	return errs
 }
 
-// releaseEach releases a run's n leases by calling `do` with each index, and returns the errors by index. If concurrent is
-// false, it goes from the last lease to the first. Runs acquire the leases in the opposite order, so the next run to acquire
-// the first lease finds the others already free.
+// releaseEach releases a run's n leases by calling `do` with each index, and returns the errors by index. Unless
+// concurrent is true, it releases them in reverse order of acquisition, so that a waiting run that acquires the first
+// lease finds the others already free.
 func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx context.Context, i int) error) []error {
 	if concurrent {
 		return concurrently(n, func(i int) error { return do(ctx, i) })
@@ -82,8 +82,8 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 
 // confirm completes an acquisition by combining the granted leases into one.
 //
-// provisional is the number of leases at the start of `granted` that were acquired with a short TTL. confirm renews these to
-// the full TTL. If one has already expired, confirm returns an error, and the caller must retry the acquisition.
+// The leases in granted[:provisional] were acquired with a short TTL, so confirm renews them to the full TTL. If one
+// has already expired, confirm returns an error, and the caller must retry the acquisition.
 func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
@@ -118,9 +118,9 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []ful
 	return held, nil
 }
 
-// refused cleans up after s.parts[i], one of the run's stores or keys, has refused the lease. It releases the run's other
-// leases, and remembers i so that a later call to Wait uses the right queue. If the run gives up instead of waiting, the
-// refusal is recorded in the job's history, which s.parts[0] keeps.
+// refused handles a refusal from s.parts[i], one of the run's stores or keys. It releases the run's other leases, and
+// saves i so that Wait can wait in the queue of the part that refused. If the run gives up instead, the refusal is
+// recorded in s.parts[0], which holds the job's history.
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 
@@ -143,7 +143,7 @@ func endsRun(r backends.Request, refusal error) bool {
 	return kind == waiting.Final || (kind == waiting.Taken && r.Last)
 }
 
-// waitingAt returns the store or key that refused the run most recently.
+// waitingAt returns the element of s.parts that most recently refused the run a lease.
 func (s *several) waitingAt() full.Backend { return s.parts[s.refuser.Load()] }
 
 // Enqueue joins the queue of the store or key that refused the run.

@@ -108,8 +108,8 @@ func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, aske
 // If the refusal did not come from the first store, a competing run may list the stores in a different order. Without the
 // sleep, the two runs could retry in lockstep and block each other indefinitely.
 //
-// If the key has several slots, each store may have a different slot free. The wait then returns immediately although no
-// slot is free in all stores, so the sleep prevents a busy loop.
+// If the key has several slots, the run needs the same slot in every store, but each store may have a different one
+// free. The wait then returns immediately and the run is refused again, so the sleep prevents a busy loop.
 func (s *stores) Wait(ctx context.Context, r full.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {

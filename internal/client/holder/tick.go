@@ -33,8 +33,8 @@ func FindTick(ctx context.Context, store full.Backend, expr string, ago time.Dur
 	return tick, err
 }
 
-// FindTickWith is like FindTick, but saves a request if the caller has to read from the store anyway. ask performs that read,
-// and timeOf extracts the store's time from the response.
+// FindTickWith is like FindTick, but takes the store's time from a read that the caller needs anyway, which saves a
+// request. It calls `ask` to perform the read, and timeOf to extract the time from the response.
 func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, error), timeOf func(T) time.Time,
 	expr string, ago time.Duration, o Options) (_ Tick, answer T, _ error) {
 	s, err := schedule.Parse(expr)
@@ -63,8 +63,9 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		defer cancel()
 	}
 
-	// The store may have read its clock at any moment during the request. If the request was slow, the possible times may
-	// belong to different ticks. In that case, read the clock again.
+	// The store may have read its clock at any moment during the request, so the run's start time is only known to lie
+	// between `earliest` and r.started. If the request was slow and those two times belong to different ticks, read the
+	// clock again.
 	r, err := Read(ctx, o, read)
 	earliest := r.started.Add(-r.took)
 

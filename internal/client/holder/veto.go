@@ -17,8 +17,8 @@ import (
 //
 // The stores are queried concurrently. A store that does not respond within half of the timeout is ignored.
 func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
-	// Limit the extra time allowed for slow DNS lookups, because the run can continue without a response from these stores.
-	// The limit still lets the resolver fail over to a second name server.
+	// dial.WithTimeout extends the timeout by the time spent on DNS lookups. Cap that extension, because the run can
+	// continue without a response. The cap still lets the resolver fail over to a second name server.
 	ctx, cancel := dial.WithTimeout(dial.LimitAllowance(ctx, o.timeout()/2), o.timeout()/2)
 	defer cancel()
 
@@ -53,14 +53,14 @@ func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Op
 	return cmp.Or(otherVersion, paused)
 }
 
-// pauseProbe returns a copy of req for checking whether the key is paused. It sets Replace, because the store would
-// otherwise report a key that is both held and paused only as held.
+// pauseProbe returns a copy of req for checking whether the key is paused. If a key is both held and paused, the store
+// reports the pause only to a request with Replace, so the copy sets that flag.
 func pauseProbe(req backends.Request) backends.Request {
 	req.Standby, req.Attempts, req.Replace = false, 0, true
 	return req
 }
 
-// on appends the name of the refusing store to the refusal's reason.
+// on appends "on STORE" to refusal.Reason, to show which store refused the run.
 func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 	refusal.Reason = strings.TrimPrefix(refusal.Reason+"; on "+store.Name(), "; ")
 	return refusal
@@ -68,9 +68,9 @@ func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
 
 // consult checks whether one of the job's secondary stores (a.Others) blocks the run. It returns the refusal, or nil.
 //
-// If the key is paused in a secondary store, consult also checks the main store. A refusal from the main store is more
-// useful, because the run can queue there, or may learn that its run id has already succeeded. onlyOthers is true if the
-// returned refusal is a secondary store's pause.
+// If the key is paused in a secondary store, consult also probes the main store. It prefers the main store's refusal if
+// the run id has already succeeded, the host is paused, or the key is paused there too and the run can queue. Otherwise
+// it returns the secondary store's pause, with onlyOthers set to true.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil

@@ -23,7 +23,8 @@ type waiter struct {
 	outageReported bool
 }
 
-// operation is the task that a waiter retries: resolving a tick or acquiring a lease. Its methods perform the store requests.
+// operation is the task that a waiter retries: either determining which tick the run is for, or acquiring a lease. Its
+// methods perform the store requests.
 type operation interface {
 	ask(ctx context.Context, step waiting.Step) waiting.Answer
 	queue(ctx context.Context, step waiting.Step) waiting.Answer
@@ -121,8 +122,9 @@ func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
 	return step
 }
 
-// caution returns the restrictions for the next lease request. Just after an outage, they let the store refuse even a free
-// key, so that other runs have time to report their results and rejoin the queue. See [waiting.Caution].
+// caution returns the flags to send with the next lease request. Just after an outage, they let the store refuse the
+// lease even if the key is free, so that other runs have time to report their results and rejoin the queue. See
+// [waiting.Caution].
 func (w *waiter) caution() backends.Caution {
 	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
 	return waiting.Caution(w.run, w.seen, w.Now())
@@ -165,7 +167,7 @@ func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.
 	return do(ctx, step)
 }
 
-// contact protects a waiting.Contact with a mutex, because a hanging try may finish after the next try has begun.
+// contact protects a waiting.Contact with a mutex, because a slow request may return while its retry is running.
 type contact struct {
 	mu    sync.Mutex
 	store waiting.Contact
@@ -182,7 +184,7 @@ func (c *contact) tried(err error, now time.Duration) {
 	c.update(func(store *waiting.Contact) { store.Tried(err, now) })
 }
 
-// hasFailed reports whether any try has failed.
+// hasFailed reports whether any request to the store has failed, even if a retry then succeeded.
 func (c *contact) hasFailed() (failed bool) {
 	c.update(func(store *waiting.Contact) { failed = store.HasFailed() })
 	return failed

@@ -27,8 +27,8 @@ type Ending struct {
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun is the suffix for messages about a run id that has already succeeded. It is worded as a fact, not as advice,
-// because using --rerun would do the job's work twice.
+// OnlyRerun is the suffix for messages about a run id that has already succeeded. It deliberately does not say "use
+// --rerun", because a user who followed that advice would do the job's work twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
 // CutShort reports whether the job failed after being interrupted by a signal, a stop request, a timeout or the loss of its
@@ -56,10 +56,12 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 
 // classify stops renewing the lease, and determines the run's outcome from the job's result.
 //
-// If lockrun stopped the job because the lease was lost, the outcome is Lost, even if the job exited with 0. A job that
-// ended for any other reason keeps its result even if the lease was lost, because the job would otherwise be run again. The
-// outcome is nevertheless Lost if some of the job's processes could not be killed, or if the lease was lost after a store
-// client panicked.
+// Losing the lease does not by itself override the job's result, because the job would then be run again. The outcome
+// is Lost, even if the job exited with 0, in these cases:
+//
+//   - lockrun stopped the job because the lease was lost;
+//   - some of the job's processes could not be killed;
+//   - the lease was lost after a panic in a store client.
 //
 // If the job never started, the outcome is NotStarted, which does not count towards --attempts.
 func (r *Run) classify(job Result) Ending {
@@ -157,7 +159,7 @@ func (r *Run) lost(e Ending, why string) Ending {
 	return e.as(backends.Lost, exit, r.about(why))
 }
 
-// about adds the key and the store to a message.
+// about prefixes a message with the run's key, and appends the name of the store.
 func (r *Run) about(what string) string {
 	s := strconv.Quote(r.Spec.Key) + ": " + what
 	if r.Store != nil {

@@ -7,9 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Event is the name of an occurrence during a run, such as "started", to which a user can attach a command with --hook. A
-// run's outcome, such as "succeeded", is also emitted as an event. The exceptions are the outcomes "not-started" and
-// "unlocked", which have no events of their own.
+// Event names a point in a run, such as "started", at which --hook can run a command. Every outcome of a run except
+// "not-started" and "unlocked" is also an event, for example "succeeded".
 type Event string
 
 // These values are the event names that --hook accepts.
@@ -36,9 +35,9 @@ type Observer interface {
 	// Crash reports that this run has detected the crash of another run. It may be called from any goroutine.
 	Crash(backends.Record)
 
-	// Outcome reports the end of the run, with the events that the outcome triggers. It is normally called once. If writing
-	// the result to the store has to be retried, Outcome is called both before and after the retries. No event is passed
-	// twice.
+	// Outcome is called when the run ends, with the events that its outcome triggers. If writing the result to the
+	// store has to be retried, Outcome is called twice: before the retries and after them. The second call does not
+	// repeat any event from the first.
 	Outcome(Ending, backends.Record, []Event)
 }
 

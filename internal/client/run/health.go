@@ -15,11 +15,11 @@ import (
 
 // This file detects changes in a job's health that a run has caused: a recovery, or an automatic pause by --pause-after.
 
-// startHealthCheck starts a background query of whether the job was failing before this run. It does nothing unless the
+// startHealthCheck checks in the background whether the job was failing before this run. It does nothing unless the
 // observer subscribes to EventRecovered.
 //
-// r.wasFailed waits for the result. Call it before releasing the lease of a successful run, because the release may delete
-// the record of the earlier failure.
+// It sets r.wasFailed to a function that waits for the result. A successful run must call that function before
+// releasing its lease, because the release may delete the record of the earlier failure.
 func (r *Run) startHealthCheck() {
 	if r.Lease == nil || !r.Observer.Hears(EventRecovered) {
 		return
@@ -59,9 +59,9 @@ func (r *Run) recovered(e Ending) bool {
 
 // followsBadRun reports whether any run between the previous success and this run went wrong (see Outcome.Bad).
 //
-// It reads the history, because the job's health status can hide an earlier failure. Suppose that one run fails and triggers
-// an alert, and an operator stops the next run. The job then counts as healthy, but no EventRecovered has been emitted to
-// close the alert.
+// It reads the history, because the job's health status can hide an earlier failure. Suppose that one run fails and
+// triggers an alert, and an operator stops the next run. A stopped run is not a failure, so the job looks healthy, but
+// the alert stays open until a run emits EventRecovered.
 func (r *Run) followsBadRun() bool {
 	if r.Lease.Failures == 0 {
 		return false
@@ -71,16 +71,16 @@ func (r *Run) followsBadRun() bool {
 
 	records, err := r.History(q)
 	if err != nil || len(records) < q.Limit {
-		// The history is incomplete. Assume that an earlier run failed, which is usually true, so that the caller reports a
-		// recovery and any open alert is closed.
+		// The previous run did not succeed, but the history is too incomplete to show why. Assume the usual cause, a
+		// failure, so that the caller reports a recovery and any open alert is closed.
 		return true
 	}
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })
 }
 
-// pausedItself returns the reason for the key's pause if this run triggered --pause-after, either by failing or by detecting
-// that an earlier run crashed. The reason is shown in a warning. For all other runs the result is "", so that runs skipped
-// during the pause do not repeat the warning.
+// pausedItself returns the reason to show in a warning if this run caused --pause-after to pause the key. A run can
+// cause that by failing, or by detecting that an earlier run crashed. Every other run gets "", so that the warning is
+// not repeated each time a run is skipped during the pause.
 func (r *Run) pausedItself(e Ending) (why string) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)

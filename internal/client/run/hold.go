@@ -36,8 +36,8 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle cancels the timer that starts the lease renewals or, if the timer has already fired, waits for its callback to
-// finish. Call it before releasing the lease, so that the start of the renewals cannot race with the release.
+// settle must be called before releasing the lease, so that renewals delayed by Spec.KeepAfter cannot start during the
+// release. It stops h.timer or, if the timer has already fired, waits until the renewals have started.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun

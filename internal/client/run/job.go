@@ -46,7 +46,7 @@ const (
 // Result describes how a job ended.
 type Result struct {
 	Tries     int           // how many times the job was started
-	StartedAt time.Duration // the start of the last try, on the run's clock
+	StartedAt time.Duration // when the last try started, as read from the run's Clock
 	Duration  time.Duration // measured from StartedAt
 
 	ExitCode *int // nil if the job has no exit code
@@ -54,9 +54,9 @@ type Result struct {
 	Panicked bool
 	Cause    Cause
 
-	// Signal is the name of the shutdown signal that this process received while the job ran, such as "TERM". If Signal is
-	// set, a failure of the job is blamed on the shutdown, and a host that is waiting with --standby runs the job again.
-	// Setting only Signalled does not cause such a rerun.
+	// Signal names the shutdown signal, such as "TERM", that this process received while the job ran. If the job then
+	// fails, the failure is attributed to the shutdown, and a host waiting with --standby reruns the job. That decision
+	// depends on this field, not on Signalled below.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal

@@ -34,7 +34,8 @@ type Listener interface {
 	// Ended is called once at the end of the run, after the release of any lease.
 	Ended(Ending)
 
-	// PausedItself is called if --pause-after has paused the key, because this run failed or detected a crash.
+	// PausedItself is called if the key has reached its --pause-after limit and was paused automatically. The last
+	// failure was either this run's own, or another run's crash that this run detected.
 	PausedItself(why string)
 
 	// Missed is called when an optional step fails. The run's outcome is not affected.
@@ -44,7 +45,7 @@ type Listener interface {
 // Step identifies an optional operation, whose failure does not affect the run's outcome.
 type Step int
 
-// These are the steps whose failure Listener.Missed reports.
+// If one of these optional steps fails, the run calls Listener.Missed.
 const (
 	HoldFallback Step = iota // hold the fallback's lease in addition to the backends' leases
 	Abandon                  // release a lease that was never used

@@ -129,11 +129,9 @@ func (r *Run) writeRecord(e Ending) {
 	}
 }
 
-// copiesRecord reports whether the run's record must be copied to the record store, an optional store that keeps a copy of
-// the history.
-//
-// No copy is needed if the run also used the record store as its fallback store, because the run is then already recorded
-// there.
+// copiesRecord reports whether the run's result must also be written to the optional --record store, which keeps a copy
+// of the history. That is unnecessary if the run used the same store as its fallback, because the result is then
+// already there.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
 	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {

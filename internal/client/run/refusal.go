@@ -63,7 +63,8 @@ func (r *Run) unavailable(e Ending) Ending {
 		e.Exit = Skipped
 	}
 
-	// If the unavailable store is not the main store, the main store can still record the run.
+	// A run that needs leases in several stores may have failed on a store other than the main one. In that case, the
+	// run can still be recorded in the main store.
 	down, named := errors.AsType[*backends.Error](e.Refusal)
 	askedSeveral := len(r.Stores.With(storeset.Backend)) > 1 && r.Store != nil && r.Outage == nil
 	if askedSeveral && named && down.Backend != r.Store.Name() && !r.Spec.Script {

@@ -47,12 +47,12 @@ func (r *Run) release(e Ending) Ending {
 	return e
 }
 
-// onLateReport returns the function that the lease calls whenever writing the job's result to the store fails and has to be
-// retried. The function passes each error to the listener.
+// onLateReport returns a callback that runs each time writing the job's result to the store fails and must be retried.
+// The callback passes the error to r.Listener.
 //
-// Because the retries can last for hours, the first call also performs two steps that normally follow the write. It notifies
-// the observer of the outcome, and it copies the result to the record store (an optional store with a copy of the history). A
-// success recorded there prevents other hosts from repeating the job.
+// Normally the outcome is sent to the observer and copied to the --record store only after the write. Because the
+// retries can last for hours, the callback does both at the first failure. A success in the --record store prevents
+// other hosts from repeating the job.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
 		r.emitOutcome(e)
@@ -67,8 +67,9 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks copies the list of finished ticks between the job's stores. Without this step, a tick that was recorded only in
-// the old store during a migration could later be repeated by --catch-up. If copying fails, the next run tries again.
+// shareTicks copies the list of finished ticks between the job's stores. While a job is being moved to a new store,
+// some hosts record their ticks only in the old store, and --catch-up could otherwise run those ticks again later. If
+// copying fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

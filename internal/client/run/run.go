@@ -76,9 +76,10 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// Do not start the job if the lease is already about to expire, for example after a slow response from the store. Check
-	// this before calling r.hold, which starts the renewals. Otherwise r.hold could cancel the job for its expiring lease,
-	// and a quick renewal could then make the cancelled job look safe to start.
+	// Do not start the job if the lease is already about to expire, for example after a slow response from the store.
+	//
+	// Checking only after r.hold has started the renewals would be a race: r.hold could cancel the job because the
+	// lease is expiring, a renewal could then succeed, and the check would let the cancelled job start.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)

@@ -19,8 +19,8 @@ func (r *Run) RenewScript(store full.Backend, token int64, ttl time.Duration) (t
 	return holder.RenewDetached(context.Background(), store, r.Spec.Key, token, ttl, r.Spec.options())
 }
 
-// ReleaseScript releases the script's lease identified by token, and returns how long it was held. store must combine all of
-// the job's backends.
+// ReleaseScript releases a lease that a script acquired through an earlier lockrun process, and returns how long it was
+// held. token identifies the lease. store must combine all of the job's backends.
 func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (time.Duration, error) {
 	r.Store = store
 
@@ -35,8 +35,8 @@ func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (
 	return held, nil
 }
 
-// CopyScriptRecord copies a script's run record to the optional store that keeps a second copy of the history. Another
-// process started the run, so the record must first be read from r.Store.
+// CopyScriptRecord copies a run's record to the --record store, if there is one. It is for scripts that manage their
+// own lease: an earlier lockrun process started the run, so the record must first be read from r.Store.
 func (r *Run) CopyScriptRecord(token int64, outcome backends.Outcome) error {
 	if r.Stores.One(storeset.Record) == nil {
 		return nil

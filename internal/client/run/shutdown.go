@@ -11,8 +11,8 @@ const ShutdownGrace = time.Second
 // Shutdown notifies a run that the process has been asked to exit, for example by SIGTERM. It is used only before the job
 // starts and after it ends, because a running Job handles such requests itself.
 type Shutdown interface {
-	// Interrupt calls the given function, and cancels the function's context if a shutdown is requested. The first result
-	// describes the shutdown request, or is nil if there was none. The second result is the function's error.
+	// Interrupt calls `ask` with a context that is cancelled if a shutdown is requested. It returns the reason for the
+	// shutdown in `request`, which is nil if there was no shutdown, and the error from `ask` in `err`.
 	Interrupt(ask func(context.Context) error) (request, err error)
 
 	// Hurry calls `step` to clean up after the job, for example to release the lease. If a shutdown is requested after the
@@ -30,10 +30,10 @@ type ContextShutdown struct {
 	jobKnew bool
 }
 
-// TellJob records and reports whether s.Context was cancelled while the job ran. Call it when the job has ended.
+// TellJob must be called when the job has ended. It reports whether s.Context was cancelled while the job ran.
 //
-// Such a cancellation is meant to stop only the job. s.Hurry therefore ignores the cancellation from then on, so that
-// cleanup such as releasing the lease is not cut short.
+// If so, the cancellation was meant only for the job, and TellJob marks it as handled. Later cleanup that runs through
+// s.Hurry, such as releasing the lease, is then not cut short.
 func (s *ContextShutdown) TellJob() bool {
 	s.jobKnew = s.Requested()
 	return s.jobKnew

@@ -14,9 +14,9 @@ import (
 // notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a
 // lease renewal.
 //
-// A marker in the store ensures that only the first run to notice emits the event. Do not share this marker with the printed
-// warning about a slow holder: a run without hooks, such as a manual run, would then suppress the event on all hosts just by
-// printing the warning.
+// Only the first run to notice emits the event, and it leaves a marker in the store to suppress duplicates. The printed
+// warning about a slow holder must use a different marker. Otherwise a run without hooks, such as a manual run, would
+// set the marker by printing the warning, and no host would emit the event.
 func (r *Run) notifySlowHolder(e Ending) {
 	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
 	if !isHeld || e.Exit != Skipped || !r.Observer.Hears(EventSlow) {

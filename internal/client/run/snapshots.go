@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
-// LiveOutput enables the output snapshots of a run.
+// LiveOutput makes a run save snapshots of its job's latest output to the store while the job is running.
 type LiveOutput struct {
 	Output       func() string // returns the end of the output so far; called concurrently with Job.Work
 	FinalTimeout time.Duration // the timeout for saving the last snapshot and cleaning up when the run ends

@@ -48,15 +48,15 @@ type Spec struct {
 	// Noun is the phrase that refers to the job in messages, such as "the command".
 	Noun string
 
-	// KeepAfter is the delay before the goroutines that renew the lease are started. A job that ends within this time avoids
-	// the cost of starting them.
+	// KeepAfter is how long to wait before starting the goroutines that keep the lease renewed. A job that ends sooner
+	// avoids the cost of starting them.
 	KeepAfter time.Duration
 
 	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived from that TTL
 	// unless they are set.
 	AutoTTL func(ctx context.Context, store full.Backend) time.Duration
 
-	// Enclosure is set if this run may have been started by another run's job.
+	// Enclosure describes the outer runs. It is set if this run may be nested inside another run's job.
 	Enclosure Enclosure
 }
 
@@ -73,15 +73,16 @@ const (
 
 // Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.
 type Enclosure interface {
-	// Runs returns the enclosing runs that still hold their leases, or nil. A pause lets running jobs finish, and a nested
-	// run is part of a running job. The store therefore exempts the nested run from any pause that covers one of these runs.
+	// Runs returns the enclosing runs that still hold their leases, or nil. If a pause applies to one of them, the
+	// store exempts the nested run from that pause, because a job that is already running must be allowed to finish.
 	Runs(ctx context.Context, store full.Backend) *backends.EnclosingRun
 
-	// Blocks reports whether the enclosing runs hold every slot of key, in which case waiting for key would deadlock.
+	// Blocks reports whether the runs in which this run is nested hold every slot of key. If so, waiting for key would
+	// deadlock.
 	Blocks(ctx context.Context, store full.Backend, key holder.Key) bool
 }
 
-// Keys returns the run's own key, followed by its additional keys.
+// Keys returns all keys that the run locks: its own key first, then those given with --with.
 func (s Spec) Keys() []holder.Key {
 	return append([]holder.Key{{Name: s.Key, Slots: s.Slots}}, s.With...)
 }

@@ -32,8 +32,8 @@ type Acquisition struct {
 	// time since the run started.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
-	// Prepare, if not nil, is called once Store is open and the tick is resolved. It may query the store, and change
-	// Request and Options.
+	// Prepare, if not nil, is called after Store has been opened and the run's tick has been chosen. It may query the
+	// store, and change Request and Options.
 	Prepare func(context.Context)
 
 	// OnStoreDown is called once if the run waits for a store that is unavailable from the start. If OnStoreDown is nil, the
@@ -57,9 +57,11 @@ type Acquisition struct {
 
 // IsOutage reports whether err means that the store is unavailable, so that the --on-unavailable policy applies.
 //
-// The policy may start the job without the store's lease, so IsOutage returns false for three errors after which the job
-// could be running on another host. ErrVersion means that an incompatible lockrun version uses the store. ErrLastSeen means
-// that a lease or pause seen before the outage may still be in effect. ErrLocal means that only this host is misconfigured.
+// The policy may start the job without the store's lease. IsOutage therefore returns false for these errors, which mean
+// that the job could be running on another host:
+//   - ErrVersion: an incompatible version of lockrun uses the store.
+//   - ErrLastSeen: a lease or pause seen before the outage may still be in effect.
+//   - ErrLocal: only this host is misconfigured.
 func IsOutage(err error) bool {
 	unanswered := err != nil && !backends.Positive(err) && !panics.Is(err)
 	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, waiting.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
@@ -67,7 +69,8 @@ func IsOutage(err error) bool {
 	return unanswered && !jobMayRunElsewhere
 }
 
-// Take acquires the lease, and returns nil if the job may start. c.Lease is then nil only if the job runs without a lock.
+// Take acquires the lease and stores it in c.Lease. The job may start if there is no error. If the job is to run
+// without a lock, Take succeeds but leaves c.Lease nil.
 //
 // If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the remaining stores, so that
 // their leases, pauses and recorded successes still apply.
@@ -115,7 +118,7 @@ func (c *Acquisition) check(ctx context.Context) error {
 	return err
 }
 
-// ask resolves the run's tick and requests the lease. On error, it also returns the store that caused the error.
+// ask determines which tick the run belongs to, and requests the lease. On error, down is the store that caused it.
 func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	unnamed := c.Request
 	c.Options.Spent = 0
@@ -143,9 +146,8 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	return c.blame(err), err
 }
 
-// prepare calls the c.Prepare callback, with a time limit if necessary. A run that is not configured to wait for an
-// unavailable store has a single timeout for all of its requests. In that case the callback gets half of the remaining time,
-// so that the other half is left for acquiring the lease.
+// prepare calls c.Prepare. Unless the run is configured to wait for an unavailable store, all of its requests share one
+// timeout. c.Prepare is then limited to half of the remaining time, leaving the other half for acquiring the lease.
 func (c *Acquisition) prepare(ctx context.Context) {
 	if c.Options.AwaitsStore() {
 		c.Prepare(ctx)
@@ -160,13 +162,13 @@ func (c *Acquisition) prepare(ctx context.Context) {
 	c.Options.Spent += c.timeoutClock(ctx) - began
 }
 
-// timeoutClock reads the clock against which the backend timeout is measured. This clock excludes the extra time allowed for
-// DNS lookups.
+// timeoutClock returns the current time for the purpose of measuring the backend timeout. Time spent on DNS lookups is
+// subtracted, up to dial.Allowance, because it does not count towards that timeout.
 func (c *Acquisition) timeoutClock(ctx context.Context) time.Duration {
 	return c.Options.Now() - dial.AllowanceUsed(ctx)
 }
 
-// reach opens the stores and resolves the run's tick. On error, it also returns the store that caused the error.
+// reach opens the stores and determines which tick the run belongs to. On error, down is the store that caused it.
 func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 	if down, err := c.open(ctx); err != nil {
 		return down, err
@@ -174,8 +176,9 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// A run that is configured to wait out an outage must detect the outage here, because c.Prepare runs next and cannot
-	// report errors. Test the store by reading its clock, unless resolving the tick has just done so.
+	// c.Prepare runs next and cannot report that the store is down. If the run is configured to wait for the store,
+	// read the store's clock first, so that holder.Reach sees any outage and waits for it to end. A run that has a tick
+	// has just read the clock.
 	askedClock := !c.Tick.At.IsZero()
 	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, c.Options, c.Store.Now)
@@ -239,9 +242,9 @@ func (c *Acquisition) fallbackDown(err error) {
 	}
 }
 
-// others returns the secondary stores to check before the job starts, in case one of them shows that the key is paused or
-// that the run id has already succeeded. The result includes the store that keeps a copy of the history. It omits stores
-// that are known to be unavailable, and the store that receives the lease request first.
+// others returns the job's stores except the first one that receives the lease request and any that are known to be
+// unavailable. The --record store is included. The run checks these stores before it starts the job, because one of
+// them may show that the key is paused or that the run id has already succeeded.
 func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)
@@ -296,8 +299,8 @@ func (c *Acquisition) blame(err error) *Member {
 	return c.asked[max(i, 0)]
 }
 
-// closeUnused disconnects from a store that only receives a copy of the history, because the connection would be idle while
-// the job runs.
+// closeUnused disconnects from the --record store, unless that store also grants leases. The connection would otherwise
+// be idle while the job runs.
 func (c *Acquisition) closeUnused() {
 	if m := c.Set.One(Record); m != nil && m.Roles == Record {
 		m.closeForNow()

@@ -37,9 +37,9 @@ type Marked struct {
 // the key, and a *backends.UsageError if the job's schedule has no such tick. All stores with the Backend role must be
 // available.
 //
-// To avoid marking only some of the stores, MarkDone checks them all before it writes. A run with that id could still start
-// between two writes and make the second fail, so MarkDone marks the main store first. That blocks every such run, except
-// one that cannot reach the main store and starts anyway because of --on-unavailable.
+// MarkDone takes two precautions against marking only some of the stores. It checks every store before writing to any.
+// It also marks the main store first, so that a run with this id cannot start between two writes and make the second
+// write fail. This does not stop a run that cannot reach the main store and starts anyway because of --on-unavailable.
 func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	v := s.Visit(Backend)
 
@@ -77,8 +77,8 @@ func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entr
 	return all
 }
 
-// holderOf describes the run with the given run id if it holds a lease in any store and has not succeeded yet.
-// Otherwise it returns nil.
+// holderOf looks in all stores for a run with this run id that holds a lease and has not succeeded yet. It returns a
+// HeldError that describes the run, or nil if there is none.
 func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	for _, e := range entries {
 		for _, s := range e.States {

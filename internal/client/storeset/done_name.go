@@ -51,9 +51,9 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	return runName{id: id}, nil
 }
 
-// namesIn returns the run ids of the current leases and recent runs in entries, for matching against an operator's input.
-// The result also includes the key's past and present schedules, each with an empty id, so that the input can match a tick
-// that has no recent run.
+// namesIn returns the candidates against which an operator's input is matched to identify a run. There is one for each
+// current lease and recent run in entries. The operator may also mean a tick that has no recent run, so each of the
+// key's past and present schedules is a candidate too, with an empty id.
 func namesIn(entries []*backends.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -69,8 +69,8 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory searches the key's full history in the main store for a run with the given id, and returns the error
-// `refusal` if there is none. It is called only if id matches neither a recent run nor a tick of the job's schedule.
+// nameInHistory looks up the schedule and time zone of a run id in the main store's full history of key. It returns
+// `refusal` if no run has that id. It is the last resort, for an id that is neither a recent run nor a scheduled tick.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 
@@ -82,7 +82,8 @@ func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) 
 	return runName{}, refusal
 }
 
-// noSuchTick returns a usage error that suggests valid ticks. at is id parsed as a time, or zero if id is not a valid time.
+// noSuchTick returns the usage error for a run id that is not a scheduled time, and suggests valid times. If id could
+// be parsed as a time, `at` holds that time; otherwise `at` is zero.
 func noSuchTick(e *backends.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
 	name := func(tick time.Time) string { return tick.UTC().Format(time.RFC3339) }
 

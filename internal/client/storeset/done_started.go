@@ -12,8 +12,9 @@ import (
 
 // neverStarted reports whether runID has no known attempt. It returns false if the main store does not respond.
 //
-// entries contains only the last few runs, but the store keeps attempt counts for longer. To detect an older attempt,
-// neverStarted checks whether the store would refuse a request that is limited to one attempt.
+// An old attempt may be missing from entries, which holds only the last few runs. The store keeps attempt counts for
+// longer, so neverStarted also probes it with a request that allows only one attempt. The store refuses that request if
+// runID has been attempted before.
 func (s *Set) neverStarted(ctx context.Context, entries []*backends.Entry, key, runID string) bool {
 	isAttempt := func(r backends.Record) bool { return r.RunID == runID && health.JobRan(&r) }
 	for _, e := range entries {

@@ -37,8 +37,8 @@ type fallbackIniter struct {
 	backends.Initer
 }
 
-// Whole unwraps a fallback store, so that the caller sees all of its keys. The wrapper shows only the keys that belong to
-// one main store. If b is not such a wrapper, Whole returns b.
+// Whole returns a view of a fallback store that includes all of its keys. A fallback store is normally wrapped so that
+// it shows only the keys of one main store. If b has no such wrapper, Whole returns b.
 func Whole(b full.Backend) full.Backend {
 	if part, ok := b.(interface{ whole() full.Backend }); ok {
 		return part.whole()
@@ -55,8 +55,8 @@ func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store
 func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
 func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
 
-// Claim and Claims are not supported by this wrapper. A claim reserves a key name in a shared fallback store, and the
-// wrapper already makes those reservations itself.
+// Claim and Claims return errors.ErrUnsupported. Callers have no need to reserve key names in the shared fallback
+// store, because f does so automatically.
 func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
 	return backends.Claim{}, errors.ErrUnsupported
 }
@@ -65,8 +65,8 @@ func (f *fallback) Claims(context.Context, ...string) ([]backends.Claim, error) 
 	return nil, errors.ErrUnsupported
 }
 
-// refusedAs sets the key in the refusal err to `key`, the name that the user knows. The fallback store may have reported the
-// key under an internal alias.
+// refusedAs makes a refusal show the key name that the user knows. The fallback store may hold the key under an
+// internal alias, which would otherwise appear in err.
 func refusedAs(key string, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok {
 		held.Key = key
@@ -78,8 +78,8 @@ func refusedAs(key string, err error) error {
 	return err
 }
 
-// with looks up the name under which key is stored in the fallback, and passes that name to the callback. It does not
-// reserve the name for the main store.
+// with calls `do` with the name that key has in the fallback store, which is either the key itself or an alias. It only
+// looks the name up, so a job with another main store can still claim an unused name.
 func (f *fallback) with(ctx context.Context, key string, do func(name string) error) error {
 	name, err := f.keys.name(ctx, key)
 	if err != nil {
@@ -88,8 +88,9 @@ func (f *fallback) with(ctx context.Context, key string, do func(name string) er
 	return refusedAs(key, do(name))
 }
 
-// repeated translates r.Key to its name in the fallback store without contacting the store. It uses the name that was cached
-// when the same run (r.Owner) first requested the key. If no name is cached, found is false and r.Key is unchanged.
+// repeated prepares a request for a key that the same run (r.Owner) has requested before. It replaces r.Key with the
+// key's name in the fallback store, which the first request cached, so the store is not contacted. If no name is
+// cached, found is false and r.Key is unchanged.
 func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool) {
 	r.Main = f.keys.main
 
@@ -100,8 +101,8 @@ func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool)
 	return r, found
 }
 
-// claimed returns r with r.Key replaced by the name that the key has in the fallback store. It reserves that name on first
-// use, because jobs with other main stores may share the fallback.
+// claimed returns r with r.Key replaced by the key's name in the fallback store. Several main stores can share one
+// fallback and use the same key, so the name is reserved for this job's main store on first use.
 func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Request, error) {
 	if mapped, found := f.repeated(r); found {
 		return mapped, nil

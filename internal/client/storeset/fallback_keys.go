@@ -14,9 +14,9 @@ import (
 // Jobs with different main stores can share one fallback store, and do so by default. Two unrelated jobs might both use the
 // key "backup", so this file gives their keys different names in the fallback.
 //
-// The first job to write the key reserves (claims) the name "backup" for its main store, and inherits any data under that
-// name. Keeping the plain name means that data from earlier lockrun versions remains valid, and that a job that selects the
-// fallback store directly with -b uses the same lock.
+// The first job to write the key claims the plain name "backup" for its main store, along with any data under that
+// name. Data from earlier lockrun versions thus remains valid. The job also shares its lock with any job that uses
+// "backup" directly in the fallback store, with -b.
 //
 // For every other main store, the key is stored under an alias of the form "backup~<hash>". Once an alias exists it stays in
 // use, even if "backup" is later removed.
@@ -41,8 +41,8 @@ func stem(key string) string {
 
 func (k keyMap) alias(key string) string { return stem(key) + "~" + digest(k.main+key) }
 
-// find returns the name under which each key is stored in the fallback, and whether this main store has already reserved
-// that name. It does not modify the store.
+// find returns the name that each key has in the fallback store: either the key itself or its alias. claimed[i] is true
+// if names[i] is already reserved for the main store k.main. find does not modify the store.
 func (k keyMap) find(ctx context.Context, keys ...string) (names []string, claimed []bool, err error) {
 	var both []string
 	for _, key := range keys {
@@ -68,7 +68,7 @@ func (k keyMap) find(ctx context.Context, keys ...string) (names []string, claim
 	return names, claimed, nil
 }
 
-// name returns the name under which key is stored in the fallback, without claiming it.
+// name returns the name that key has in the fallback store: either the key itself or its alias. It writes nothing.
 func (k keyMap) name(ctx context.Context, key string) (string, error) {
 	names, _, err := k.find(ctx, key)
 	if err != nil {
@@ -77,8 +77,8 @@ func (k keyMap) name(ctx context.Context, key string) (string, error) {
 	return names[0], nil
 }
 
-// claim returns the name under which key is stored in the fallback, and reserves that name for this main store. Call it before
-// writing to the key.
+// claim returns the key's name in the fallback store, and reserves the name so that jobs with a different main store do
+// not use it too. Call claim before writing to the key.
 func (k keyMap) claim(ctx context.Context, key string) (string, error) {
 	if err := backends.CheckKey(key); err != nil {
 		return "", err
@@ -108,10 +108,10 @@ func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
 	return k.alias(key), err
 }
 
-// list finds this main store's keys in the fallback store, limited to those that begin with sel.Prefix. The result maps the
-// name under which each key is stored to the key as the job knows it.
+// list returns the keys in the fallback store that belong to the main store k.main and begin with sel.Prefix. A key may
+// be stored under an alias, so the result maps each stored name to the original key.
 //
-// A key that no main store has reserved is included only if adopt returns true for it.
+// A key that does not belong to any main store yet is included only if adopt returns true for it.
 func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*backends.Entry) bool) (map[string]string, error) {
 	keys := map[string]string{}
 	for e, err := range k.store.Survey(ctx, backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped}) {
@@ -144,8 +144,8 @@ const (
 	FellBackNote = "under the lease of the fallback " // followed by the name of the fallback
 )
 
-// belongsTo reports whether the entry e, read from the store m, belongs to a job that uses the store set s. Only a fallback
-// store can contain the keys of unrelated jobs.
+// belongsTo reports whether a key found in this store belongs to a job that uses the stores in s. That is always true
+// except in a fallback store, which unrelated jobs may share.
 func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
 	return m.Roles != Fallback || usesFallback(e, s.Name())
 }

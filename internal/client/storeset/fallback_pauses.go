@@ -24,9 +24,9 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob prevents a bulk pause from also pausing an unrelated job that has the same key and uses the fallback store
-// directly. If there is such a job, spareLocalJob reserves an alias for key in the fallback store, so that the pause is
-// written under the alias.
+// spareLocalJob handles a name clash before a bulk pause. An unrelated job may use the fallback store as its own main
+// store, under the same key, and must not be paused. If there is such a job, spareLocalJob reserves a different name
+// for key in the fallback store, and the pause is then written under that name.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
 		if err != nil {
@@ -44,8 +44,8 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 // heldInMainToo reports whether a run that holds e.Key in the fallback store also holds it in the main store. If so, the
 // fallback's key belongs to a job of that main store.
 //
-// This check is needed while an older lockrun version is running a job for the first time. Older versions do not tag a key
-// with its main store, and the job has no run record yet that would show the connection.
+// Normally a tag on the key, or one of its run records, identifies the main store. Neither exists while an older
+// version of lockrun, which writes no tags, is running a job for the first time.
 func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
 	main, err := f.main.Open()
 	if err != nil || len(e.Running()) == 0 {
@@ -81,9 +81,10 @@ func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error)
 	return f.ownRules(rules), err
 }
 
-// ownRules returns the pause rules that apply to the jobs of f.main: all rules for key prefixes, and the host rules that
-// were set for f.main. Because several main stores can share the fallback, a host rule is stored with a tag that identifies
-// its main store. ownRules removes that tag.
+// ownRules filters the fallback store's pause rules down to those that apply to the main store f.main.
+//
+// Several main stores can share the fallback. A rule that pauses a key prefix applies to all of them. A rule that
+// pauses a host is tagged with the one main store to which it applies, and is returned without the tag.
 func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRule) {
 	ours := string(backends.HostScope("").Under(f.keys.main))
 

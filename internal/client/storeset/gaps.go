@@ -67,8 +67,9 @@ func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch
 
 // recordsAndGaps returns the records that match q from all stores, including records for ranges of missed ticks.
 //
-// One store may consider a tick missed although another store saw it run, so missed ticks are computed from the merged data
-// of all stores. They are left out of the query to each individual store, where they would use up part of q.Limit.
+// One store may consider a tick missed although another store saw it run, so missed ticks are computed from the merged
+// data of all stores. The query to each individual store excludes missed ticks, so that they do not use up part of
+// q.Limit.
 func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
 	if !q.AsksFor(backends.Missed) {
 		return r.allRecords(ctx, q, sel)

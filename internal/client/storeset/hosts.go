@@ -10,14 +10,16 @@ import (
 	"github.com/lockrun/lockrun/internal/roster"
 )
 
-// withRosters selects all keys, and loads the data for each key's roster: the list of hosts that have requested the key.
+// withRosters selects all keys, with the data that shows which hosts have requested each key: the key's roster of
+// hosts, and the history records that the roster does not include yet.
 var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
 
-// PauseHost drains the host `holder`, so that no new runs start there. It writes a pause rule to every available store, and
-// fails if a store with the Backend role is unavailable. `seen` reports whether the host has recently used any key.
+// PauseHost prevents new runs from starting on the host named holder. It writes a pause rule to every available store,
+// and fails if a store with the Backend role is unavailable. seen reports whether the host has recently used any key.
 //
-// PauseHost then rewrites every key, as Pause does. This wakes the host's waiting runs, and makes any lease request in
-// progress fail its compare-and-swap. Otherwise such a request could start a job after AwaitHost had found the host idle.
+// A lease request that is already in progress could miss the rule, and start a job after AwaitHost has found the host
+// idle. Like Pause, PauseHost therefore rewrites every key's document, which makes such a request fail its
+// compare-and-swap. The write also wakes the host's waiting runs.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
 	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {

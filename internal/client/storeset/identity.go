@@ -39,7 +39,8 @@ func (a identity) same(b identity) bool {
 		return a.owner == b.owner
 	}
 
-	// Compare the times as well as the process, because containers reuse process IDs quickly.
+	// The same host and PID do not prove that a and b are the same run, because containers reuse PIDs quickly. The
+	// fencing tokens or the times must match too.
 	apart := min(a.started.Sub(b.started).Abs(), a.ended.Sub(b.ended).Abs())
 	sameToken := a.token != 0 && a.token == b.token
 
@@ -89,7 +90,7 @@ func unite(first, more []backends.Record) []backends.Record {
 // complete fills in missing details of the record `own`, using another store's record of the same run.
 func complete(own *backends.Record, other backends.Record) {
 	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
-		// The run did not really crash: its result reached only the other store.
+		// The run only appears to have crashed, because its result reached only the other store.
 		*own = backends.Complete(*own, other)
 	}
 

@@ -216,7 +216,8 @@ func pollDelays() backends.Backoff {
 	return backends.Backoff{First: 50 * time.Millisecond, Most: time.Second}
 }
 
-// find returns, sorted, the selected keys for which match is true in any store that has one of the roles.
+// find looks up `keys` in every store that has one of the given roles. It returns the sorted names of the keys that
+// satisfy `match` in at least one store.
 func (v *Visit) find(ctx context.Context, roles Role, keys Keys, match func(*backends.Entry) bool) []string {
 	return v.findIn(ctx, roles, backends.Selection{Keys: keys.Names, Prefix: keys.Prefix}, match)
 }

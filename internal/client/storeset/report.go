@@ -22,8 +22,8 @@ type Report struct {
 
 var _ survey.Source = Report{}
 
-// Now returns the time on the main store's clock. If the main store fails and r.StandIn is set, Now tries the stores with
-// the Record or Fallback role.
+// Now returns the time on the main store's clock. If the main store fails and r.StandIn allows another store to be used
+// instead, Now tries the record store and the fallback store.
 func (r Report) Now(ctx context.Context) (time.Time, error) {
 	now, err := r.clockOf(ctx, r.Main())
 	if err == nil || !r.StandIn {

@@ -40,8 +40,8 @@ type Stopped struct {
 	Reason string // the reason in the job's record
 }
 
-// Stop sends a stop request to the holders of a key, and waits for their jobs to end. It identifies the holders in all stores
-// first, so that it cannot stop a run that acquires the key later.
+// Stop sends a stop request to the holders of a key, and waits for their jobs to end. It lists the holders in all
+// stores before sending any request, to avoid stopping a new run that acquires the key in the meantime.
 //
 // Stop returns the jobs that were sent a request, even if it also returns an error because a required store is
 // unavailable. If no job is running, it returns ErrNotHeld.

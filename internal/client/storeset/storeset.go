@@ -153,8 +153,8 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add adds the store m to the set. If m is only a fallback, Add wraps it to hide the keys of jobs that have a different
-// main store, because such jobs can share one fallback.
+// Add adds the store m to the set. Jobs with different main stores can share a fallback store, so if m is only a
+// fallback, Add wraps it to hide the keys that belong to main stores other than s.Main().
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {

@@ -62,8 +62,8 @@ func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason 
 	}
 }
 
-// recordUnlock reports a forced unlock to the record store, an optional store that keeps a copy of the job's history. A
-// run normally writes its own result to that store, but the unlocked run may be dead.
+// recordUnlock records a forced unlock in the optional store that keeps a copy of the job's history (--record). It does
+// so on behalf of the unlocked run, which would normally write its own result there but may be dead.
 func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string) {
 	l := ended[0]
 	if l.Ended || l.Job != "" || slices.ContainsFunc(ended, func(l lease) bool { return l.member.Is(Record) }) {

@@ -39,9 +39,9 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately is a value for Feed.First that reads only the last few minutes of a key's history. The first poll cannot skip those
-// minutes, because later polls search them for records that were written late, and would mistake the existing records for
-// new ones.
+// Lately, when used as Feed.First, limits the first poll of a key to the last few minutes of its history. That is the
+// minimum, because later polls reread those minutes to catch late writes, and would report the existing records as new
+// if the first poll had skipped them.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
@@ -70,7 +70,8 @@ type News struct {
 	Correction bool // the outcome has changed since the last delivery, for example from crashed to lost
 }
 
-// AllNew returns all records of e as News, for callers that read once instead of polling.
+// AllNew treats every record of e as new, and wraps each in a [News]. It is for callers that read once instead of
+// polling.
 func AllNew(e *backends.Entry) []News {
 	all := make([]News, len(e.Records))
 	for i := range all {
@@ -82,8 +83,8 @@ func AllNew(e *backends.Entry) []News {
 
 var seed = maphash.MakeSeed()
 
-// ID returns a hash that identifies a record's run, and is valid only within this process. Records of the same run from
-// different stores have the same ID, provided that they have an Owner.
+// ID returns a hash that identifies the run described by r. The hash is valid only within this process. If Owner is
+// set, records of the same run from different stores have the same ID.
 func ID(r *backends.Record) uint64 {
 	type identity struct {
 		key, holder string
@@ -139,8 +140,8 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	return nil
 }
 
-// since returns the time from which the next poll must read the records of finished runs, or of refused runs if refusal
-// is true. Consecutive polls overlap, because records can be written late.
+// since returns the time from which the next poll must read the history. The time applies to refused runs if refusal is
+// true, and to finished runs otherwise. Each poll overlaps the previous one, because records can be written late.
 func (p progress) since(refusal bool) time.Time {
 	if refusal {
 		return time.Unix(p.refusals, 0).Add(-lateRefusal)
@@ -154,9 +155,11 @@ func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key. New run records
-// keep the cached roster current, but do not show that an operator has removed a host. The feed therefore rereads the roster
-// periodically, when the key changes, and at every poll while a host has stopped sending requests (p.silent).
+// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key.
+//
+// The feed updates its cached roster from new run records, but only a reread shows that an operator has removed a host.
+// The feed rereads periodically and when the key changes. If a host has stopped sending requests (p.silent), the feed
+// rereads at every poll.
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
@@ -253,8 +256,8 @@ func (f *Feed) advance(e *backends.Entry) {
 	f.keys[e.Key] = p
 }
 
-// Every store returns at least the last fewestRecent runs in Entry.Recent. A shorter list is therefore the key's entire
-// history.
+// fewestRecent is the minimum number of runs that a store returns in Entry.Recent, if the key has had that many. A
+// shorter list is therefore the key's entire history.
 const fewestRecent = 5
 
 // noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the last poll, so that

@@ -37,7 +37,7 @@ const (
 	unreachable          // a connection was refused, so requests fail quickly instead of hanging
 )
 
-// Tried records the result of one try of a request.
+// Tried records whether the store responded. Call it each time a request returns, including each retry.
 func (c *Contact) Tried(err error, now time.Duration) {
 	if KindOf(err) != Unanswered {
 		c.answered(now)
@@ -63,14 +63,15 @@ func (c *Contact) answered(now time.Duration) {
 	c.latestUp = now
 }
 
-// StopObserving records that the run will send no requests for a while. It resets the store's observed uptime
-// (answeredFor) to zero, because the run would not notice an outage during that time.
+// StopObserving records that the run will send no requests for a while. An outage during that time would go unnoticed,
+// so c.answeredFor starts again from zero at the store's next response.
 func (c *Contact) StopObserving() { c.answering = false }
 
-// HasFailed reports whether any try has failed.
+// HasFailed reports whether any request to the store has failed, even if a retry then succeeded.
 func (c *Contact) HasFailed() bool { return c.failures > 0 }
 
-// requestFailed records that every try of a request has failed. again is true if the previous request failed too.
+// requestFailed records that a request has failed despite any retries. `again` is true if the previous request failed
+// too.
 func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	if !again {
 		c.downSince = now
@@ -84,14 +85,14 @@ func (c *Contact) requestFailed(err error, now time.Duration, again bool) {
 	c.noteOutage()
 }
 
-// noteOutage records a store outage by raising c.worst, the most severe failure seen so far, to at least `failed`.
+// noteOutage records that the store has been unavailable, and not merely slow, at some point during this run.
 func (c *Contact) noteOutage() { c.worst = max(c.worst, failed) }
 
 // refused clears the error state after the store has refused a lease because the key is held or paused. That is a normal
 // response, so any earlier error, such as a missing permission, is considered resolved.
 //
-// Do not call it for a refusal of kind [Settling]. That response involves no write, so the run might still lack write
-// permission.
+// Do not call it if the store refused a free key because of a recent outage ([Settling]). That response involves no
+// write, so the run might still lack write permission.
 func (c *Contact) refused() { c.inError = false }
 
 // answeredFor returns how long the store has been responding without a failure.

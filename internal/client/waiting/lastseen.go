@@ -35,13 +35,15 @@ func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
 	return seen, m.Store.downSince + seen.Left
 }
 
-// lastSeenDeadline returns the time at which the run stops waiting for the lease or pause that it saw before the outage.
+// lastSeenDeadline applies to a run that was blocked by a lease or pause when the store failed. It returns the time at
+// which that lease or pause expires, or the run's deadline for getting the key if that is earlier.
 func (m *moment) lastSeenDeadline() time.Duration {
 	_, over := m.lastSeen()
 	return min(over, m.keyDeadline())
 }
 
-// withLastSeen adds ErrLastSeen to failure if the lease or pause seen before the outage may still be in effect.
+// withLastSeen prevents --on-unavailable from starting the job if the key was held or paused before the store failed,
+// and may still be. It does so by adding ErrLastSeen to the store's error, `failure`.
 func (m *moment) withLastSeen(failure error) error {
 	seen, over := m.lastSeen()
 	if m.now >= over {

@@ -13,14 +13,15 @@ import (
 // The delay is called the settling period, and lasts until the run has seen the store respond for a few seconds without a
 // failure. During that period, lease requests carry a backends.Caution, which allows the store to refuse a key that is free.
 //
-// A run that is refused a free key must wait rather than skip its job, because no other run holds the key. Such a
-// refusal does not prove that the store is healthy: even a store with a full disk can refuse a lease, which involves no
-// write. If a request fails, the settling period starts again, and the usual time limits for store failures apply.
+// A run that is refused for this reason must wait rather than skip its job, because no other run holds the key.
+//
+// The store may still be unhealthy: a refusal needs no write, so even a store with a full disk can send one. If a later
+// request fails, the settling period starts again, and the usual time limits for store failures apply.
 
 const (
-	// ReportTime is how long the store must have been responding without a failure before a run repeats a tick or run id
-	// whose last attempt has no recorded result. The original job may have finished during an outage, and its host needs
-	// this time to record the result.
+	// ReportTime is the time that a host is given to record the result of a job that finished during an outage. If the
+	// last attempt of a tick or run id has no recorded result, a run starts another attempt only after the store has
+	// responded without a failure for this long.
 	ReportTime = 4 * time.Second
 
 	// requeueTime is how long a run waits after an outage before it acquires a free key, so that other waiting runs can
@@ -28,24 +29,24 @@ const (
 	requeueTime = lateReleaseTime + time.Second
 )
 
-// Caution returns the restrictions to attach to a lease request that is sent at the given time. Shortly after a possible
-// store outage, they can make the request fail even though the key is free. This gives the runs that were disconnected time to
-// report their results and rejoin the queue.
+// Caution returns the restrictions to attach to a lease request that is sent at the given time. After a possible store
+// outage, the runs that were disconnected need time to report their results and rejoin the queue. For a short period,
+// the restrictions can therefore cause the request to be refused even though the key is free.
 func Caution(run Run, seen Seen, now time.Duration) backends.Caution {
 	caution, _ := (&moment{Run: run, Seen: seen, now: now}).caution()
 	return caution
 }
 
-// caution returns flags for the next lease request. The flags allow the store to refuse a free key shortly after an outage,
-// so that other runs have time to record their results and rejoin the queue. settledAt is the earliest time at which one of
-// the flags is no longer needed.
+// caution returns flags for the next lease request. After an outage, other runs need time to record their results and
+// rejoin the queue, so the flags let the store refuse the request even if the key is free. settledAt is the time at
+// which the first of these flags expires.
 func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
 
-	// reportTime is how long to wait for the previous lease holder to record its result. Wait longer if the store has
-	// rejected this run's password: the holder's password was probably rejected too, and the holder may still be backing
-	// off.
+	// reportTime is how long to wait for the previous lease holder to record its result. If the store was rejecting
+	// this run's password, it probably rejected the holder's too. Allow extra time in that case, because the holder
+	// backs off before it tries again.
 	reportTime := ReportTime
 	if m.Store.passwordRejected {
 		reportTime += backoff.Postponement
@@ -55,7 +56,8 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 		c.Unreported, settledAt = true, m.now+reportTime-answeredFor
 	}
 
-	// If the store refused connections, other runs have no hung requests to wait for, so a shorter delay is enough.
+	// requeue is how long to let other runs rejoin the queue after an outage. It normally includes time for their hung
+	// requests to time out. If the store refused connections, those requests failed immediately, so wait less.
 	requeue := requeueTime
 	if m.Store.worst == unreachable {
 		requeue = ReportTime
@@ -79,11 +81,11 @@ func (m *moment) waitDeadline() time.Duration {
 	return max(m.keyDeadline(), m.storeDeadline())
 }
 
-// cautionForQueue is like m.caution, but for a run that is about to wait in the key's queue. It returns the flags that
-// delay acquiring a free key after an outage, and the time at which to request the lease again.
+// cautionForQueue returns the restrictions that apply while the run waits in the key's queue, and the time at which to
+// request the lease again. The restrictions stop the run from acquiring a free key just after an outage.
 //
-// It returns no flags if the run is waiting only because the key is busy. The flags must expire within seconds, but a
-// busy key can keep the run in the queue for much longer.
+// Unlike m.caution, it returns none if the run is waiting only because the key is busy. That wait can be long, and the
+// restrictions must last only a few seconds.
 func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	c, settledAt := m.caution()
 
@@ -96,8 +98,8 @@ func (m *moment) cautionForQueue() (backends.Caution, time.Duration) {
 	return c, settledAt
 }
 
-// afterSettlingRefusal returns the next step when the key is free, but the store refused the lease to give other runs time
-// to reconnect after a possible outage.
+// afterSettlingRefusal returns the next step after the store has refused a lease even though the key is free. The store
+// does this briefly after a possible outage, so that other runs have time to reconnect.
 func (m *moment) afterSettlingRefusal() Step {
 	failedMeanwhile := m.latest == Settling && m.Store.failures > m.failuresAtSettling
 	m.failuresAtSettling = m.Store.failures

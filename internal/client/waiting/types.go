@@ -8,12 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/cause"
 )
 
-// This file defines the inputs and outputs of Next. All points in time are readings of the boot clock.
+// This file defines the inputs and outputs of Next. A point in time is expressed as the duration since the host booted;
+// see package boottime.
 
 // Forever represents an unlimited duration, or a deadline that is never reached.
 const Forever = time.Duration(1<<63 - 1)
 
-// noWait is a deadline that has always passed, so the run gives up immediately.
+// noWait is a deadline in the distant past, which makes the run give up immediately.
 const noWait = -Forever
 
 // Run holds the settings of a run, which do not change while it waits.
@@ -72,8 +73,8 @@ type Answer struct {
 	Vetoed  bool             // only an additional store refused the request
 	Reserve bool             // the run polled the key occasionally instead of watching it from the queue
 
-	// LastSeen is the lease or pause that most recently blocked this run. If the store then fails, a run with
-	// --on-unavailable run or fallback waits for LastSeen to expire before it starts the job.
+	// LastSeen is the lease or pause that most recently blocked this run. If the store then fails, the job must not
+	// start until LastSeen has expired, even if --on-unavailable is set to "run" or "fallback".
 	LastSeen *backends.HeldError
 }
 
@@ -122,7 +123,7 @@ type Step struct {
 	Err        error            // for GiveUp and End: the result; for Sleep: the failure to report
 }
 
-// Action is the kind of a step.
+// Action specifies what a waiting run must do in its next [Step].
 type Action int
 
 const (
@@ -142,7 +143,7 @@ const (
 	StoreLost                   // the store has failed while the run was waiting for the key, and the wait continues
 )
 
-// later returns the time that is d after t.
+// later returns t + d, or Forever if d is Forever or the sum would overflow.
 func later(t, d time.Duration) time.Duration {
 	if d == Forever || (t > 0 && d > Forever-t) {
 		return Forever

@@ -15,9 +15,9 @@
 // the limit is skipped.
 //
 //	another run, or a pause          --wait
-//	a run of the same tick or id     the longer of --wait and --standby, which then also applies to later blockers
+//	a run of the same tick or id     the longer of --wait and --standby, even if the blocker later changes
 //	a holder that --replace stops    --wait if set; otherwise until the holder stops, if it honours stop requests
-//	a dead waiter                    one extra minute regardless of options, because otherwise no host might run the job
+//	a dead waiter's queue entry      one extra minute regardless of options, because otherwise no host might run the job
 //	a provisional lease              the same as for a dead waiter
 //
 // # Waiting during an outage
@@ -109,8 +109,8 @@ func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
 
-// Next returns the updated state and the next step, given the result of the previous step. Pass a zero
-// Answer on the first call.
+// Next decides what a run does next while it determines its tick or acquires its lease: send a request, wait or stop.
+// `answer` is the result of the previous step, or zero on the first call. Pass the returned Seen to the next call.
 func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	m := &moment{Run: run, Seen: seen, answer: answer, now: now}
 
@@ -156,8 +156,9 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// Restart the --wait period if the store has just recovered from an outage, but do not extend it past --standby. The job
-	// that holds the key may have finished during the outage, and its host needs time to release the lease.
+	// A run with --standby can use up its whole --wait period during a store outage. Restart that period when the store
+	// recovers, because the job that holds the key may have finished meanwhile, and its host needs time to release the
+	// lease. --standby still limits the total wait.
 	//
 	// For example, a run with --wait 30s and --standby 2h may have waited an hour for the store. It now waits another 30
 	// seconds for the key instead of giving up immediately.
@@ -191,7 +192,7 @@ func (m *moment) outageDeadline() time.Duration {
 	return m.storeDeadline()
 }
 
-// errorDeadline returns the time at which the run stops retrying a store error other than an outage.
+// errorDeadline returns when the run stops retrying an error that is not a store outage, such as a rejected password.
 func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 	mustRun := m.IfDown == Awaits && max(m.Standby, m.CatchUp) > 0
 
@@ -229,8 +230,8 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// Mark this request as the last one if the run's time limit has passed and cannot change. With --standby or --replace,
-	// the response can still extend the limit, depending on who holds the key.
+	// A request that is sent after the deadline for acquiring the key is normally the run's last. With --standby or
+	// --replace it may not be, because the deadline depends on who holds the key, so the response can still extend it.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -269,9 +270,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// Do not send a final request (Step.Last) during the --standby period, because the store records a refused final request
-	// as a skipped run. If another host has just started the same tick, this run must instead keep waiting, ready to take
-	// over.
+	// When its wait ends, a run normally sends one final request (Step.Last), and a refusal is recorded as a skipped
+	// run. Do not send it during the --standby period: another host may have just started the same tick, and this run
+	// must then keep waiting, ready to take over.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -289,8 +290,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// With the default outage policy (Awaits), a transient refusal does not move the run to the queued phase. The key may
-	// merely be reserved by another run that never starts its job.
+	// A transient refusal may only mean that another run has reserved the key, and that run may never start its job.
+	// With the default outage policy (Awaits), stay in the acquiring phase, because a queued run may wait longer for an
+	// unavailable store; see outageDeadline.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -322,9 +324,9 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// mayContinue is true if the job may start during a store outage (--on-unavailable run or fallback). Such a run must
-	// watch the key continuously instead of polling, because it needs to know whether the key was held just before the
-	// store failed.
+	// With --on-unavailable run or fallback, the job may start during a store outage, but must first wait for any lease
+	// that was held when the store failed. Occasional polling could miss that lease, so such a run must watch the key
+	// continuously.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -335,8 +337,8 @@ func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
 	m.hasQueued = m.hasQueued || m.answer.Reserve // a standby that only polls has no queue position to restore after an outage
 
-	// Treat a failure to join the queue as a store outage, because other runs may have failed to join too. After an
-	// outage, each run waits briefly before acquiring the key, so that the original queue order can be restored.
+	// If this run failed to join the queue, other runs may have failed too. Treat that as a store outage, so that the
+	// run waits briefly before acquiring the key and the others can rejoin in their original order.
 	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -350,12 +352,12 @@ func (m *moment) afterQueue() Step {
 		return m.ask()
 	}
 
-	// Remember a store error, because the same failure may have prevented the current holder from releasing its lease.
-	// limitFor may then allow this run to wait longer.
+	// If the store has failed, the key may still be held only because its holder was unable to release it. Record the
+	// failure, so that limitFor can extend this run's wait.
 	m.failedSince = m.failedSince || hasFailed
 
-	// Sleep to avoid a busy loop if the key may be paused in only one of several stores. The store in which the run queues
-	// could see the key as free, and end every wait immediately.
+	// With several stores, the key may be paused in one store but free in the store where the run is queued. Every wait
+	// in that queue would then return immediately, so sleep to avoid a busy loop.
 	pausedElsewhere := m.SeveralStores && m.Refusal.Paused
 	if hasFailed || pausedElsewhere {
 		return Step{Do: Sleep, Until: m.keyDeadline()}
@@ -363,9 +365,9 @@ func (m *moment) afterQueue() Step {
 	return m.ask()
 }
 
-// extendWait lets a run retry for up to longestTransient past its deadline when the key is blocked only temporarily, for
-// example by the queue entry of a dead process. Retrying is worthwhile because the key may soon be free, or be acquired
-// by a run for which --standby allows a longer wait.
+// extendWait lets a run retry for up to longestTransient past its deadline when the key is blocked only temporarily,
+// for example by the queue entry of a dead process. The key may soon be free. It may also be acquired by another run of
+// the same tick or run id, in which case --standby lets this run wait longer.
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -376,8 +378,9 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// Restart the request timeout after a sleep, unless the run is waiting for the store to become stable after a failure.
-	// Without that exception, a flapping store could make the run wait forever.
+	// The request timeout counts from m.wokeAt, and normally restarts after each sleep. Do not restart it while the run
+	// is waiting for a failed store to prove stable, or a store that keeps failing and recovering could make the run
+	// wait forever.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
@@ -389,7 +392,7 @@ func (m *moment) afterSleep() Step {
 	return m.ask()
 }
 
-// afterFailure decides whether to retry or give up after a store failure. All phases use this policy.
+// afterFailure decides whether to retry or give up after a store failure, in any phase of waiting.
 func (m *moment) afterFailure(err error) Step {
 	waitsAlready := m.Refusal != nil || m.latest == Settling || m.failedSince || m.Store.worst != none
 	m.Store.requestFailed(err, m.now, m.latest == Unanswered)
@@ -404,9 +407,9 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// If the latest retry hung until the run's deadline, send one more short request before giving up, because the store may
-	// have recovered while that retry was stuck. Do not shorten every retry's timeout instead, because a slow store would
-	// have less time to respond.
+	// If the latest retry hung until the run's deadline, the store may have recovered in the meantime, so send one more
+	// short request before giving up. A shorter timeout for every retry would also detect the recovery, but would give
+	// a slow store less time to respond.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 

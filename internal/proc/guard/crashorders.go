@@ -11,9 +11,10 @@ import (
 // release. The guard follows them after lockrun has died and the job is confirmed dead. They may
 // contain passwords, so they are sent over a socket instead of on the command line.
 //
-// To follow them, the guard switches to lockrun's working directory and environment, and returns
-// from init so that main runs. No exec is involved, so this works even if the lockrun binary has
-// been replaced or deleted.
+// The guard runs inside this package's init function. To follow the orders, it switches to
+// lockrun's working directory and environment, and lets init return so that main can do the
+// cleanup. No exec is involved, so this works even if the lockrun binary has been replaced or
+// deleted.
 type CrashOrders struct {
 	Text string // opaque to this package; main reads it with [Orders]
 	Dir  string

@@ -25,7 +25,7 @@ type Command struct {
 	Slack time.Duration // timer slack; see SetTimerSlack
 }
 
-// Open sends c to the gate process, which then execs the command.
+// Open starts the command by sending c to the gate, a helper process that is waiting to exec it.
 func (s Socket) Open(c Command) error {
 	body := appendText(nil, c.Path)
 	body = appendList(body, c.Argv)

@@ -131,9 +131,9 @@ func (w *watcher) awaitAssignment() error {
 	}
 }
 
-// guardJob watches the job until lockrun dies, and then kills the job. If any of the job's processes
-// may have survived, the lease must stay held, so guardJob discards the instructions for releasing
-// it (w.crashOrders).
+// guardJob watches the job until lockrun dies, and then kills the job. If any of the job's
+// processes may have survived, guardJob clears w.crashOrders so that the guard does not release the
+// lease.
 func (w *watcher) guardJob() {
 	// Raise the guard's priority so that it can kill the job promptly on a busy host. The call
 	// fails without privileges, which is harmless.
@@ -158,9 +158,9 @@ func (w *watcher) guardJob() {
 // proveJobGone waits until all of the job's processes are confirmed dead, so that the lease can be
 // released safely. It returns false on timeout, or immediately if there is no lease to release.
 //
-// The timeout is normally proofTimeout. With the SQLite store, the guard waits until the lease
-// expires if necessary, because exiting would release the lease by closing its lock files
-// (w.job.Keep).
+// The timeout is normally proofTimeout. A SQLite lease, however, is released as soon as the guard
+// exits and its lock files (w.job.Keep) are closed. With SQLite, the guard therefore keeps waiting
+// until the lease expires, if necessary.
 func (w *watcher) proveJobGone() bool {
 	keepsFiles := len(w.job.Keep) > 0
 	needed := keepsFiles || w.crashOrders != nil

@@ -33,9 +33,9 @@ func OwnerEnv(owner string) string {
 	return ownerVariable + "=" + owner
 }
 
-// SeesAll reports whether /proc shows every process and lists the children of each. This is one of
-// two requirements for confirming that all of a job's processes are dead. The other is that lockrun
-// is a subreaper, which inherits the job's orphans.
+// SeesAll reports whether /proc shows every process and lists the children of each. The guard can
+// confirm that all of a job's processes are dead only if SeesAll is true and lockrun is a
+// subreaper, which inherits the job's orphans.
 func SeesAll() bool { return hasProc && proctable.SeesAll() }
 
 // job tracks the processes that the guard has identified as part of the job.

@@ -11,9 +11,9 @@
 // between fork and exec.
 //
 // Both helpers run from this package's init function, before the store client libraries are
-// initialised. On Linux, this package must not import os or strings, even indirectly: Go
-// initialises a package only after its imports, so those libraries could then be initialised
-// first.
+// initialised. To preserve that order on Linux, this package must not import os or strings, even
+// indirectly. Go would postpone the init function until those imports were initialised, and could
+// initialise the client libraries in the meantime.
 package guard
 
 import (
@@ -21,8 +21,8 @@ import (
 	"syscall"
 )
 
-// Process names of the guard and the gate. The names do not contain "lockrun", so that `pkill
-// lockrun` does not kill the guard.
+// Process names of the guard, which watches the job, and of the gate, which execs the command. The
+// names do not contain "lockrun", so that `pkill lockrun` does not kill the guard.
 const (
 	Name     = "job-guard"
 	GateName = "job-gate"
@@ -53,8 +53,9 @@ func init() {
 	}
 }
 
-// isFor reports whether env contains every entry of Environment(name). Extra entries are allowed,
-// because macOS adds its own variables.
+// isFor reports whether env marks this process as the named helper, which is the case if it
+// contains every entry of Environment(name). Extra entries are allowed, because macOS adds its own
+// variables.
 func isFor(name string, env []string) bool {
 	return !slices.ContainsFunc(Environment(name), func(v string) bool { return !slices.Contains(env, v) })
 }

@@ -31,8 +31,8 @@ import (
 // takes time, and can miss a chain of workers in which each starts the next and exits. In the
 // kernel's list, each worker appears before its predecessor disappears.
 
-// proofTimeout is how long the guard waits for processes that might belong to the job to exit. For
-// example, the guard of a nested lockrun may still be killing its own job.
+// proofTimeout is how long the guard waits for a process to exit if that process might belong to
+// the job. For example, the guard of a nested lockrun may still be killing its own job.
 const proofTimeout = 2 * time.Second
 
 // proof holds the state needed to verify, after lockrun has died, that no process of the job has
@@ -66,10 +66,9 @@ func (j *job) awaitProof(limit time.Duration) bool {
 	return true
 }
 
-// noneFromJob reports whether it is certain that no sibling of this process belongs to the job.
-// Siblings matter because, when lockrun dies, this process and the job's orphans get the same new
-// parent. As a side effect, noneFromJob kills siblings whose environment identifies them as part of
-// the job.
+// noneFromJob looks for surviving job processes among the guard's siblings, because the guard and
+// the job's orphans get the same new parent when lockrun dies. It returns true only if it can rule
+// out every sibling. It also kills any sibling whose environment shows that it belongs to the job.
 func (p *proof) noneFromJob() bool {
 	var found bool
 	p.self, found = proctable.Read(syscall.Getpid())
@@ -86,9 +85,9 @@ func (p *proof) noneFromJob() bool {
 	return exact && harmless && syscall.Getppid() == p.self.Parent
 }
 
-// allHarmless reports whether it is certain that none of the given processes, and none of their
-// descendants, is a live process of the job. It has two side effects: it records zombies in p.dead,
-// and kills suspect processes whose environment identifies them as part of the job.
+// allHarmless reports whether the given processes and their descendants are all certain to be either
+// dead or unrelated to the job. It has two side effects: it records zombies in p.dead, and kills
+// suspect processes whose environment identifies them as part of the job.
 func (p *proof) allHarmless(children []int) bool {
 	all := true
 
@@ -109,8 +108,8 @@ func (p *proof) allHarmless(children []int) bool {
 	return all
 }
 
-// harmless reports whether it is certain that neither child nor any of its descendants is a live
-// process of the job.
+// harmless reports whether child and all of its descendants are known to be either dead or
+// unrelated to the job.
 func (p *proof) harmless(child proctable.Process) bool {
 	switch {
 	case child.PID == p.self.PID:
@@ -127,13 +126,12 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// The guard has found and killed every job process that started before the time p.Surveyed. An
-	// older process that is still alive is therefore not part of the job. proctable.Tick allows for
-	// rounding in the start time.
+	// A live process that started before p.Surveyed cannot belong to the job, because the guard has already killed
+	// every job process of that age. Start times are rounded, so add their resolution, proctable.Tick, as a margin.
 	old := other.Start+proctable.Tick < p.Surveyed
 
-	// The job has its own process group, so a process in lockrun's group belongs to lockrun's
-	// caller, such as a shell that restarts lockrun in a loop.
+	// A process in lockrun's process group is not part of the job, which has a separate group. It
+	// belongs to lockrun's caller, such as a shell that restarts lockrun in a loop.
 	inCallersGroup := other.Group == p.LockrunGroup && other.Session == p.self.Session
 
 	return old || inCallersGroup || p.startedBySystemd(other)

@@ -107,7 +107,7 @@ func (s Socket) write(data []byte, files []int) error {
 	return nil
 }
 
-// read returns exactly size bytes, and the files that came with them.
+// read returns exactly size bytes from the socket, and any file descriptors that were sent with them.
 func (s Socket) read(size int) (data decoder, files []int, err error) {
 	data = make(decoder, size)
 	control := make([]byte, syscall.CmsgSpace(4*maxFiles))

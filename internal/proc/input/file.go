@@ -69,7 +69,8 @@ func (f *file) stopFeed() {
 	}
 }
 
-// restore points f.fds at the inherited file again, if f.replay has replaced them.
+// restore undoes f.replay, so that the command's input descriptors refer to the file that lockrun
+// inherited.
 func (f *file) restore() {
 	f.stopFeed()
 	if f.original != nil {
@@ -79,16 +80,17 @@ func (f *file) restore() {
 	}
 }
 
-// skipConsumed advances the inherited descriptor past the input that the last retry has read, as if the
-// command had read it directly. Otherwise the parent process would process that input a second time.
+// skipConsumed advances the inherited descriptor to where the command stopped reading. A retried command reads from a
+// reopened file with its own offset, so the parent process would otherwise read the same input again.
 func (f *file) skipConsumed() {
 	consumed, err := unix.Seek(f.fds[0], 0, io.SeekCurrent)
 	if err != nil || consumed <= f.start { // a pipe has no offset
 		return
 	}
 
-	// Advance the shared offset to `consumed`. Use a relative seek, because an absolute seek could
-	// move the offset backwards if another process has just read further.
+	// The inherited descriptor shares its file offset with other processes. Advance it with a
+	// relative seek, because an absolute seek could move it backwards if one of them has just read
+	// further.
 	if shared, err := f.original.Seek(0, io.SeekCurrent); err == nil && shared < consumed {
 		_, _ = f.original.Seek(consumed-shared, io.SeekCurrent)
 	}

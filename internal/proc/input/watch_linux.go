@@ -17,8 +17,8 @@ type readWatch struct {
 	pipes map[int]int // file descriptors, by watch descriptor
 }
 
-// watchReads starts watching for reads from each descriptor in pipes, a map keyed by descriptor. It
-// returns nil if the map is empty or inotify is unavailable.
+// watchReads uses inotify to detect reads from pipes. The map's keys are the file descriptors, and
+// its values are ignored. It returns nil if the map is empty or inotify is unavailable.
 func watchReads(pipes map[int]int) *readWatch {
 	if len(pipes) == 0 {
 		return nil

@@ -10,8 +10,8 @@ import _ "github.com/lockrun/lockrun/internal/proc/guard" // initialise guard fi
 
 func init() { reserve(false) }
 
-// reserve has a large stack frame, so calling it makes the runtime grow the stack. touch is always
-// false: the branch exists only to make the frame large, without accessing that memory.
+// reserve makes the runtime grow the stack, by declaring a large local array. `touch` is always
+// false, so the array is never accessed, but it still counts towards the frame size.
 //
 //go:noinline
 func reserve(touch bool) {

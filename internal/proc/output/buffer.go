@@ -58,8 +58,8 @@ func (b *buffer) add(from stream, text []byte) {
 	}
 }
 
-// addFile adds output that lockrun has read back from a file. The order in which the command wrote
-// to stdout and stderr is unknown in this case, so stdout is always placed before stderr.
+// addFile adds output that the command wrote directly to a file. lockrun reads the file afterwards
+// and cannot tell how stdout and stderr were interleaved, so it places stdout first.
 func (b *buffer) addFile(from stream, text []byte) {
 	if from == stderrStream {
 		b.add(from, text)
@@ -82,8 +82,8 @@ func (b *buffer) clone() *buffer {
 
 func (b *buffer) excess() int { return b.held[stdoutStream] + b.held[stderrStream] - b.size }
 
-// trim discards the oldest bytes until the buffer fits in b.size, without shrinking either stream
-// below its reserved share.
+// trim discards the oldest bytes until the buffer fits in b.size. It never shrinks stdout or stderr
+// below b.share, so that one stream cannot push out the other.
 func (b *buffer) trim() {
 	for i, c := range b.chunks {
 		drop := max(0, min(len(c.text), b.excess(), b.held[c.from]-b.share(c.from)))

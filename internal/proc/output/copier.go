@@ -22,8 +22,9 @@ import (
 // part of a later job.
 const copierName = "job-output"
 
-// The copier runs inside this init function and never reaches main, so any binary that imports this
-// package, including a test binary, can be re-executed as the copier.
+// init runs the output copier instead of main if this process was started under copierName. Any
+// binary that imports this package, including a test binary, can therefore be re-executed as the
+// copier.
 func init() {
 	if len(os.Args) == 1 && os.Args[0] == copierName {
 		runCopier()

@@ -97,10 +97,10 @@ func (f *file) text(size, offset int64, limit int) []byte {
 	if f.follower != nil {
 		f.follower.update(size, limit)
 
-		// f.follower stops reading when the log is truncated, for example by logrotate. After a
-		// truncation, prefer the file offset for locating the output. If the command reopened the
-		// log or never moved the offset, the offset is useless, so return the follower's partial
-		// text.
+		// f.follower has the latest output unless the log was truncated, for example by logrotate.
+		// After a truncation, the code below locates the output by its file offset. That is
+		// impossible if the command reopened the log or never moved the offset, so in those cases
+		// return what f.follower read before the truncation.
 		if !f.follower.truncated || f.reopened || offset == f.firstOffset {
 			return f.follower.text
 		}

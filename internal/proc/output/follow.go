@@ -5,9 +5,8 @@ import (
 	"os"
 )
 
-// anchorSize is the number of previously read bytes that are compared with the log's current
-// contents. A mismatch shows that the log was truncated, even if it has since grown back to its old
-// size.
+// anchorSize is how many bytes a follower rereads to detect that the log file was truncated.
+// Comparing them with the previous read works even if the file has since grown back to its old size.
 const anchorSize = 256
 
 // follower reads data appended to a log through any descriptor, including descriptors that the
@@ -33,8 +32,8 @@ func (f *follower) update(size int64, limit int) {
 
 	text, anchor := readRange(f.log, f.start, size, limit), readRange(f.log, 0, size, anchorSize)
 
-	// The log was truncated if it has shrunk, or if the bytes saved in f.anchor have changed.
-	// Checking after the read also detects a truncation during the read.
+	// The log was truncated if it has shrunk, or if the bytes at its previous end no longer match
+	// their copy in f.anchor. Checking after the read also detects a truncation during the read.
 	f.truncated = size < f.end || !bytes.Equal(f.anchor, readRange(f.log, 0, f.end, anchorSize))
 	if !f.truncated {
 		f.end, f.anchor, f.text = size, anchor, text

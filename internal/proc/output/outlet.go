@@ -59,11 +59,11 @@ func (o outlet) copyPermissions(pipe int) {
 	_ = unix.Fchown(pipe, int(o.stat.Uid), int(o.stat.Gid))
 }
 
-// await blocks until `pipe` is readable, and returns true. Closing the write end of `wake`, a second
-// pipe, also makes it return true. Pass -1 if there is no second pipe.
+// await waits for the job's output. It returns true when `pipe` is readable, or when the wait is
+// interrupted by closing the write end of the pipe `wake`. Pass -1 for `wake` if it is not needed.
 //
-// await returns false if the process that reads from o closes its end. The caller must then close
-// `pipe`, so that the job gets SIGPIPE on its next write, as it would without lockrun.
+// It returns false if the reader of lockrun's own output (o) has gone away. The caller must then
+// close `pipe`, so that the job gets SIGPIPE on its next write, as it would without lockrun.
 func (o outlet) await(pipe, wake int) (hasReader bool) {
 	fds := []unix.PollFd{o.hangupPoll(), {Fd: int32(pipe), Events: unix.POLLIN}, {Fd: int32(wake), Events: unix.POLLIN}}
 

@@ -29,14 +29,13 @@ const stallTime = 5 * time.Second
 // Tail captures the last part of a command's output. Until Capture is called, it is empty and its
 // other methods do nothing.
 type Tail struct {
-	// Follow applies when stdout or stderr is a file opened for appending. If Follow is true, all
-	// data appended to that file is captured, regardless of which descriptor wrote it.
+	// Follow widens the capture when stdout or stderr is a file opened for appending. If Follow is
+	// true, Tail captures everything that any process appends to that file, through any descriptor.
 	Follow bool
 
-	// Log is the path of a log file that the command opens itself, as in `job >>job.log`, or "".
-	// What the command writes to this log is captured if Follow is true and lockrun's own stdout or
-	// stderr appends to the same file. Output on the inherited streams is captured regardless of
-	// Follow.
+	// Log is the file to which the command redirects its own output, as in `job >>job.log`, or "". Unlike output on the
+	// inherited streams, which is always captured, redirected output is captured only if Follow is true and lockrun's
+	// own stdout or stderr also appends to Log.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -110,9 +109,9 @@ func (t *Tail) isLog(f *os.File) bool {
 		return false
 	}
 
-	// Call os.Stat in a goroutine with a timeout, because it can hang on a network file system.
-	// lockrun would then hold the lease indefinitely, since --timeout applies only after the command
-	// has started.
+	// os.Stat can hang on a network file system, so call it in a goroutine and limit the wait.
+	// Otherwise lockrun could hold the lease indefinitely, because --timeout does not apply until
+	// the command has started.
 	same := make(chan bool, 1)
 	go func(path string) {
 		named, err := os.Stat(path)
@@ -127,19 +126,19 @@ func (t *Tail) isLog(f *os.File) bool {
 	}
 }
 
-// capture starts capturing stream s, and returns the file that the command should write to. `to`
-// holds the stream's destination, or both stdout and stderr if they refer to the same file.
+// capture starts capturing stream s, and returns the file that the command should write to. to[0] is
+// the stream's destination. If stdout and stderr refer to the same file, the caller passes both.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
 	if place.rejectsWrites() {
 		return nil, nil
 	}
 
-	// reopened is true if the command opens lockrun's output file itself, as when lockrun's stderr
-	// is job.log and the command is `job 2>>job.log`.
+	// reopened is true if the command redirects its output to the file that lockrun already writes to, as in
+	// `job 2>>job.log` when lockrun's stderr is also job.log.
 	//
-	// In that example, only the shell's own errors are written to the inherited stderr. Capture them
-	// through a pipe, because in job.log they would be mixed with other lines.
+	// In that example, the inherited stderr receives only the shell's own errors. Capture those errors
+	// through a pipe, because in job.log they could not be told apart from the other lines.
 	reopened := t.isLog(to[0])
 	if reopened && !t.Follow && s == stderrStream {
 		return t.captureThroughPipe(place, s, u)
@@ -148,9 +147,9 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	if f := openForReadBack(place, s, to); f != nil {
 		f.reopened = reopened
 
-		// With t.Follow, capture everything that any process appends to f. Skip this if the command
-		// redirects its output to a different file (t.Log), because following f would then pick up
-		// other programs' lines instead of the command's.
+		// t.Follow captures everything that is appended to the file f, regardless of which process
+		// writes it. Do not follow f if the command redirects its output to a different file
+		// (t.Log), because the new lines in f would then come from other programs.
 		if t.Follow && f.appends && (reopened || t.Log == "") {
 			f.follower = newFollower(f.reader, f.size)
 		}

@@ -89,8 +89,8 @@ func (p *pipe) run(warn warner) {
 	}
 }
 
-// copy forwards data from the pipe to p.to, until EOF or until the data drained by p.finish has
-// been written. It returns false if the reader of p.to has closed its end.
+// copy forwards data from the pipe to p.to until EOF. If p.finish is called first, copy forwards what was left in the
+// pipe and stops. It returns false if the reader of p.to has closed its end.
 func (p *pipe) copy() (hasReader bool) {
 	r, asleep := ui.FdOf(p.r), ui.FdOf(p.asleep)
 	buf := make([]byte, usualPipeSize)
@@ -137,7 +137,8 @@ func (p *pipe) finish() {
 		return
 	}
 
-	// Read only once, because a process that outlives the command may print for ever.
+	// Empty the pipe with one large read instead of reading until EOF, because a process that
+	// outlives the command may print for ever.
 	buf := make([]byte, largestPipeSize)
 	n, _ := unix.Read(ui.FdOf(p.r), buf)
 	p.rest = slices.Clone(buf[:max(n, 0)])

@@ -68,8 +68,8 @@ func ShowName() {
 	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) // prctl(2) would name only one thread
 }
 
-// Answer writes v to stdout as the helper's JSON response. If the parent has died, the write fails
-// without killing the helper with SIGPIPE.
+// Answer writes v to stdout as the helper's JSON response. If the parent has died, the response is
+// discarded, and the helper is not killed by SIGPIPE.
 func Answer(v any) {
 	text, _ := json.Marshal(v)
 	_ = ui.WriteRaw(1, string(text)+"\n")

@@ -89,11 +89,11 @@ func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	return true
 }
 
-// visitChildren visits the children of parent, and rereads the list of children until it is stable,
-// because a descendant that is orphaned during the walk can become a child of parent.
+// visitChildren visits the children of parent. A descendant that is orphaned during the walk can
+// become a new child of parent, so the list of children is reread until it stops changing.
 //
-// One read is never enough: /proc lists children per thread, so a read can miss children that move
-// from an exiting thread to another thread.
+// Even an empty list is read twice, because /proc lists children per thread, and one read can miss
+// a child that moves from an exiting thread to another thread.
 func (d *descent) visitChildren(parent int, accept func(Process) bool) {
 	const maxReads = 8
 

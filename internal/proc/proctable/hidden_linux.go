@@ -16,8 +16,8 @@ var Hides = sync.OnceValue(func() bool {
 	return hidesFrom(mounts, append(groups, syscall.Getegid()))
 })
 
-// HidesFromUs is like Hides, but returns false if this process has CAP_SYS_PTRACE, which bypasses
-// hidepid.
+// HidesFromUs reports whether the hidepid option of /proc hides processes from this process. Unlike
+// Hides, it returns false if this process has CAP_SYS_PTRACE, which bypasses hidepid.
 func HidesFromUs() bool {
 	const version3, mayDebugAll = 0x20080522, 1 << 19 // CAP_SYS_PTRACE
 

@@ -85,8 +85,8 @@ func InGroup(group int) []Process {
 	return slices.DeleteFunc(all(nil), func(p Process) bool { return p.Group != group })
 }
 
-// all returns every process that can be found. A process hidden by hidepid is included if it is
-// listed in known or has a visible parent.
+// all returns every process that can be found. If /proc is mounted with hidepid, a hidden process
+// is included if it is listed in `known` or has a visible parent.
 func all(known []Process) []Process {
 	if !Available() {
 		return nil

@@ -18,8 +18,9 @@ import (
 // findDaemons skips the scan of /proc.
 var leftDaemons atomic.Bool
 
-// findDaemons sets t.daemons to the process groups of background processes from earlier jobs,
-// ignoring the PIDs in helpers. Call it before the command starts.
+// findDaemons records in t.daemons the process groups that earlier --catch-up jobs left running, so
+// that they are not mistaken for part of this job. It ignores the PIDs in `helpers`. Call it before
+// the command starts.
 func (t *Tree) findDaemons(helpers ...int) {
 	if !leftDaemons.Load() || !t.seesProcesses {
 		return

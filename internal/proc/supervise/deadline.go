@@ -31,11 +31,10 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
 	d.send()
-	// If the old deadline has already passed, restore it, because the guard (watchdog) process may
-	// already have killed the job.
+	// A deadline cannot be extended once it has passed, because the guard process may already have killed the job. In
+	// that case, go back to the old deadline.
 	//
-	// Check only after sending the new deadline to the guard. Otherwise the old deadline could pass
-	// unnoticed between the check and the send.
+	// This check must follow d.send. If it came first, the old deadline could pass between the check and the send.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}

@@ -38,10 +38,9 @@ func (t *Tree) isRoot(p proctable.Process) bool {
 	return t.pid != 0 && p.Group == t.pid && t.signalsWholeGroup() // a t.pid of 0 could match init's process group
 }
 
-// isEscapedOrphan reports whether p is an orphan of the job that was reparented to init. Such a
-// process is recognised by ownerEnv, an environment entry that all of the job's processes inherit.
-// lockrun's hook commands have that entry too, so processes that still descend from lockrun are
-// excluded.
+// isEscapedOrphan reports whether p is an orphan of the job that was reparented to init. It looks
+// for the environment entry ownerEnv, which all of the job's processes inherit. Hook commands have
+// that entry too, so to rule them out, it returns false for any descendant of lockrun.
 func (t *Tree) isEscapedOrphan(p proctable.Process, ownerEnv string) bool {
 	if p.Start+proctable.Tick < t.startedAt || !p.HasVariable(ownerEnv) {
 		return false
@@ -55,8 +54,9 @@ func (t *Tree) isEscapedOrphan(p proctable.Process, ownerEnv string) bool {
 
 // countLeft returns the number of the job's processes that remain after the command has exited.
 //
-// If lockrun is a subreaper and has no children from the job, the count is certainly zero. That
-// test is safer than scanning /proc, because a scan can miss a process that forks and then exits.
+// If lockrun is a subreaper, the job's orphans become its children, so having no such children
+// proves that the count is zero. A scan of /proc is less reliable, because it can miss a process
+// that forks and then exits.
 func (t *Tree) countLeft() int {
 	orphans := t.orphans()
 	t.groupEnded = t.groupEnded || !groupLives(t.pid)
@@ -82,10 +82,10 @@ func (t *Tree) countWithoutProc() int {
 	}
 
 	// The command's process group is empty, but processes that left the group may survive as
-	// children of lockrun. hasAdopted tests whether lockrun has any child.
+	// children of lockrun. Detect them by testing whether lockrun has any child.
 	//
-	// The guard (watchdog) process is also a child, so kill and reap it first. The guard is no
-	// longer useful, because without /proc it can only kill the group.
+	// The guard process would count as a child, so kill and reap it first. This is safe because,
+	// without /proc, the guard could only kill the group, which is already empty.
 	t.dismissGuard()
 	t.Close()
 	if hasAdopted() {

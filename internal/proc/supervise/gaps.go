@@ -24,7 +24,8 @@ type abilities struct {
 	deathSignal bool
 }
 
-// Unprotected lists the guarantees that this system cannot give.
+// Unprotected lists the process supervision guarantees that lockrun cannot provide on this system,
+// for example because /proc hides some processes.
 func Unprotected() []Gap {
 	return abilities{
 		linux:       !portable,

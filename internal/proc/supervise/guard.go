@@ -51,8 +51,9 @@ func (t *Tree) notifyGuard(kind guard.Kind) {
 // reportLingering notifies the guard (watchdog) process that the command has exited but has left
 // background processes running.
 //
-// Once the kernel may reuse the command's process group ID, reportLingering also makes the guard
-// forget that ID, so that the guard cannot kill unrelated processes.
+// After the command has exited, its process group can disappear and an unrelated group can reuse
+// the ID. When lockrun stops signalling the group by that ID, reportLingering makes the guard forget
+// the ID, so that the guard cannot kill unrelated processes.
 func (t *Tree) reportLingering() {
 	switch {
 	case !t.groupIDReusable && !t.signalsWholeGroup():
@@ -92,9 +93,9 @@ func (t *Tree) dropGuard() {
 	t.guard = helper{}
 }
 
-// retireGuard makes the guard (watchdog) process stop watching a job that has finished or failed to
-// start. If the guard is responsible for releasing the lease after a lockrun crash, it keeps
-// running. Otherwise it is killed.
+// retireGuard is called when the job has finished or failed to start. It kills the guard process,
+// unless the guard is still needed to release the lease should lockrun crash. In that case the
+// guard only stops watching the job.
 func (t *Tree) retireGuard() {
 	t.deadline.attach(helper{})
 

@@ -48,10 +48,9 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 		return helper{}, err
 	}
 
-	// Use the read end of a pipe as the helper's stdout and stderr, so that writes to them fail.
-	// They cannot be left closed, because the Go runtime would then need /dev/null, which may not
-	// exist. They cannot be the socket, because a warning from the dynamic loader would corrupt the
-	// protocol.
+	// Discard the helper's output by making its stdout and stderr the read end of a pipe, where
+	// writes fail. If they were closed instead, the Go runtime would open /dev/null, which may not
+	// exist. If they were the socket, a warning from the dynamic loader would corrupt the protocol.
 	mute, unused, err := os.Pipe()
 	if err != nil {
 		return helper{}, err
@@ -78,8 +77,8 @@ func startHelper(name string, attr *syscall.SysProcAttr) (helper, error) {
 }
 
 // socketPair creates a connected pair of sockets: `ours` for lockrun and `theirs` for a child
-// process. `other` is another descriptor that the child receives. `theirs` is numbered above
-// `other`, at a position where ForkExec will not overwrite a descriptor that the job must inherit.
+// process. `other` is a second descriptor that will be passed to the child. It affects only which
+// number `theirs` gets, as explained below.
 //
 // ForkLock is held until both sockets are close-on-exec, so that a concurrent fork cannot leak
 // them.
@@ -95,9 +94,9 @@ func socketPair(other int) (ours, theirs int, err error) {
 	unix.CloseOnExec(ours)
 	unix.CloseOnExec(theirs)
 
-	// In the child, ForkExec may overwrite the descriptor just above the highest one passed to it.
-	// To protect the descriptors that the job must inherit, renumber `theirs` until it is above
-	// `other` and theirs+1 is unused or close-on-exec.
+	// If n is the highest descriptor passed to ForkExec, ForkExec may overwrite descriptor n+1 in
+	// the child, and the job might need to inherit that one. Renumber the child's socket, `theirs`,
+	// until it is the highest descriptor passed and theirs+1 is unused or close-on-exec.
 	for theirs < other || guard.Inheritable(theirs+1) {
 		moved, err := unix.FcntlInt(uintptr(theirs), unix.F_DUPFD_CLOEXEC, theirs+1)
 		unix.Close(theirs)

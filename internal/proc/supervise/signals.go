@@ -23,8 +23,9 @@ func isTermination(sig syscall.Signal) bool { return slices.Contains(termination
 // queueSize is the maximum number of queued signals. Further signals are dropped.
 const queueSize = 256
 
-// Signals dispatches the signals that this process receives. While a job runs, they go to the job's
-// Tree. At other times they go to the channel returned by [Signals.C].
+// Signals dispatches the signals that this process receives. While a job runs, they go to the
+// [Tree] that supervises the job's processes. At other times they go to the channel returned by
+// [Signals.C].
 type Signals struct {
 	caught chan os.Signal
 	idle   chan syscall.Signal

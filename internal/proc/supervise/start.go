@@ -20,8 +20,8 @@ import (
 // again, because a lease renewal may have extended the deadline in the meantime.
 var ErrTooLate = errors.New("its deadline has passed")
 
-// Start starts a job with a new Starter, for callers that do not start the helper processes in
-// advance.
+// Start starts a job and its helper processes. To start the helper processes in advance, use a
+// [Starter] instead.
 func Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
 	return new(Starter).Start(j, signals, d)
 }

@@ -35,8 +35,10 @@ func (s *Starter) Prepare() {
 // which lease to release. They remain in effect until Discard is called, even while no job is
 // running.
 //
-// If lockrun dies, the guard first verifies that all of the job's processes are dead. The guard,
-// which is the same binary as lockrun, then enters main, where [guard.Orders] returns `text`.
+// If lockrun dies, the guard first verifies that all of the job's processes are dead. The guard is
+// the same binary as lockrun, and goes on to run the main function, which gets `text` from
+// [guard.Orders] and carries it out.
+//
 // SetCrashOrders does nothing on systems that cannot list all of a job's processes.
 func (s *Starter) SetCrashOrders(text string) {
 	s.mu.Lock()
@@ -53,9 +55,10 @@ func (s *Starter) SetCrashOrders(text string) {
 	}
 }
 
-// newCrashOrders bundles `text` with the working directory and the environment, as instructions for
-// the guard (watchdog) process to follow if lockrun dies. It returns nil if the result is too large
-// to send, or if this system cannot list all of a job's processes.
+// newCrashOrders prepares the cleanup that the guard process performs if lockrun dies. `text` holds
+// the instructions, such as which lease to release, and newCrashOrders adds the working directory
+// and environment. It returns nil if the result is too large to send, or if this system cannot list
+// all of a job's processes.
 func newCrashOrders(text string) *guard.CrashOrders {
 	if !seesAll() {
 		return nil
@@ -107,9 +110,9 @@ func (s *Starter) currentCrashOrders() *guard.CrashOrders {
 	return s.orders
 }
 
-// retire records that the job has finished, and takes ownership of the job's guard (watchdog)
-// process g. The guard stays alive so that it can still release the lease if lockrun dies. The next
-// Start or Discard kills it. g is the zero value if there is no guard to keep.
+// retire records that the job has finished. It keeps the job's guard process g alive until the next
+// Start or Discard, so that the guard can still release the lease if lockrun dies. g is the zero
+// value if there is no guard to keep.
 func (s *Starter) retire(g helper) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +141,8 @@ func startHelpers(orders *guard.CrashOrders) *helpers {
 	return h
 }
 
-// setCrashOrders sends orders to the guard process asynchronously, after the guard has started.
+// setCrashOrders sends the guard its instructions for cleaning up if lockrun dies. They are sent in
+// the background, once the guard has started.
 func (h *helpers) setCrashOrders(orders guard.CrashOrders) {
 	h.started = onPermanentThread(func() {
 		if h.err == nil {

@@ -44,8 +44,8 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// needsStop reports whether the job still has processes that must be terminated. An expired
-// deadline is not proof of that, because the job may have exited while lockrun was frozen.
+// needsStop reports whether the job still has processes that must be terminated. There may be none
+// even after the deadline for SIGTERM, because the job can exit while lockrun is frozen.
 func (t *Tree) needsStop() bool {
 	if !t.ended || t.stopping {
 		return true
@@ -61,9 +61,9 @@ func (t *Tree) recordCause(cause Cause) {
 	}
 }
 
-// mayBeKilledByGuard reports whether the guard (watchdog) process may have killed the job because
-// its deadline passed. Call it after the final check of the job's processes: lockrun can be frozen
-// at any point, so an earlier clock reading could predate the kill.
+// mayBeKilledByGuard reports whether the guard process may have killed the job because its deadline
+// passed. Call it after the final check of the job's processes. In the opposite order, lockrun
+// could be frozen between the two steps, and miss a kill that happened in the meantime.
 func (t *Tree) mayBeKilledByGuard() bool {
 	_, kill := t.deadline.get()
 
@@ -132,9 +132,9 @@ func (t *Tree) isFinished(now time.Duration) bool {
 	return false
 }
 
-// waitsForFilters reports whether to wait briefly before terminating the background processes of a
-// failed command that will be retried. The delay lets an output filter such as tee write the
-// command's final error messages to the log.
+// waitsForFilters reports whether to briefly delay terminating the background processes of a
+// failed command that will be retried. One of them may be an output filter such as tee that is
+// still writing the command's final error messages to the log.
 func (t *Tree) waitsForFilters(now time.Duration) bool {
 	term, _ := t.deadline.get()
 
@@ -215,16 +215,16 @@ func (t *Tree) checkPermission() {
 	t.warnf("no permission to kill the job, so %s; run lockrun as the job's user", effect)
 }
 
-// runsOn reports whether the job kept running unaffected by an attempt to stop it, because lockrun
-// lacks permission to signal any of its processes.
+// runsOn reports whether the attempt to stop the job had no effect, because lockrun was not
+// permitted to signal any of the job's processes.
 func (t *Tree) runsOn() bool { return t.forbidden && t.untouched }
 
-// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun gives
-// up after killTimeout, with two exceptions for processes that it lacks permission to kill:
-//   - While the lease is held, lockrun keeps waiting, because those processes are still working.
-//   - If no signal reached the job at all, lockrun waits even after losing the lease, because the
-//     job may still succeed, and a recorded success keeps other hosts from repeating the job.
-//     Sending lockrun a termination signal cancels this second exception.
+// givesUp reports whether to stop waiting for processes that have survived SIGKILL. lockrun
+// normally gives up after killTimeout. Processes that it lacks permission to kill are still
+// working, however, so it waits for them while either of the following is true:
+//   - The lease is still held.
+//   - No signal has reached the job, and lockrun has not received a termination signal. The job may
+//     then still succeed, and recording the success keeps other hosts from repeating the job.
 func (t *Tree) givesUp(now time.Duration) bool {
 	if !t.killing || now < t.killAt+killTimeout {
 		return false

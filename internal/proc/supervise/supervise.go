@@ -50,9 +50,9 @@ type Job struct {
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
-	// Keep lists files that must stay open until the job is dead, because the SQLite store
-	// considers the lease holder dead once these files are closed. The guard (watchdog) process
-	// also keeps them open, in case lockrun dies.
+	// Keep lists files that must stay open until the job is dead. With the SQLite store, a lease
+	// holder proves that it is alive by holding a file lock, and closing the file releases that
+	// lock. The guard process also keeps the files open, in case lockrun dies.
 	//
 	// Do not close the files before Wait returns, because lockrun needs them if it restarts the
 	// guard.

@@ -70,6 +70,6 @@ func uncatch(sig syscall.Signal) {
 	guard.Reset(sig)
 }
 
-// alteredSignals returns the signals whose default action uncatch could not restore. On Linux the
-// set is always empty.
+// alteredSignals returns the signals that lockrun has stopped catching but could not reset to their
+// default action; see uncatch. On Linux there are none.
 func alteredSignals() guard.SignalSet { return 0 }

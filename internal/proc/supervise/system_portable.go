@@ -29,7 +29,8 @@ func setForeground(tty, group int) bool {
 // Start and Wait may access it.
 var altered guard.SignalSet
 
-// uncatch stops catching sig by ignoring it, because os/signal cannot restore the default action.
+// uncatch makes this process ignore sig. It cannot restore the default action instead, because
+// os/signal does not support that.
 func uncatch(sig syscall.Signal) {
 	signal.Ignore(sig)
 	altered.Add(sig)

@@ -75,8 +75,8 @@ func (tt *terminal) foreground() int {
 
 func (tt *terminal) inForeground() bool { return tt.fd > 0 && tt.foreground() == tt.own }
 
-// started records the command's process group, and moves that group to the foreground if lockrun is
-// the only process in the shell's foreground job.
+// started records the command's process group. If lockrun is the only process in the terminal's
+// foreground, started moves the command to the foreground immediately.
 func (tt *terminal) started(job int) {
 	tt.job = job
 	if tt.eager && tt.inForeground() {
@@ -144,12 +144,12 @@ func (t *Tree) onStop(sig syscall.Signal) {
 	}
 }
 
-// suspend sends the stop signal sig to lockrun's own process group, so that the shell sees its job
-// stop when the command stops. The guard keeps running and enforces the deadline.
+// suspend stops lockrun's own process group with sig, so that the shell notices that the command
+// has been suspended. The guard keeps running and enforces the deadline.
 //
-// Callers must not assume that lockrun has stopped by the time suspend returns, because the kernel
-// can deliver the signal to another thread. For the same reason, the SIGTSTP handler that suspend
-// removes is not reinstalled until resume is called.
+// suspend may return before lockrun has stopped, because the kernel can deliver the signal to
+// another thread. The SIGTSTP handler that suspend removes could then catch the pending signal, so
+// the handler is not reinstalled until t.resume is called.
 func (t *Tree) suspend(sig syscall.Signal) {
 	t.tty.giveBack()
 	t.tty.suspended = true
@@ -179,9 +179,9 @@ func (t *Tree) resumeOrphan(now time.Duration) {
 	}
 }
 
-// resume sends SIGCONT to the command. If lockrun is in the foreground and the command should have
-// the terminal, resume first moves the command to the foreground, because terminal access from the
-// background would stop the command again.
+// resume sends SIGCONT to the command. A command that uses the terminal would be stopped again in
+// the background, so resume first moves it to the foreground, provided that lockrun is in the
+// foreground itself.
 func (t *Tree) resume() {
 	if t.tty.suspended {
 		t.tty.suspended = false

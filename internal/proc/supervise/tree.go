@@ -28,9 +28,9 @@ const (
 	// scanPoll is the longer interval used when each poll requires a scan of /proc.
 	scanPoll = 200 * time.Millisecond
 
-	// filterTime is how long to wait after a command fails, so that a background process such as
-	// tee can write the command's final output. The wait is short because that process could also
-	// be a daemon, which must not delay the release of the lease.
+	// filterTime is how long an output filter such as tee gets to finish writing after the command
+	// fails. It is short because a process left in the background could also be a daemon, which
+	// must not delay the release of the lease.
 	filterTime = 500 * time.Millisecond
 )
 
@@ -109,8 +109,9 @@ func (t *Tree) Wait() Result {
 		t.reap()
 		t.daemons.DropUnused()
 
-		// Check the deadline before handling signals, so nothing delays the kill. Read the clock after reap, which may
-		// have suspended lockrun for any length of time.
+		// Check the deadline before handling signals, so nothing delays the kill. Read the clock
+		// after reap: if the command was stopped, as by Ctrl-Z, reap may have suspended lockrun
+		// too, for any length of time.
 		now := boottime.Now()
 		t.stopIfDue(now)
 
@@ -169,10 +170,10 @@ func (t *Tree) nextRoundAt() time.Duration {
 
 // finish ends supervision and returns the job's result.
 //
-// If some processes could not be killed, the lease must stay held until it expires, as lockrun
-// reports to the user. finish therefore instructs the guard process not to release the lease after
-// lockrun exits (see guard.CrashOrders). The guard keeps running, and holds the files in Job.Keep
-// open until the remaining processes are dead.
+// If some processes could not be killed, lockrun reports that the lease will stay held until it
+// expires. The guard process would release the lease when lockrun exits, so finish revokes its
+// guard.CrashOrders. The guard keeps running, and holds the files in Job.Keep open until the
+// remaining processes are dead.
 func (t *Tree) finish() Result {
 	if t.mayBeKilledByGuard() {
 		t.recordCause(CauseDeadline)

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RunStates archives the state of ids: scheduled ticks as compact ranges, and other run ids as one document each. It
-// returns the ids that are known to be archived, even if it also returns an error.
+// RunStates copies the state of the given run ids from d to the archive. Ticks are stored together as ranges, and every
+// other run id gets its own document. Even after an error, it returns the ids that are known to be archived.
 func RunStates(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
 	ticks, schedules := map[string]state.RunState{}, d.Schedules()
 	var others []string
@@ -78,8 +78,8 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 	return err
 }
 
-// ErrTicksFull means that the ticks do not fit in the range document and must be archived individually. This can happen
-// if a job runs every few seconds and often fails.
+// ErrTicksFull means that the archive document shared by many ticks is full, so each new tick needs a document of its
+// own. This can happen if a job runs every few seconds and often fails.
 var ErrTicksFull = errors.New("the list of past scheduled runs is too large to store in one document")
 
 // Ticks archives the states of scheduled runs as compact ranges. Every key of runStates must be a tick (a scheduled
@@ -118,7 +118,7 @@ func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runSta
 }
 
 // EraseRunState erases the state of a run id from the named archive document, which must be one of
-// storage.ArchiveNames.
+// storage.ArchiveNames. A document that is dedicated to this run id is overwritten with `blank`.
 func EraseRunState(ctx context.Context, store *storage.Client, name, id string, blank state.RunState) error {
 	return store.Edit(ctx, name, func(it backends.Item) ([]byte, error) {
 		if _, found := storage.ArchivedRunState(it, id); !found {

@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// loadAuditedKeys adds every key that appears in the audit log to the map p.removed, with the value false. When
-// pruneKey removes one of these keys, it sets the value to true, so that the key's audit log entries are removed too.
+// loadAuditedKeys initialises p.removed with the keys in the audit log, all marked as not yet removed. pruneKey marks
+// those that it removes, so that their audit log entries can be removed too.
 func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	v, err := p.store.Timed().Load(ctx, storage.AuditLogName)
 	if err != nil {
@@ -26,7 +26,7 @@ func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 
 // pruneAuditLog removes expired audit log entries, and the entries of keys that were removed as idle.
 func (p *pruner) pruneAuditLog(ctx context.Context) error {
-	if len(p.removed) == 0 { // the audit log is empty; see loadAuditedKeys
+	if len(p.removed) == 0 { // p.removed has an entry for every key in the audit log, so the log is empty
 		return nil
 	}
 

@@ -50,9 +50,8 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	// Do a full cleanup if one is overdue, and also once every 16 history pages. The page count is a fallback: overdue
-	// depends on d.Swept, the time of the last full cleanup, and older versions of lockrun drop that field when they
-	// rewrite the document.
+	// Do a full cleanup if the last one, at d.Swept, was too long ago. Older versions of lockrun drop d.Swept when they
+	// rewrite the document, so overdue might never be true. To cover that case, also do one every 16 history pages.
 	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 

@@ -9,15 +9,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// compact archives old records and run states from the key's document, and drops expired ones. If swept is true, it
-// also records the time of a full cleanup.
+// compact moves old records and run states from the key's document to the archive, and drops expired ones. Set swept
+// during a full cleanup, so that compact also saves the current time in Document.Swept.
 //
 // Two documents cannot be written atomically, so data is first copied and then removed from the key's document. Readers
 // read the key's document before the archive, so they miss nothing. If compact fails or runs twice, data is temporarily
 // duplicated, which is harmless.
 //
 // Only data that is known to have been copied is removed. If archiving some run states fails, those states stay while
-// the rest of the compaction proceeds. A state that changed between the two steps also stays; see
+// the rest of the compaction proceeds. A state that changed after it was copied also stays; see
 // state.Document.DropArchived.
 func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	old := s.d

@@ -11,20 +11,20 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// directory describes how to clean up one kind of per-key document.
+// directory describes how to clean up a key's documents of one kind, such as its history pages. The documents share a
+// name prefix, like files in a directory.
 type directory struct {
 	kind storage.Kind
 	due  due
 
 	// clean receives a sorted list of document names and deletes the documents that are obsolete.
 	//
-	// If the key no longer exists, clean may delete all of them. This is safe even if a run recreates the key
-	// concurrently, because the names were listed before the key was found missing and so cannot include that run's
-	// documents.
+	// If the key no longer exists, clean may delete every listed document. The list was made before the key was found
+	// to be missing, so it cannot contain the documents of a run that has recreated the key since.
 	clean func(s *sweeper, ctx context.Context, names []string) error
 
-	// step lists and cleans one batch of a directory that is too large for a single run. It is nil if the directory can
-	// be listed in full.
+	// step is set for a directory that can hold too many documents to list in full. Each call lists and cleans one
+	// batch of them.
 	step func(s *sweeper, ctx context.Context) error
 }
 
@@ -40,7 +40,7 @@ const (
 
 var refusalDirectory = directory{kind: storage.Refusals, due: eachTime, clean: (*sweeper).cleanRefusals}
 
-// directories lists the kinds of per-key documents in cleanup order.
+// directories lists the directories that hold a key's documents, in the order in which they are cleaned.
 var directories = []directory{
 	refusalDirectory,
 	{kind: storage.Ticks, due: ifArchived, clean: (*sweeper).cleanTicks},
@@ -69,8 +69,8 @@ func (s *sweeper) sweep(ctx context.Context, f directory) error {
 	return f.clean(s, ctx, names)
 }
 
-// deleteUnless returns a cleanup function that deletes the documents for which needs returns false, or all of them if
-// the key no longer exists.
+// deleteUnless returns a cleanup function that keeps a document only if its key still exists and the callback `needs`
+// returns true. The function deletes all other documents that it is given.
 func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, context.Context, []string) error {
 	return func(s *sweeper, ctx context.Context, names []string) error {
 		needed := func(name string) bool { return !s.d.Gone() && needs(s, name) }
@@ -88,8 +88,9 @@ func (s *sweeper) needsStop(name string) bool {
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
 }
 
-// needsOutput reports whether the named saved output must be kept. Retention counts from the end of a run, but the name
-// contains only the start time, so the output is also kept if an unexpired record refers to it.
+// needsOutput reports whether the named saved output must be kept because its run ended within the retention period.
+// The name contains only the run's start time. If the run started before that period, needsOutput looks for an
+// unexpired record that refers to the output.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil

@@ -7,7 +7,8 @@
 // Cleanup runs concurrently with jobs and other cleaners, and can be interrupted at any point. Two rules make this
 // safe:
 //
-//   - Data is archived before it is removed from the key's document, and readers read the key's document first. A
-//     reader can therefore see a completed run twice, but never misses it. See sweeper.compact and sweeper.fold.
+//   - Data is archived before it is removed from the key's document, and readers read that document before the
+//     archive. A reader may therefore find a completed run in both places, but never misses it. See sweeper.compact
+//     and sweeper.fold.
 //   - A document whose name can be reused is deleted only if it is unchanged since it was read. See sweeper.remove.
 package cleanup

@@ -57,9 +57,10 @@ func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err e
 	return known, err
 }
 
-// removeForgotten deletes those of the named documents that belong to forgotten keys. A document is kept if its fencing
-// token is far ahead of the clock, because a recreated key derives its token from the clock and tokens must never
-// decrease.
+// removeForgotten deletes each of the named documents whose key is marked as forgotten.
+//
+// If a deleted key is used again, its fencing tokens restart from a value based on the current time. Tokens must never
+// decrease, so a document is kept if its token is still well above that value.
 func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	if c.store.Can.Remover == nil {
 		return nil
@@ -100,9 +101,9 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	})
 }
 
-// retire raises the store-wide minimum for fencing tokens, so that new keys get tokens greater than token. It must be
-// called before a key's document is deleted. Runs read the key first and the minimum second, so a run that finds the
-// key missing always sees the new minimum.
+// retire raises the store-wide minimum for fencing tokens, so that any key created later starts above the given token.
+// Call it before deleting a key's document. Runs read the key before they read the minimum, so a run that finds the key
+// missing always sees the new minimum.
 func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	if token == 0 {
 		return nil

@@ -55,9 +55,9 @@ func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 	return p.sum, c.store.Explain("prune", err)
 }
 
-// eachBatch lists the documents under prefix, groups them by the key that they belong to, and calls f for each batch of
-// keys. In the arguments of f, a key is identified by the name of its main document: keys holds those names, and listed
-// maps each of them to the documents found for that key.
+// eachBatch lists the documents under prefix, groups them by key, and calls f with one batch of keys at a time. Each
+// element k of keys is a document name as returned by storage.KeyName, and listed[k] holds the names of the documents
+// found for that key.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
 	for names, err := range p.store.Scan(ctx, prefix, storage.ListSize) {
 		if err != nil {

@@ -29,8 +29,8 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	}
 
 	s := c.sweeper(d, c.store.Moment(v))
-	// Leave the last minute's refusal records alone. Otherwise runs that are refused concurrently would all try to
-	// combine the same records into one document.
+	// The sweep below compacts refusal records into one document. Exclude records less than a minute old, or runs that
+	// are refused at the same time would all compete to compact them.
 	s.settle = time.Minute
 	if rec.Schedule != "" && s.takeRosterTurn(ctx, rec.RunID) {
 		_ = s.saveRoster(ctx)
@@ -191,7 +191,7 @@ func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, e
 	return left, s.delete(ctx, packed)
 }
 
-// contained returns the names of the documents in singles whose records appear in pack.
+// contained returns the names of the single-record documents that have been copied into the combined document `pack`.
 func contained(singles []backends.Item, pack []byte) (names []string) {
 	for _, it := range singles {
 		if bytes.Contains(pack, it.Data) {

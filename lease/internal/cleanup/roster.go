@@ -23,16 +23,15 @@ func (s *sweeper) saveRoster(ctx context.Context) error {
 	return s.updateRoster(ctx, s.d.Key)
 }
 
-// takeRosterTurn elects one host per scheduled run to update the key's roster (its summary of runs per host), and
-// reports whether this host won. Of the hosts whose runs were refused, the winner is the first to write the scheduled
-// time, tick, to a marker document. If the store loses the marker, the only effect is an extra update.
+// takeRosterTurn reports whether this host should update the key's roster, its summary of runs per host. An update
+// reads the records of all hosts, so the cost would be quadratic if every refused host made one.
 //
-// Each update reads the records of all hosts, so without an election the cost would be quadratic in the number of
-// hosts. One update per scheduled run is enough, because the default retention keeps the refusals of two scheduled runs
-// even with the maximum number of hosts, so none is deleted between updates.
+// The update is therefore made only by the first host to write tick to a marker document. If the store loses the
+// marker, the only effect is an extra update. One update per tick misses no records, because the default retention
+// keeps two ticks' worth of refusals even with the maximum number of hosts.
 //
-// A shorter retention gives no such guarantee, but leaves few records to read, so takeRosterTurn then always returns
-// true.
+// With a shorter retention, records could be deleted between updates, so the result is always true. That is cheap,
+// because there are few records to read.
 func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	if s.retention.Runs < backends.DefaultKeep.Runs {
 		return true
@@ -48,15 +47,16 @@ func (s *sweeper) takeRosterTurn(ctx context.Context, tick string) bool {
 	return s.store.Replace(ctx, v.Items[0], []byte(tick)) == nil
 }
 
-// rosterDue reports whether the run that has just finished should update the key's roster (its summary of runs per
-// host). With the default retention, the roster is updated once every 40 runs.
+// rosterDue reports whether the run that has just finished should update the roster, the key's summary of runs per
+// host. With the default retention, one run in 40 does so. `compacts` means that the key's document is due for
+// compaction, and `overdue` that a full cleanup is overdue.
 func (s *sweeper) rosterDue(compacts, overdue bool) bool {
 	const pagesApart = 4
 
 	switch kept := s.retention.Runs; {
 	case kept < state.PageSize+state.MinRecent:
-		// So few records are kept that every run may delete an old one. Update the roster after every run, so that it
-		// counts each record before the record is deleted.
+		// With such a short history, any run may delete an old record. Update the roster after every run, so that no
+		// record is deleted before it has been counted.
 		return true
 	case kept < backends.DefaultKeep.Runs:
 		return compacts

@@ -48,8 +48,8 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	return s.change(ctx, func(d *state.Document) { d.Cursor = cursor })
 }
 
-// cleanRunStates deletes archived run ids that have expired or been forgotten, and moves individually archived ticks
-// into the compact ranges.
+// cleanRunStates cleans up the named archive documents, each of which holds one run id. It deletes those that have
+// expired or been forgotten, and moves old ticks to the more compact format of state.TickLines.
 func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names...)
 	if err != nil {
@@ -84,20 +84,21 @@ func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	return s.remove(ctx, append(expired, folded...))
 }
 
-// closed reports whether the named archive document can no longer be written by any host. Each name contains the time
-// period during which hosts write to it. The document is closed one day after that period ends, which allows for a host
-// whose clock is behind.
+// closed reports whether all hosts have stopped writing to the named document, which archives a run id's state. Hosts
+// write to it only during the time period given in its name. closed allows one extra day, in case a host's clock is
+// behind.
 func (s *sweeper) closed(name string) bool {
 	return s.at.Early.Sub(storage.PeriodOf(name)) > storage.Period+24*time.Hour
 }
 
-// fold copies ticks that are archived in one document each into the shared documents that store ticks as compact
-// ranges. The caller then deletes the individual documents.
+// fold compacts archived ticks. It copies each tick from its individual document into a shared document that stores
+// many ticks as ranges. The caller then deletes the individual documents.
 //
-// The move could hide a completed tick from a concurrent run, because a store may read archive documents in any order.
-// The run could read the ranges before the copy and the individual document after its deletion, find the tick in
-// neither, and run it again. To prevent this, fold rewrites the key's document after the copy. Such a run read the
-// key's document before the archive, so its compare-and-swap on that document fails and it reads everything again.
+// A store may read the two documents in either order, so a concurrent run could read the shared one before the copy and
+// the individual one after its deletion. The run would find the tick in neither, and repeat a completed tick.
+//
+// To prevent this, fold rewrites the key's document after the copy. The run read that document first, so its
+// compare-and-swap now fails and it reads everything again.
 func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) error {
 	if len(ticks) == 0 || s.dry {
 		return nil

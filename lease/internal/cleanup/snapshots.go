@@ -14,8 +14,9 @@ import (
 // TrimSnapshots deletes a key's obsolete snapshots of job output. It is separate from AfterRecord to save a request for
 // jobs that take no snapshots.
 //
-// If a run's record is no longer in the key's document, TrimSnapshots infers how the run ended from its snapshot. Only
-// Prune searches the archived history for the record, because that search can take 100 requests.
+// How long a snapshot is kept depends on how its run ended. If the run's record is no longer in the key's document,
+// TrimSnapshots infers the outcome from the snapshot. Only Prune searches the archived history for the record, because
+// that can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
 	// List the output snapshots before reading the key's document. Otherwise a run that started between the two
 	// requests would be missing from the document, and its snapshot could be deleted while the job is still running.
@@ -62,8 +63,9 @@ func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {
 	return s.cleanSnapshots(ctx, names, s.findArchivedRun)
 }
 
-// findArchivedRun searches the archived history for the run that wrote the given snapshot of job output. If the run
-// wrote no final snapshot, only its history record shows whether it crashed or ended normally.
+// findArchivedRun finds out how the run that wrote an output snapshot ended, which determines how long the snapshot is
+// kept. Unless the snapshot is the run's final one, it does not show whether the run crashed, so the archived history
+// is searched for the run's record.
 func (s *sweeper) findArchivedRun(ctx context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
 	if stored.Final {
 		return stored.PresumedRun(), nil

@@ -104,15 +104,14 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 // remove deletes each document unless it has changed since it was read. Use it for names that can be reused, where a
 // delayed unconditional delete could destroy newer data.
 //
-// If the store has no conditional delete, remove uses a conditional write in one of two ways.
+// If the store has no conditional delete, remove clears the document with a conditional write instead:
+//   - A document of archived ticks is overwritten with a newline and kept. Each covers 100 days, so there are few.
+//   - Documents of archived run ids are too numerous to keep. Each is overwritten with an empty tombstone and, if that
+//     succeeds, deleted unconditionally.
 //
-// A document of archived ticks is overwritten with a newline and left in place. There are few such documents, because
-// each covers 100 days.
-//
-// Documents of archived run ids are too numerous to leave in place. Each is replaced with an empty tombstone, and then
-// deleted unconditionally if that write succeeded. A delayed delete cannot destroy newer data, because other processes
-// never overwrite a tombstone. Nor do they delete it until the period in which hosts write to that name has ended (see
-// closed). After that, cleanRunStates removes any tombstone left by a lost delete.
+// The unconditional delete is safe even if it is delayed, because the tombstone prevents reuse of the name. Other
+// processes never overwrite a tombstone, and delete it only when no host can write to that name any more (see closed).
+// If the delete request is lost, cleanRunStates removes the tombstone at that point.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

@@ -64,7 +64,7 @@ func (t *cursor) offer(records ...backends.Record) {
 	t.skipTo(t.until)
 }
 
-// skipTo discards the records that ended after until. A zero time discards nothing.
+// skipTo discards the records that ended later than the given time. A zero time discards nothing.
 func (t *cursor) skipTo(until time.Time) {
 	t.until = until
 	for !until.IsZero() && len(t.ready) > 0 && t.ready[0].EndedAt.After(until) {
@@ -210,9 +210,9 @@ func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 
 // unseen returns the records in page that have not been returned before.
 //
-// It also updates p.before, an estimate of the latest end time in the pages that are still unread. Records are only
-// roughly in time order, because one can be written long after its run ended. To tolerate such outliers, the estimate
-// is the latest end time in the older half of this page.
+// It also updates p.before, the time by which all runs in the unread, older pages are assumed to have ended. The oldest
+// record of this page would be a poor estimate, because a record can be written long after its run ended. unseen uses
+// the latest end time in the older half of the page instead.
 func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 	if len(page) > 0 {
 		p.before = slices.MinFunc(page[len(page)/2:], backends.NewestFirst).EndedAt

@@ -57,7 +57,7 @@ type historyMerge struct {
 // cursors are closed to save memory and reopened when needed.
 const maxOpen = 16 * keyBatchSize
 
-// bookmark is the merge's position in one cursor.
+// bookmark tracks how far the merge has read one key's runs or refusals, so that the cursor can be closed and reopened.
 type bookmark struct {
 	key      string
 	refusals bool
@@ -99,7 +99,7 @@ func (m *historyMerge) asksFor(kind []backends.Outcome) bool {
 	return m.query.Outcomes == nil || slices.ContainsFunc(m.query.Outcomes, ofKind)
 }
 
-// openCursors opens and returns a cursor for each bookmark whose key still exists.
+// openCursors opens a history cursor at each saved position in marks, skipping keys that no longer exist.
 func (m *historyMerge) openCursors(ctx context.Context, marks []bookmark) (all []*cursor, err error) {
 	byKey := map[string][]*bookmark{}
 	for i := range marks {
@@ -141,8 +141,8 @@ func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// put pushes mark onto the heap m.open if open is true. Otherwise it closes mark's cursor and pushes mark onto
-// m.closed. If the cursor has no more records, mark is dropped.
+// put adds a bookmark to the merge, unless its cursor has no more records. If `open` is true, the bookmark goes onto
+// the heap m.open. Otherwise its cursor is closed, and the bookmark goes onto m.closed.
 func (m *historyMerge) put(mark bookmark, open bool) {
 	more := false
 	if mark.cursor != nil {
@@ -205,8 +205,8 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 
 		following, _ := t.next()
-		// Keep the cursor open if its next record has the same timestamp as the one just emitted. A closed cursor
-		// resumes from a timestamp, so it could not tell the two records apart.
+		// Keep the cursor open, even above the maxOpen limit, if its next record has the same timestamp as the one just
+		// emitted. A reopened cursor finds its position by timestamp, so it could not resume between the two.
 		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at))
 	}
 	m.emitted += len(all)
@@ -217,7 +217,7 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 // closedComesFirst reports whether a closed cursor may have a newer record than all open cursors, and so must be
 // reopened.
 //
-// If too many cursors are already open, the closed cursor must be ahead by more than a millisecond. A smaller lead may
+// If too many cursors are already open, that record must be newer by more than a millisecond. A smaller difference may
 // be a rounding error, because some timestamps come from document names, which have only millisecond precision.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {

@@ -23,14 +23,15 @@ type refusalSource struct {
 	seen          map[uint64]copies
 }
 
-// copies counts the occurrences of one refusal record, in order to detect duplicates. Each refusal is first stored in
-// its own document (counted in single), and cleanup later moves it into a document that combines many refusals (counted
-// in packed). During the move, a reader can see the record in both places.
+// copies counts how often a reader has seen the record of a refused run, so that duplicates can be skipped. Cleanup
+// moves each record from a document of its own into a document that holds many, and during the move the reader can see
+// both copies. single counts copies in the first kind of document, and packed those in the second.
 type copies struct{ single, packed int32 }
 
 var refusalSeed = maphash.MakeSeed()
 
-// refusalsOf returns a cursor over a key's refusals. The cursor is empty until it is passed to listRefusals.
+// refusalsOf returns a cursor over the records of a key's refused runs. The caller must pass the cursor to listRefusals
+// before reading, or it yields no records.
 func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
 	refusals := &refusalSource{prefix: storage.Refusals.Dir(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
 	t := r.newCursor(s, q, refusals)
@@ -100,7 +101,7 @@ func (s *refusalSource) unseen(lines []string) (all []backends.Record) {
 // end returns a string that sorts after all of the source's document names.
 func (s *refusalSource) end() string { return s.prefix + "~" }
 
-// fill sets s.names to the unread documents in names that belong to this source. names must be sorted.
+// fill takes a sorted listing of documents, and saves in s.names those that are in s's range and have not been read.
 func (s *refusalSource) fill(names []string) {
 	from, _ := slices.BinarySearch(names, s.after)
 	to, _ := slices.BinarySearch(names, s.end())
@@ -109,11 +110,11 @@ func (s *refusalSource) fill(names []string) {
 	s.listed = true
 }
 
-// fewSources is the threshold for batching list requests. With up to this many keys, each key's refused runs are listed
-// separately. With more, one request covers many keys.
+// fewSources is the largest number of keys whose refusal records are listed one key at a time. With more keys, each
+// list request covers many keys.
 const fewSources = 32
 
-// listRefusals lists the refusal documents for each cursor that has no current listing.
+// listRefusals fetches the names of the documents that record refused runs, for each cursor that still needs them.
 func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	var sources []*refusalSource
 	for _, t := range cursors {
@@ -136,9 +137,9 @@ func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	})
 }
 
-// listTogether lists the refusal documents of many keys with a single request, and fills in each source whose key is
-// completely covered by the response. This saves many requests in a large store, where most keys have few refusals or
-// none.
+// listTogether lists the refusal documents of many keys in one request instead of one request per key, because in a
+// large store most keys have few refusals or none. The response may be truncated, so a key's entry in sources is filled
+// in only if all of that key's documents were listed.
 func (r *reporter) listTogether(ctx context.Context, sources []*refusalSource) (err error) {
 	prefix := storage.Refusals.Prefix(r.Prefix)
 	names, more := r.refusals, false

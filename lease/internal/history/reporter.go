@@ -65,7 +65,7 @@ type snapshot struct {
 	crashes []backends.Record // crashes that have not been recorded yet
 }
 
-// olderSuccess returns the last success, or nil if there is none or s.runs already contains it.
+// olderSuccess returns the key's last successful run if it is not among the recent runs in s.runs, and nil otherwise.
 func (s *snapshot) olderSuccess() *backends.Record {
 	lastSuccess := s.Log.LastSuccess
 	if lastSuccess == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, lastSuccess) }) {
@@ -187,8 +187,8 @@ func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) str
 	return all, nil
 }
 
-// readOutputs replaces the document name in each record's Output with the output itself. Output is left empty if it was
-// deleted or not requested.
+// readOutputs loads the job output for each record. On entry, the Output field names the document that stores the
+// output. On return, it holds the output itself, or is empty if the output was deleted or not requested.
 func (r *reporter) readOutputs(ctx context.Context, all []backends.Record) error {
 	var names []string
 	var of []*backends.Record

@@ -11,7 +11,8 @@ import (
 
 // readRosters loads each key's roster (its summary of runs per host) into entries, if the report needs rosters.
 //
-// Call it before reading the run records, because a concurrent cleanup may be moving records into the roster.
+// Call it before reading the run records, because r.History may use the roster to select them. A concurrent cleanup
+// may move some records into the roster between the two reads.
 func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
@@ -24,8 +25,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// Only scheduled keys have a host roster, so skip the read for other keys. Assume that a key with no runs is
-		// scheduled: it may, for example, have been paused since before its first run.
+		// A roster lists the hosts that run a scheduled job, so skip the read for a key without a schedule. A key with
+		// no runs may still have a schedule, for example if it was paused before its first run.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)

@@ -134,7 +134,8 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	return e
 }
 
-// cursorsTo returns cursors over the runs and refusals that depth selects.
+// cursorsTo returns up to two cursors over the key's history: one for runs and one for refused lease requests. depth
+// sets which of them are needed, and how far back each reads.
 func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) {
 	query := func(since *time.Time) backends.Query { return backends.Query{Since: *since, Limit: depth.Limit} }
 
@@ -148,8 +149,8 @@ func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) 
 	return all
 }
 
-// emitWithRecords fills each entry's Records from its cursors, and emits the entry. The first read of all cursors is
-// batched, because most keys in a large store need only that read.
+// emitWithRecords reads the records of entries[i] from cursors[i], and then emits the entry. In a large store, most
+// keys need only one read, so it begins by advancing all the cursors once, in one batch.
 func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entry, cursors [][]*cursor,
 	emit func(*backends.Entry) error) error {
 	if err := r.listRefusals(ctx, slices.Concat(cursors...)); err != nil {

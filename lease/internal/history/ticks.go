@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// gaps returns records for a key's missed ticks, if q selects them. Missed ticks are retained for as long as completed
-// run ids.
+// gaps returns history records for a key's missed ticks, if q asks for them. Missed ticks have the same retention
+// period as completed run ids.
 func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	if !q.AsksFor(backends.Missed) {
 		return nil

@@ -10,11 +10,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readUnresolved adds each key's unresolved runs to entries, if the caller requested them through ctx. A run is
-// unresolved if its last permitted attempt was interrupted.
+// readUnresolved adds each key's unresolved runs to entries, if unresolved.Requested(ctx) is true. A run is unresolved
+// if its last permitted attempt was interrupted.
 //
-// The key's document alone can be misleading, because an older version of lockrun may have resolved a run and moved its
-// state to the archive. readUnresolved therefore checks the archive too, but only for the run ids in FinalAttempts.
+// An older version of lockrun may have resolved a run and archived its state without removing it from FinalAttempts in
+// the key's document. readUnresolved therefore looks up the run ids in that list in the archive too.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !unresolved.Requested(ctx) {
 		return nil
@@ -29,8 +29,8 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalRunStates ensures that each snapshot has the state of the run ids that have used their last permitted
-// attempt (FinalAttempts). It loads any missing states from the archive.
+// restoreFinalRunStates loads archived run states back into each snapshot. It loads only the missing states of run ids
+// in FinalAttempts, which have reached the --attempts limit.
 func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot

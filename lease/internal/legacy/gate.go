@@ -39,8 +39,8 @@ func (g *Gate) source() layout0.Source { return layout0.Of(g.store.Raw, g.store.
 // Admit checks whether data from version 0.1.0 prevents granting the lease request r, and returns an error if so. If
 // nothing is left to migrate, Admit sets d.Layout.Checked so that later runs can skip the check.
 //
-// Unmigrated data is normally an error. However, if version 0.2.0 has already used the key without migrating, Admit
-// returns only a warning, because an error would break a job that has been working.
+// Unmigrated data is normally an error. However, version 0.2.0 may have ignored that data and granted leases on the
+// key. Admit then returns only a warning, because an error would break a job that has been working.
 func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request) (warning string, err error) {
 	if err := doneEarly(d.Layout, r); err != nil {
 		return "", err
@@ -65,8 +65,8 @@ func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request)
 	return "", err
 }
 
-// Preview is a read-only version of Admit, for callers that only check whether the lease request r would be granted. It
-// may mark r.RunID as done in d, in memory only; see RestoreCopied.
+// Preview is like Admit, but writes nothing to the store. It is for callers that only check whether the lease request r
+// would be granted. It can still modify d in memory, because RestoreCopied may mark r.RunID as done.
 func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if err := cmp.Or(g.RequireMigrated(ctx, d), doneEarly(d.Layout, r)); err != nil {
 		return err
@@ -74,9 +74,9 @@ func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Reques
 	return g.RestoreCopied(ctx, d, r, at)
 }
 
-// doneEarly returns a DoneError if version 0.1.0 has already run the job for r's tick, but recorded it under the
-// following tick. Version 0.1.0 used the nearest tick as the run id, whereas later versions use the most recent tick.
-// For example, an hourly job started at 10:40 was recorded as 11:00, but now counts as the run for 10:00.
+// doneEarly returns a DoneError if version 0.1.0 has already run r's tick under a different run id. That version
+// rounded the start time to the nearest tick, whereas later versions round down. For example, if an hourly job started
+// at 10:40, version 0.1.0 recorded the run id 11:00, but later versions look for 10:00.
 func doneEarly(n state.LayoutNote, r backends.Request) error {
 	if n.Early.IsZero() || r.Schedule == "" || r.Rerun {
 		return nil
@@ -102,8 +102,9 @@ func (g *Gate) heldByOldJob(key string) error {
 // RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0. Without this check,
 // operator commands would show a key as free while a 0.1.0 job holds it.
 func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
-	// Skip the check if the key has a fencing token, because the key is then already in use in the current layout. Look
-	// in the run records too, because d.Token stays 0 in a store that only receives copies of records (--record).
+	// A key that has a fencing token is already in use in the current layout, so it needs no migration check. Look for
+	// a token in the run records too, because d.Token stays 0 in a store that only receives copies of records
+	// (--record).
 	hadLease := func(r backends.Record) bool { return r.Token > 0 }
 	if d.Layout.Checked || d.Token > 0 || d.Log.Newest(hadLease) != nil {
 		return nil
@@ -112,7 +113,7 @@ func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
 }
 
 // RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It accepts an unmigrated store
-// that a version later than 0.1.0 already uses, as shown by any key in the current layout.
+// that has at least one key in the current layout, because a version later than 0.1.0 is then already using the store.
 func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	unmigrated := g.checkLayout(ctx, "")
 	if !errors.Is(unmigrated, layout0.ErrUnmigrated) {
@@ -152,8 +153,9 @@ func (g *Gate) expire() {
 
 // checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires "lockrun migrate".
 //
-// A caller that is about to grant a lease passes the lease's key, because in some stores version 0.1.0 must be locked
-// out of each new key individually (see layout0.KeyFencer). Other callers pass "".
+// In some stores, the migration blocks version 0.1.0 only from the keys that existed at the time (see
+// layout0.KeyFencer). Before granting a lease, pass its key, so that 0.1.0 is blocked from that key too. Otherwise pass
+// "".
 func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	source := g.source()
 	switch source.(type) {
@@ -218,8 +220,8 @@ func (g *Gate) UpgradeNow(ctx context.Context) {
 	}
 }
 
-// Upgrade migrates an embedded (SQLite) store from version 0.1.0. The migration cannot complete while 0.1.0 jobs still
-// hold keys or the store is read-only. In that case later calls repeat it, at most once per second.
+// Upgrade migrates an embedded (SQLite) store from version 0.1.0. If the store is read-only, or if 0.1.0 jobs still
+// hold keys, the migration cannot complete. Later calls then retry it, at most once per second.
 func (g *Gate) Upgrade(ctx context.Context) error {
 	if g.upgraded.Load() {
 		return nil
@@ -254,9 +256,9 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 	return nil
 }
 
-// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error. A caller that
-// mistook the failure for a store outage might run the job anyway, while a job started by lockrun 0.1.0 still holds the
-// key.
+// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error so that it cannot be
+// mistaken for a store outage. In an outage the caller might run the job anyway, even though a job started by lockrun
+// 0.1.0 may still hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}

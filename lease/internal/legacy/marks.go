@@ -53,11 +53,11 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	return nil
 }
 
-// InferTick works out which tick an archived run state belongs to. Older versions of lockrun did not store the tick
-// itself, only its hash, which is the last element of name.
+// InferTick returns the run id of the tick that an archived run state belongs to. Older versions of lockrun stored only
+// a hash of the tick, as the last element of the document's name.
 //
-// Most runs end soon after their tick, so InferTick hashes each whole minute, going backwards from runState.At, until
-// it finds a match. If there is none, found is false, and the state stays in its own document until it expires.
+// Most runs end soon after their tick, so InferTick hashes each whole minute, going backwards from runState.At. If no
+// hash matches, found is false. The state then cannot be compacted with other ticks, and is kept until it expires.
 func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
 	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)

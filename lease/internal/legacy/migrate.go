@@ -23,7 +23,7 @@ type Options struct {
 	Progress  func(Counts)
 }
 
-// Counts mirrors lease.Migrated, which documents the fields.
+// Counts summarises a migration. It has the same fields as lease.Migrated, where they are documented.
 type Counts struct {
 	Found   bool
 	Total   int
@@ -209,7 +209,7 @@ func (m *migration) countKey(ctx context.Context, k layout0.Key) error {
 }
 
 // mergedName returns the name of the marker document that is written once k has been migrated. The name includes a hash
-// of k's state, so the marker no longer applies if version 0.1.0 changes that state.
+// of k's state, so the key is migrated again if a host that still runs version 0.1.0 changes that state.
 //
 // A repeated migration skips keys that have a marker. It therefore resumes where it stopped, and does not bring back
 // pauses, leases or records that have been removed since the first migration.

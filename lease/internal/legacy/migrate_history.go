@@ -125,8 +125,9 @@ func (m *merger) refusals(ctx context.Context, all []entry) error {
 
 var errLogMoved = errors.New("another process wrote a history page during the migration")
 
-// runs merges the old run records into the key's history. Pages must be in time order, so all pages are rewritten under
-// unused numbers, and one write to the key's document then switches to them.
+// runs merges the old run records into the key's history. The history is stored as numbered pages in time order, so old
+// records cannot simply be appended. Instead, runs rewrites all pages under unused numbers, and then points the key's
+// document at those pages in a single write.
 func (m *merger) runs(ctx context.Context, old []entry) error {
 	was, have, err := m.readLog(ctx)
 	if err != nil {
@@ -227,10 +228,10 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog makes the key's log g use the merged history `all`. The caller has already written the older entries to
-// history pages numbered from `first`. The remaining entries go into g.Recent.
+// switchLog replaces the contents of the key's log g with the merged history `all`. The caller has already written the
+// older entries to history pages, starting at page number `first`, so only the rest go into g.Recent.
 //
-// `was` is a copy of g from before the merge. Records that runs have added to g since then are kept.
+// Runs may have added records to g during the merge. To keep them, switchLog compares g with its earlier copy, `was`.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

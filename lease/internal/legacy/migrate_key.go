@@ -121,7 +121,8 @@ func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
 	}
 }
 
-// mergeMark combines r and old. The result has the higher attempt count, and is done if either is.
+// mergeMark merges a run id's state from version 0.1.0 (old) into its current state r. The result has the higher
+// attempt count, and is marked as done if either state is.
 func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	merged := r
 	merged.Attempts, merged.At, merged.Done = max(r.Attempts, old.Attempts), schedule.Latest(r.At, old.At), cmp.Or(r.Done, old.Done)
@@ -131,8 +132,8 @@ func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	return merged
 }
 
-// archiveMarks archives each run id as a separate document, which all versions can read. As an exception, if the key
-// has very many run ids, ticks older than two days are archived as compact ranges.
+// archiveMarks archives each run id as a separate document, a format that all lockrun versions can read. If the key has
+// very many run ids, ticks older than two days use the more compact format of state.TickLines instead.
 func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
 	const busySchedule, past = 1024, 48 * time.Hour
 

@@ -52,8 +52,8 @@ func mirrorsOldLease(l *state.Slot) bool {
 	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }
 
-// settle updates k's version 0.1.0 leases to match their copies in the key's new document. A copy may have been
-// renewed, released or forcibly unlocked since the migration created it.
+// settle brings the version 0.1.0 leases in k up to date. The migration copies each of them into the key's new
+// document, where the lease may since have been renewed, released or forcibly unlocked.
 func (m *migration) settle(ctx context.Context, source layout0.Embedded, k *layout0.Key) error {
 	open := func(l layout0.Lease) bool { return l.Live || !l.Recorded }
 	if !slices.ContainsFunc(k.Leases, open) {

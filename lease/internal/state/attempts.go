@@ -22,7 +22,7 @@ const maxAttemptsInRanges = 'z' - 'a'
 // other.
 func (d *Document) countStart(l *Slot, at Moment) int {
 	if l.Job != "" {
-		// This is only an additional key (--with) of the job l.Job, whose attempts are counted under its main key.
+		// The lease is on an additional key (--with). Attempts are counted only under the job's main key, l.Job.
 		return 0
 	}
 	if l.RunID == "" {
@@ -59,7 +59,8 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	}
 }
 
-// countInSlot adds n to the slot's attempt counter for runs without a run id, and returns the new count.
+// countInSlot adds n to the slot's count of attempts since the key's last success, and returns the new count. Attempts
+// are counted per slot only for runs that have no run id.
 func (d *Document) countInSlot(slot, n int) int {
 	if slot == 0 {
 		d.Starts = max(0, d.Starts+n)
@@ -104,7 +105,7 @@ func (d *Document) attemptsOf(r backends.Request, at Moment) int {
 	return max(n, 0)
 }
 
-// attemptsRefusal returns a final refusal if r.RunID has reached the limit r.Attempts, and nil otherwise.
+// attemptsRefusal returns a non-retryable error if r.RunID has reached the --attempts limit, and nil otherwise.
 func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.HeldError {
 	n := d.attemptsOf(r, at)
 	if r.Attempts == 0 || r.Rerun || n < r.Attempts {
@@ -163,8 +164,8 @@ func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *bac
 	return last
 }
 
-// startedAttempt searches backwards from attempt n of r.RunID, and returns the record of the latest attempt that may
-// have started the job, or nil.
+// startedAttempt returns the record of the latest attempt of r.RunID up to attempt n, or nil. It skips attempts that
+// were granted a lease but are known not to have started the job.
 func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	for ; n > 0; n-- {
 		rec := d.attempt(r, n, at)

@@ -8,9 +8,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// The audit log records operator actions in one document for the whole store, one record per line, oldest first.
-// Because it is separate from the keys' documents, it can still show who forgot a key after the key is gone, and older
-// versions never mistake an entry for a run.
+// The audit log records operator actions in one document for the whole store, one record per line, oldest first. It is
+// separate from the keys' documents, so that it can still show who deleted a key with "lockrun forget", and so that
+// older versions of lockrun never mistake an entry for a run.
 
 // maxAuditLogSize is the audit log's size limit in bytes, enough for several hundred entries.
 const maxAuditLogSize = 128 << 10
@@ -46,8 +46,8 @@ func (j AuditLog) Encode() (text []byte) {
 	return text
 }
 
-// Add appends r unless the log already contains it. If r records that a key was forgotten, that key's earlier entries
-// are removed, like the rest of its history.
+// Add appends r unless the log already contains it. If r records that "lockrun forget" deleted a key and its history,
+// Add also removes that key's earlier entries from the log.
 func (j AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
 	if r.Owner != "" && slices.ContainsFunc(j, func(l AuditEntry) bool { return l.Owner == r.Owner && l.Key == r.Key }) {
 		return j
@@ -75,8 +75,9 @@ func (j AuditLog) size() (n int) {
 	return n
 }
 
-// withoutOne drops the oldest entry of the subject (key or pause scope) that has the most entries. This prevents a
-// script that pauses a key at every deployment, or forgets a thousand keys, from evicting all other entries.
+// withoutOne evicts one entry from the log. It groups the entries by key or pause scope, with all key removals in a
+// single group, and drops the oldest entry of the largest group. A script that pauses a key at every deployment, or
+// forgets a thousand keys, therefore cannot evict all other entries.
 func (j AuditLog) withoutOne() AuditLog {
 	subject := func(l AuditEntry) [2]string {
 		if RemovesKey(l.Record) {

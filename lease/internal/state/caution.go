@@ -22,8 +22,8 @@ func (d *Document) cautionRefusal(r backends.Request, at Moment) error {
 	return d.settlingRefusal(backends.HeldError{Holder: "the queue", Since: at.Now, Reason: reason.Unordered}, at)
 }
 
-// unreportedRefusal delays r after an outage, so that the host of the previous attempt has time to report its result.
-// It returns nil if r need not wait.
+// unreportedRefusal refuses r temporarily if the previous attempt has no recorded result and an outage may have delayed
+// that result. This gives the attempt's host time to report it. It returns nil if r need not wait.
 func (d *Document) unreportedRefusal(r backends.Request, at Moment) error {
 	if !r.Caution.Unreported {
 		return nil
@@ -63,8 +63,8 @@ func (d *Document) UnreportedAttempt(r backends.Request, at Moment) *backends.Re
 		return new(l.Record(d.Key))
 	}
 
-	// The attempt's lease is gone, so look up its record. A crash record does not prove that the holder died, because a
-	// run that takes over an expired lease records a crash even if the holder is still alive.
+	// The attempt's lease is gone, so look up its record. If that shows a crash, the holder may still be alive and
+	// report a result, because a run that takes over an expired lease records a crash either way.
 	last := d.Log.Newest(func(rec backends.Record) bool { return rec.RunID == r.RunID && rec.Attempt == runState.Attempts })
 	switch {
 	case last == nil: // the record has been archived

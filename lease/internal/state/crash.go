@@ -6,22 +6,23 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A crashed run cannot report its own crash. The job's next lease request reports it instead, whether or not that
-// request is granted, and flags the slot so that the crash is reported only once. A different job that acquires the key
-// through --with cannot report the crash, because it lacks the crashed job's notification hooks. It saves the crashed
-// run's token in Document.PendingCrashes instead.
+// A crash is reported by the job's next lease request, whether or not that request is granted. The request flags the
+// slot so that the crash is reported only once.
+//
+// A different job may acquire the key first, through --with. That job lacks the crashed job's notification hooks, so it
+// saves the crashed run's token in Document.PendingCrashes, to be reported later.
 
 // crashed reports whether the holder of lease l is presumed to have crashed: the job may have started, and the lease
-// ended without being released. A lease of the run that is sending request r never counts as crashed.
+// ended without being released. It returns false if request r comes from that holder, which is evidently still alive.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
 }
 
-// UnreceivedToken returns the fencing token of a lease that was granted to the run identified by owner and has since
-// expired, or 0 if there is none.
+// UnreceivedToken finds a lease that expired unused because the response that granted it never reached the run
+// identified by owner. It returns the lease's fencing token, or 0 if there is none.
 //
-// Call it only while that run is still trying to acquire the key. If the run already has a lease at that stage, the
-// response that granted the lease must have been lost.
+// Call it only while that run is still trying to acquire the key, because it assumes that the run has not received any
+// of its leases.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -40,8 +41,8 @@ func (d *Document) mustIgnoreCrashes(r backends.Request, at Moment) bool {
 	return d.Rules.drainRefusal(r, at) != nil || d.cautionRefusal(r, at) != nil
 }
 
-// CollectCrashes returns the key's unreported crashes, and flags them as reported. It ignores crashes of other jobs
-// that only locked this key as an additional key (--with).
+// CollectCrashes returns the key's unreported crashes, and flags them as reported. If another job locked this key using
+// --with and then crashed, that crash is not included.
 func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	for i := range d.Slots {
 		l := &d.Slots[i]
@@ -54,8 +55,8 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		// Check the recorded outcome, because an unreleased lease does not prove a crash. Older versions of lockrun
-		// also leave a lease unreleased when they record the outcome "lost".
+		// A lease that was never released usually means a crash, but older versions of lockrun also leave one behind
+		// after recording the outcome "lost". Report a crash only if the run's record agrees.
 		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder
@@ -66,14 +67,14 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 	return append(d.collectPendingCrashes(r, at), crashes...)
 }
 
-// maxPendingCrashes is the maximum length of Document.PendingCrashes.
+// maxPendingCrashes limits how many unreported crashes are remembered in Document.PendingCrashes.
 const maxPendingCrashes = 16
 
-// deferCrash saves the token of a crashed lease l, so that the crashed job's next run can report the crash. Call it
-// before request r removes l.
+// deferCrash keeps a crash from going unreported when request r removes the crashed lease l. Call it before the
+// removal.
 //
-// It acts only if r comes from a different job that locks this key with --with, because that job cannot report the
-// crash itself.
+// If r comes from a different job, which locks this key through --with, r cannot report the crash. deferCrash then
+// saves l's token in d.PendingCrashes, so that the crashed job's next run can report it.
 func (d *Document) deferCrash(l *Slot, r backends.Request, at Moment) {
 	if r.Job != "" && l.Job == "" && !l.CrashReported && l.crashed(r, at) {
 		d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], l.Token)

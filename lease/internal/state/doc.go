@@ -12,7 +12,8 @@
 //   - Fencing tokens always increase, even if the key is removed and created again (rules.go, forget.go).
 //   - A run id that has succeeded is refused for as long as its RunState is retained (run_state.go, ticks.go,
 //     retention.go).
-//   - A paused key grants no new lease, except to a run nested inside a job that the same pause covers (pause.go).
+//   - A paused key grants no new lease, unless the request comes from within a job that is still running and is
+//     covered by the same pause (pause.go).
 //   - The write that reaches the limit of consecutive failures also pauses the key (streak.go).
 //   - Waiters are served in ticket order (queue.go).
 //   - Each incomplete tick has exactly one status, and no tick is wrongly reported as missed (ledger.go).

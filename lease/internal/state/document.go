@@ -47,7 +47,7 @@ type Document struct {
 	PendingCrashes []int64       `json:"untold,omitempty"` // tokens of crashes that are yet to be reported; see deferCrash
 	Warned         []string      `json:"warned,omitempty"` // recent warnings, kept to avoid duplicates; see NoteWarning
 	Streak         Streak        `json:"streak,omitzero"`
-	Main           string        `json:"main,omitempty"` // in a fallback store, the primary store that uses this key; see Claim
+	Main           string        `json:"main,omitempty"` // in a fallback store, the main store that uses this key; see Claim
 	MainKey        string        `json:"main_key,omitempty"`
 	unknown        unknown
 
@@ -106,8 +106,8 @@ func formatOf(data []byte) int {
 	return head.Format
 }
 
-// sound reports whether the counters are within range, so that a forged value cannot cause an endless loop. Tokens must
-// be exactly representable as a float64; see backends.Grant.
+// sound reports whether the numbers in d are within range. A forged document could otherwise make lockrun loop
+// endlessly. The fencing token must be below 2^53, so that a float64 can hold it exactly; see backends.Grant.
 func (d *Document) sound() bool {
 	g := &d.Log
 	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0 &&
@@ -148,14 +148,15 @@ func (d *Document) NextRev(at Moment) int64 { return max(d.Rev+1, at.Now.UnixMic
 // LayoutNote records the status of a key's migration from version 0.1.0. A host with version 0.2.0 discards this field
 // when it rewrites the document. That is harmless, because the next run then checks for old data again.
 type LayoutNote struct {
-	// Checked is true if the key has no old data left to migrate, so later runs can skip the check.
+	// Checked is true once the key is known to have no data left to migrate from version 0.1.0, so that later runs need
+	// not look for any.
 	Checked bool `json:"checked,omitempty"`
 
 	// Early is a cut-off time: all ticks up to it count as done.
 	//
-	// Version 0.1.0 recorded a run under the nearest tick, which could be in the future. If that tick was still in the
-	// future during the migration, Early is when the last such run succeeded. For example, an hourly job that ran at
-	// 10:40 was recorded under 11:00, and setting Early to 10:40 keeps the 10:00 tick from running again.
+	// Version 0.1.0 recorded a run under the nearest tick, so an hourly job that ran at 10:40 was recorded under 11:00.
+	// After an upgrade at 10:50, the 10:00 tick would run again. To prevent that, the migration finds the runs recorded
+	// under ticks that are still in the future, and sets Early to the time of the latest success, here 10:40.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown
@@ -188,12 +189,12 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 }
 
-// Claim returns the primary store that has reserved this key of a fallback store. Keys are reserved because several
-// primary stores may share one fallback. Losing the claim is safe: the key becomes unclaimed, as in older versions, and
-// the next primary store that needs the key claims it.
+// Claim returns the main store for which this key is reserved. It applies only in a fallback store, where keys are
+// reserved because several main stores may share the fallback. If the claim is erased, no harm is done: the key is
+// unclaimed, as in older versions, until the next main store that needs the key claims it.
 func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
 
-// SetClaim assigns this key of a fallback store to the primary store named in c.
+// SetClaim reserves this key for the main store named in c.
 func (d *Document) SetClaim(c backends.Claim) {
 	d.Main, d.MainKey = c.Main, c.Key
 	d.Did = "claimed as a fallback"

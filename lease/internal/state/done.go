@@ -50,8 +50,8 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	return nil
 }
 
-// recordCrashesOf records a crash for each expired lease of the run id. If these crashes were recorded after the run id
-// is marked as done, they would count as new failures.
+// recordCrashesOf records a crash for each expired lease of the run id. Call it before marking the run id as done,
+// because crashes recorded afterwards would count as new failures.
 func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	for i := range d.Slots {
 		if l := &d.Slots[i]; l.RunID == id && !l.Recorded && !l.Released && !l.Provisional {
@@ -75,8 +75,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	if hadRecord || d.Runs[id].isDeclared() {
 		runState = d.Runs[id]
 		runState.Declared = time.Time{}
-		// The caller writes blank to the archive. Give runState a higher revision, so that runState takes precedence
-		// over that archived copy.
+		// The caller overwrites the archived state with the empty state in blank. The higher revision wins, so give the
+		// restored state a revision above blank.Rev.
 		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{}
 	}
 
@@ -85,8 +85,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	return blank
 }
 
-// undoManualSuccess invalidates every copy of the success record that "lockrun done" wrote for the run id. It returns
-// false if the run id's last success was a real run, or is no longer in g.Recent.
+// undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in g.Recent, g.Pinned and
+// g.LastSuccess. It returns false if the run id's last success was a real run, or is no longer in g.Recent.
 func (g *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 

@@ -97,9 +97,9 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 		return time.Time{}
 	}
 
-	// Treat each lease as if it had started slightly earlier. If two jobs share a key and are both due at 03:00:00, one
-	// may acquire the key at 03:00:01 and block the other. Without the adjustment, the key would appear free at
-	// 03:00:00, and the blocked job's tick would count as missed rather than skipped.
+	// A tick that did not run counts as skipped if the key was held at the scheduled time, and as missed if it was
+	// free. But if two jobs share a key and are both due at 03:00:00, one may acquire it at 03:00:01 and still block
+	// the other. Backdate each lease slightly, so that the blocked job's tick counts as skipped.
 	past := d.obstacles(newBookkeeper(d, at).records(), at)
 	race := min(time.Minute, cron.After(own).Sub(own)/4)
 	for i := range past.leases {
@@ -122,8 +122,8 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	return time.Time{}
 }
 
-// Ended returns the ticks in the given intervals that succeeded or failed permanently, in order. ranges must contain
-// the archived ticks for those intervals.
+// Ended returns, in order, the ticks in `within` that have either succeeded or permanently failed. The caller must pass
+// the archived state of those ticks in `ranges`.
 func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.Time {
 	over := func(runState RunState) bool {
 		return !runState.Done.IsZero() || (runState.Failed > 0 && runState.Failed == runState.Attempts)
@@ -141,8 +141,8 @@ func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.T
 	})
 }
 
-// Started returns the ticks in the given intervals that were started, in order. ranges must contain the archived ticks
-// for those intervals.
+// Started returns the ticks for which a run was started, in order, limited to the time intervals in `within`. The
+// caller must load the tick archives that cover those intervals and pass them as `ranges`.
 func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks []time.Time) {
 	add := func(tick time.Time) {
 		if slices.ContainsFunc(within, func(s backends.Stretch) bool { return s.Has(tick) }) {

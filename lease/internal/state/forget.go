@@ -6,12 +6,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key is forgotten in three steps. First, its document is replaced with a minimal one that invalidates all earlier
-// data. Second, the key's other documents are deleted. Finally, the minimal document is deleted, provided that it is
-// unchanged and the store supports conditional deletes.
+// Removing a key, as "lockrun forget" does, takes three steps. First, the key's document is replaced with a minimal one
+// that marks all earlier data as invalid. Second, the key's other documents, such as history pages, are deleted.
+// Finally, the minimal document is deleted, provided that it is unchanged and the store supports conditional deletes.
 
-// Forgetting records when a key was last removed, for example with "lockrun forget". It hides the key's earlier data
-// until cleanup deletes that data. If version 0.2.0 rewrites the document first, it drops this record, and the data may
+// Forgetting records when a key was last removed, for example by "lockrun forget". Older data is hidden until cleanup
+// deletes it. Version 0.2.0 drops this record when it rewrites the document, so any data not yet deleted may then
 // reappear.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
@@ -49,19 +49,19 @@ const creationTime = time.Second
 // CreationTooSlow reports whether the write that created a key's document took so long that its fencing token may be
 // stale. If so, the caller must write again with a new token.
 //
-// While the write is in flight, another run could create the key with a higher token, and the key could be deleted
-// again. The write would still succeed, because it only requires that the key is absent (an ABA problem). A write that
-// finishes within creationTime is safe, because a key is kept for at least that long after its last token was granted;
-// see UntilRemovable.
+// The write succeeds whenever the key is absent, which allows an ABA problem: while the write is in flight, another run
+// creates the key with a higher token, and the key is deleted again. The write then recreates the key with the lower
+// token. This cannot happen within creationTime, because a key is kept for at least that long after its last token was
+// granted; see UntilRemovable.
 func CreationTooSlow(decided, now time.Time) bool { return now.Sub(decided) > creationTime }
 
 // UntilRemovable returns how long to wait before the key's document can safely be deleted.
 //
-// Fencing tokens and revisions are timestamps, and a recreated key takes them from the clock. The clock must therefore
-// pass d.Token and d.Rev first, or those values would go backwards.
+// If the key is recreated, its fencing token and revision restart from the current time. Deletion must therefore wait
+// until the clock has passed d.Token and d.Rev, or those values would go backwards.
 //
-// d.Token must also be at least creationTime old. This lets CreationTooSlow detect any delayed write that recreates the
-// key with a lower token.
+// A write that is still in flight could also recreate the key with a lower token. CreationTooSlow detects such a write
+// only if it takes longer than creationTime, so deletion also waits until d.Token is that old.
 func (d *Document) UntilRemovable(at Moment) time.Duration {
 	uncertainty := at.Now.Sub(at.Early)
 	safe := schedule.Latest(time.UnixMicro(d.Token).Add(creationTime), time.UnixMicro(d.Rev)).Add(uncertainty + time.Millisecond)

@@ -27,7 +27,7 @@ type Ledger struct {
 	unknown   unknown
 }
 
-// Calendar is the part of a ledger for one schedule in one zone. Its times are Unix seconds.
+// Calendar tracks a key's incomplete ticks for one schedule in one time zone. Its times are Unix seconds.
 type Calendar struct {
 	Schedule    string    `json:"schedule"`
 	Zone        string    `json:"zone"`
@@ -47,11 +47,11 @@ type Calendar struct {
 // is exceeded, the oldest entries are dropped even if they have not expired.
 const (
 	maxGaps      = 200 // ranges of missed ticks
-	maxOthers    = 32  // ranges of ticks with each other status, such as skipped
+	maxOthers    = 32  // ranges per status, for statuses other than missed
 	maxCalendars = 6
 )
 
-// current returns the calendar of the active schedule, or nil.
+// current returns the part of the ledger that covers the key's current schedule, or nil.
 func (g *Ledger) current() *Calendar {
 	if n := len(g.Calendars); n > 0 && !g.Calendars[n-1].Over {
 		return &g.Calendars[n-1]
@@ -64,7 +64,7 @@ func (g *Ledger) readable() bool {
 	return !slices.ContainsFunc(g.Calendars, func(c Calendar) bool { return c.cron() == nil })
 }
 
-// find returns the calendar for the given schedule, whether or not it is active, or nil.
+// find returns the calendar for the given schedule, even if it is inactive. It returns nil if there is none.
 func (g *Ledger) find(expr, zone string) *Calendar {
 	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
 		return &g.Calendars[i]
@@ -72,7 +72,8 @@ func (g *Ledger) find(expr, zone string) *Calendar {
 	return nil
 }
 
-// begin activates a schedule for the ticks after the given Unix time. No other schedule may be active.
+// begin makes expr the active schedule, and tracks its ticks that are later than the Unix time `after`. No other
+// schedule may be active.
 func (g *Ledger) begin(expr, zone string, after int64) *Calendar {
 	c := Calendar{Schedule: expr, Zone: zone, Since: after}
 	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
@@ -86,7 +87,7 @@ func (g *Ledger) begin(expr, zone string, after int64) *Calendar {
 	return g.current()
 }
 
-// trim drops entries that ended before the given Unix time, and entries that exceed the size limits.
+// trim drops ranges of ticks that ended before the given Unix time, and enforces the ledger's size limits.
 func (g *Ledger) trim(before int64) {
 	kept := map[entry]int{}
 
@@ -100,8 +101,9 @@ func (g *Ledger) trim(before int64) {
 				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
-			// A run that starts early can complete before its tick. The status `ended` keeps that tick from being
-			// counted as missed, and is no longer needed once the calendar has advanced past the tick.
+			// A run that starts early can finish before its scheduled time. Its tick is stored as `ended` so that it is
+			// not later classified as missed. Ticks up to c.Until are already classified, and no longer need that
+			// entry.
 			settled := s.entry == ended && s.last <= c.Until
 			if expired || tooMany || settled {
 				c.Open = slices.Delete(c.Open, j, j+1)
@@ -109,8 +111,8 @@ func (g *Ledger) trim(before int64) {
 		}
 	}
 
-	// A spare calendar is inactive and empty. Keep it until it expires, because its schedule may be used again. If
-	// there are too many calendars, evict the spare ones first.
+	// A calendar is spare if the key no longer uses its schedule and c.Open is empty. Keep it until it expires, because
+	// the schedule may be used again. If there are too many calendars, evict the spare ones first.
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
 	g.Calendars = slices.DeleteFunc(g.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
@@ -140,15 +142,15 @@ func (c *Calendar) is(expr, zone string) bool {
 // cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether tick is a scheduled time that c has yet to process. A run can request such a tick if its host
-// starts the job early, or if the run names a future tick explicitly. The result is false if c is inactive.
+// ahead reports whether c is active and tick is one of its scheduled times after c.Until (not yet classified). A run
+// can request such a tick if its host starts the job early, or if the run names a future tick explicitly.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }
 
-// entry is the status of a tick, stored as a letter, such as 'm' for missed. Upper case ('M') means that a run for the
-// tick has started but not completed. Keeping the letter allows the previous status to be restored if that run releases
-// its lease without starting the job.
+// entry is the status of a tick, stored as a letter, such as 'm' for missed. When a run for the tick starts, the letter
+// becomes upper case ('M') until the run completes. If the run releases its lease without starting the job, changing
+// back to lower case restores the previous status.
 type entry rune
 
 const (
@@ -167,7 +169,7 @@ const (
 func (e entry) started() entry   { return entry(unicode.ToUpper(rune(e))) }
 func (e entry) unstarted() entry { return entry(unicode.ToLower(rune(e))) }
 
-// fate converts e to the status shown in reports, or "" if reports omit the tick.
+// fate converts a tick's stored status to the status shown in reports. It returns "" if reports omit the tick.
 func (e entry) fate() backends.Fate {
 	switch e {
 	case missed:

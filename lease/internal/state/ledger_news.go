@@ -8,12 +8,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// The functions in this file update Document.Ledger, the list of ticks that have not run to completion. They add events
-// that Document.Settle cannot infer from the key's document: refused runs, and runs in another store. Call Settle
+// Document.Ledger lists the ticks that have not run to completion. Document.Settle updates it from the key's document,
+// which does not show refused runs or runs in another store. The functions in this file add those runs. Call Settle
 // before any of them.
 
-// EnterRefusal records in d.Ledger why the tick of the refused run r did not run, and reports whether the ledger
-// changed. The caller must call Settle first.
+// EnterRefusal takes the record r of a refused run, and notes in d.Ledger why the job did not run at its scheduled time
+// (tick). It reports whether the ledger changed. The caller must call Settle first.
 //
 // Most refusals change nothing, because the ledger already reflects the key's state at the scheduled time. However, a
 // key may be free at 03:00:00, and held or paused when the request arrives at 03:00:05. EnterRefusal then corrects the
@@ -29,7 +29,8 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 		return false
 	}
 
-	// Ignore a request made long after the tick, because it does not explain why the tick did not run on time.
+	// Ignore a run that requested the lease long after the scheduled time. That the key was held or paused by then does
+	// not explain why the job did not run on time.
 	asked, tick := r.StartedAt.Add(-r.Waited), t.Unix()
 	if !c.cron().Tick(asked).Equal(t) || asked.Sub(t) > latestStart {
 		return false
@@ -49,9 +50,9 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 // start delay (--splay).
 const latestStart = time.Hour
 
-// refusalEntry returns the status for the tick of the refused run r: skipped if the key was held, or paused if it was
-// paused. For any other refusal it returns absent, meaning that there is nothing to record. It parses r.Reason, which
-// backends.Request.Refused wrote.
+// refusalEntry returns the status to record for a tick whose run r was refused the lease: `skipped` if the key was
+// held, `paused` if the key was paused, and otherwise `absent` (record nothing). The cause is parsed from r.Reason,
+// which backends.Request.Refused wrote.
 func refusalEntry(r backends.Record) entry {
 	switch obstacle := reason.Obstacle(r.Reason); {
 	case reason.IsHeld(obstacle):
@@ -65,8 +66,9 @@ func refusalEntry(r backends.Record) entry {
 // enterNewSchedule starts tracking missed ticks for the schedule of r, and reports whether the ledger changed. r is a
 // --catch-up run that was skipped because its schedule was new to the store.
 //
-// Recording the schedule now lets later runs catch up the ticks that are missed from now on. Otherwise a job that is
-// never started exactly at a scheduled time would be skipped every time.
+// Until the store has recorded a schedule, --catch-up skips any run that starts between two scheduled times. The
+// skipped run must therefore record the schedule, or a job that never starts on time would never run. Ticks that are
+// missed from now on can then be caught up.
 func (d *Document) enterNewSchedule(r backends.Record) bool {
 	if schedule.Recorded(r.Schedule, r.Zone) == nil || !d.Ledger.readable() || d.Ledger.find(r.Schedule, r.Zone) != nil {
 		return false

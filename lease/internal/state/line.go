@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// EncodeRecord serialises r as one line of JSON, omitting members that are null or implied by the outcome. The order of
-// members must be stable, because lines are compared as strings.
+// EncodeRecord serialises r as one line of JSON. It omits null fields, and omits "failures" if the run succeeded. The
+// field order must be stable, because lines are compared as strings.
 func EncodeRecord(r backends.Record) string {
 	text, _ := r.MarshalJSON() // cannot fail: a record contains only strings and finite numbers
 

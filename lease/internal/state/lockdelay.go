@@ -10,12 +10,12 @@ import (
 // A lock delay keeps a slot occupied for a while after a job is killed or crashes, because remote work such as an SQL
 // statement can outlive the job's processes.
 //
-// The delay is stored as the slot's minimum hold time, which all versions honour. A dead host cannot write the delay,
-// so the grant and every renewal extend the hold in advance. Releasing the lease cancels the delay only if the job
-// exited on its own.
+// The delay is stored in Slot.Hold, the time until which the slot stays occupied, because all versions honour that
+// field. A host cannot write anything once it has crashed, so the delay is written in advance, when the lease is
+// granted and at every renewal. Releasing the lease cancels the delay only if the job exited on its own.
 
-// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay). The start of the delay is
-// backdated by `ago`. A provisional (unconfirmed) lease needs no delay, because its job has not started.
+// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay), minus `ago`, the part of
+// the delay that has already elapsed. A provisional lease needs no delay, because its job has not started.
 func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	if l.LockDelay <= 0 || l.Provisional {
 		return
@@ -26,8 +26,8 @@ func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	l.Hold = schedule.Latest(l.Hold, at.Late.Add(l.LockDelay+margin-ago))
 }
 
-// settleLockDelay cancels the lock delay if the job exited on its own, and starts the delay otherwise. ago is the time
-// since the job ended.
+// settleLockDelay starts the lock delay, which keeps the slot occupied after a job is killed or crashes. If the job
+// exited on its own, it cancels the delay instead. `ago` is the time since the job ended.
 func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	switch {
 	case l.LockDelay <= 0:
@@ -40,9 +40,10 @@ func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	}
 }
 
-// LiftOwnHold stops a run from being blocked by its own expired lease, by clearing that lease's minimum hold time and
-// --lock-delay. owner identifies a run that is still trying to acquire the key. Such a run never learned that the
-// earlier lease was granted, so it cannot have started the job.
+// LiftOwnHold prevents a run from being blocked by its own expired lease. If the response that granted a lease is lost,
+// the lease can expire while its owner is still trying to acquire the key. The owner cannot have started the job, so
+// LiftOwnHold clears that lease's minimum hold time and --lock-delay. Call it only while owner is still trying to
+// acquire the key.
 func (d *Document) LiftOwnHold(owner string, at Moment) {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released && !l.Live(at) }); l != nil {
 		l.Hold = time.Time{}

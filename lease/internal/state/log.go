@@ -21,23 +21,22 @@ type Log struct {
 	LastSuccess     *backends.Record `json:"-"`
 	LastSuccessLine storedRecord     `json:"good,omitzero"`
 
-	// LastUnavailable is the last run that could not reach its primary store. It is set only in a secondary store that
+	// LastUnavailable is the last run that could not reach its main store. It is set only in a secondary store that
 	// receives copies of run records (--record).
 	LastUnavailable     *backends.Record `json:"-"`
 	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
-	// Traces holds the times and outcomes of expired records, and is cleared when the next run is recorded. If a job
-	// stops running and its records expire, health checks can still work out from Traces that the job is overdue.
+	// Traces lets health checks report a job as overdue even if it stopped running so long ago that its records have
+	// expired. It holds the times and outcomes of those records until the next run is recorded.
 	Traces []string `json:"traces,omitempty"`
 
-	// Pinned holds copies of the records that health checks need, in case newer records such as backfills push them out
-	// of Recent. See log_pinned.go.
+	// Pinned holds copies of the records that health checks need. Recent has a limited size, so a series of other runs,
+	// such as backfills of past ticks, could evict the originals. See log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Unmarked is a history page number that limits the search for unmarked successes. These are success records that
-	// older versions of lockrun copied from another store without marking the run id as done.
-	//
-	// Only pages numbered below Unmarked can contain such records. If Unmarked is nil, any page can.
+	// Older versions of lockrun copied success records from other stores without marking their run ids as done, so the
+	// history must be searched for such records. Only the pages numbered below Unmarked need to be searched. If
+	// Unmarked is nil, any page may contain such a record.
 	Unmarked *int `json:"unmarked,omitempty"`
 
 	added   []addedRecord // records added since the document was read; see streak.go
@@ -84,8 +83,8 @@ func (g *Log) Counted(r backends.Record) backends.Record {
 	return r
 }
 
-// Failures returns the number of consecutive unsuccessful runs. Records written by older versions have no running
-// total, so they are counted individually.
+// Failures returns the number of consecutive unsuccessful runs. Normally the latest record has this number in its
+// Failures field. Older versions of lockrun do not set the field, so their records are counted one by one.
 func (g *Log) Failures() (n int) {
 	for _, line := range slices.Backward(g.Recent) {
 		switch r := ParseRecord(line); {
@@ -149,8 +148,8 @@ func (g *Log) Records() (all []backends.Record) {
 
 // recordDeaths adds a crash record to the log for each lease holder that is known to be dead.
 //
-// Until a crash has a record, reports show it as having happened just now. It would then always look like the key's
-// latest result, even after later runs had finished.
+// The record fixes the time of the crash. Without a record, reports use the current time until the lease expires, so
+// the crash would look like the key's latest result even after later runs had finished.
 func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {
@@ -189,11 +188,11 @@ func (g *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked initialises g.Unmarked to the number of the first history page that will contain none of the existing
-// records.
+// NoteUnmarked sets g.Unmarked, if it is unset, to the first history page that will contain only records added from now
+// on.
 //
-// Older versions of lockrun recorded some successes without marking the run id as done. A search for those successes
-// can skip all pages from g.Unmarked onwards.
+// Older versions of lockrun recorded some successes without marking the run id as done. Such records can only be on the
+// pages before g.Unmarked, so a search for them can skip the rest.
 func (g *Log) NoteUnmarked() {
 	if g.Unmarked == nil {
 		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
@@ -219,8 +218,8 @@ func (g *Log) FullPage() []byte {
 	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
 }
 
-// DropPaged removes from g.Recent the records that have been archived in history page n, whose stored content is page.
-// Only exact matches are removed, because another host may have written the page with an outdated version of a record.
+// DropPaged removes records from g.Recent once they have been archived in history page n, whose stored content is page.
+// A record stays unless the page has an identical copy, because another host may have archived an outdated version.
 func (g *Log) DropPaged(n int, page []byte) {
 	if n != g.Next {
 		return // another process has already handled this page

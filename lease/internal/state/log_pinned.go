@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 )
 
-// Health checks see only the last few records of a key. Records that say nothing about the job's current health
-// (backfills of old ticks, "lockrun done" commands and runs that never started) could push out last night's failure and
-// make the job look healthy. While the newest records are of those kinds, Log.Pinned therefore keeps copies of the
+// Health checks see only the last few records of a key. If a job fails and several old ticks are then backfilled, the
+// failure is no longer among those records, and the job would look healthy. "lockrun done" commands and runs that never
+// started have the same effect. While the newest records are of these kinds, Log.Pinned keeps copies of the earlier
 // records that health checks need.
 //
 // If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
@@ -32,15 +32,15 @@ func (g *Log) pin(r backends.Record) {
 	g.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
-		// Do not copy r, the record that was just added. It will still be in g.Recent at the next call, and can be
-		// copied to g.Pinned then.
+		// g.Pinned preserves records that may drop out of g.Recent. The new record r cannot drop out before the next
+		// call, so it does not need to be pinned yet.
 		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) {
 			g.Pinned = append(g.Pinned, line)
 		}
 	}
 }
 
-// PinnedOnly returns the records that have left g.Recent but are still kept in g.Pinned for health checks.
+// PinnedOnly returns the records that are in g.Pinned but no longer in g.Recent. Health checks still need them.
 func (g *Log) PinnedOnly() (all []backends.Record) {
 	for _, line := range g.Pinned {
 		r := ParseRecord(line)

@@ -12,7 +12,7 @@ type Moment struct {
 	Died             func(proof string) bool // reports whether a holder has died; nil if the store cannot detect that
 }
 
-// spread returns the maximum difference between two simultaneous readings of the clock.
+// spread returns the uncertainty of m, which is how far two hosts may disagree about the store's current time.
 func (m Moment) spread() time.Duration { return m.Late.Sub(m.Early) }
 
 // Drift returns the maximum assumed drift between two clocks over the duration d.

@@ -18,7 +18,7 @@ type period struct {
 	limit    int // for a lease, the maximum number of concurrent holders
 }
 
-// periodOf converts a time interval to a period. If to is zero, the period never ends.
+// periodOf returns the period that contains the whole seconds in [from, to). If `to` is zero, the period never ends.
 func periodOf(from, to time.Time, limit int) period {
 	p := period{from: from.Add(-1).Unix(), to: math.MaxInt64, limit: max(limit, 1)}
 	if !to.IsZero() {
@@ -32,8 +32,8 @@ func (p period) has(second int64) bool { return p.from < second && second <= p.t
 func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles) {
 	pauses, _ := d.ownPauses()
 	pauses = append(pauses, d.rulesInForce(at)...)
-	// d.Pause may be a copy of a store-wide pause (such as "pause --all"). Include the copy, because the original may
-	// have expired and been deleted.
+	// Past pauses count too. Once a store-wide pause (such as "pause --all") has expired, it may have been deleted, so
+	// include the key's own copy of it in d.Pause.
 	if d.hasCopy() && !d.Pause.Until.IsZero() {
 		pauses = append(pauses, *d.Pause)
 	}
@@ -46,9 +46,9 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// Ignore provisional leases, whose job cannot start until the run has its leases on all of its stores and keys.
-		// If one of those stores is down, the ticks that pass must be reported as missed, not as skipped because the
-		// key was held.
+		// Ignore provisional leases: the run still needs other stores or keys, so its job has not started. If one of
+		// those stores is down, the ticks that pass in the meantime must be reported as missed. Counting the lease
+		// would report them as skipped.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}
@@ -62,8 +62,8 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 
 // occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is renewed.
 //
-// A released lease is an exception: the result is the end of its minimum hold time, or the start of the lease if it has
-// none. The caller gets the period in which the job was running from the history instead.
+// For a released lease, the history already shows how long the job ran, so only its minimum hold time matters here. The
+// result is l.Hold, or the start of the lease if l.Hold is not set.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {
@@ -76,7 +76,8 @@ func occupiedUntil(l *Slot, at Moment) time.Time {
 	return schedule.Latest(end, l.Hold)
 }
 
-// changes splits (from, to] wherever a pause or lease begins or ends, and returns the end of each interval in order.
+// changes returns the times in (from, to] at which a pause or lease begins or ends, in order. The last element is
+// always `to`, so the result divides the range into intervals within which nothing changes.
 func (o obstacles) changes(from, to int64) []int64 {
 	ends := []int64{to}
 	for _, p := range slices.Concat(o.pauses, o.leases) {
@@ -88,7 +89,7 @@ func (o obstacles) changes(from, to int64) []int64 {
 	return slices.Compact(ends)
 }
 
-// entryAt returns the status of a tick that was scheduled at this second but did not run: paused, skipped or missed.
+// entryAt classifies a tick that did not run as paused, skipped or missed. `second` is the tick's Unix time.
 func (o obstacles) entryAt(second int64) entry {
 	if slices.ContainsFunc(o.pauses, func(p period) bool { return p.has(second) }) {
 		return paused

@@ -41,8 +41,8 @@ func newPause(p backends.Pause, at Moment) Pause {
 // lasts reports whether the pause is active. If the clock is imprecise, it errs on the side of staying paused.
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
-// mayLast reports whether any host could still consider the pause active, allowing for clock error. Resuming a key uses
-// this check, so that a pause that has expired on only some hosts is ended for all of them.
+// mayLast reports whether any host could still consider the pause active. Because of clock error, hosts can disagree on
+// whether a pause has just expired. Resuming a key uses this check so that the pause ends on every host.
 func (p Pause) mayLast(at Moment) bool { return p.lasts(Moment{Early: at.Early.Add(-at.spread())}) }
 
 func (p Pause) outlasts(o Pause) bool {
@@ -60,7 +60,8 @@ func longest(all []Pause, at Moment) int {
 	return best
 }
 
-// endPauses moves matching and expired pauses from all to ended, and returns the two updated lists.
+// endPauses ends the pauses in `all` that have expired or satisfy match. It returns the pauses that remain active
+// (left), and the list `ended` with the newly ended pauses appended (past).
 func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, past []Pause) {
 	past = slices.Clone(ended)
 	for _, p := range all {
@@ -80,8 +81,8 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 // pause returns the key's active pause that ends last, or nil.
 func (d *Document) pause(at Moment) *Pause { return d.pauseFor(backends.Request{}, at) }
 
-// pauseFor returns the pause that blocks r, or nil. If several do, it returns the one that ends last. If r is nested
-// inside a running job, pauses that also cover that job are ignored, so that the job can finish.
+// pauseFor returns the pause that blocks r, or nil. If several do, it returns the one that ends last. If r was started
+// by another running job, any pause that applies to both is ignored, so that the outer job can finish.
 func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 	own, _ := d.ownPauses()
 	all := append(own, d.rulesInForce(at)...)
@@ -100,9 +101,9 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused but request r is exempt. A pause lets running jobs finish, so it does
-// not block a run nested inside a job that the same pause covers. An exempt request may skip the queue, because the
-// runs ahead of it are still blocked by the pause.
+// passesPause reports whether the key is paused but request r is exempt. A job that was running when it was paused is
+// allowed to finish, so if that job invokes lockrun itself, the same pause does not block the nested run. The nested
+// run may also skip the queue, because the runs ahead of it are still paused.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
@@ -145,10 +146,9 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends the pause that was set on this key by name. It returns backends.ErrNotHeld if it finds nothing to end.
-//
-// If the key was not paused by name, but by an older lockrun version's "pause --all" or "pause --prefix", Resume ends
-// that pause for this key, as the older version would.
+// Resume ends a pause that was set on this key individually. If there is none, it releases this key from a
+// "pause --all" or "pause --prefix" set by an older version of lockrun, as that version would. If neither kind of pause
+// exists, it returns backends.ErrNotHeld.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -168,14 +168,16 @@ func (d *Document) ResumeBulk(at Moment) error {
 
 // ResumeScope applies "resume --all" or "resume --prefix" to this key, and reports whether a pause ended.
 //
-// It ends the key's bulk pauses that were set with the same scope. It also ends bulk pauses set by older versions,
-// which recorded no scope. Finally, it refreshes the key's copy of the store-wide pauses from d.Rules, which the caller
-// must have read after reading the key's document.
+// It ends the pauses that the matching "pause --all" or "pause --prefix" set on this key. Older versions did not record
+// the scope of such a pause, so their pauses match any scope.
+//
+// It also copies the current store-wide pauses from d.Rules into the key's document. The caller must have read d.Rules
+// after reading that document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// If the store has lost a store-wide pause, the key's copy of that pause (d.Pause) can be newer than d.Rules. Such
-	// a copy stays in force, and could keep the key paused indefinitely. Advance d.Rules.Changed so that the copy can
-	// be removed.
+	// The key's copy of a store-wide pause (d.Pause) stays in force as long as it is newer than d.Rules.Changed. After
+	// data loss in the store, that could keep the key paused indefinitely. Advance d.Rules.Changed to the time of the
+	// copy, so that the copy can be removed.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}
@@ -186,7 +188,7 @@ func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 }
 
 // CopyRules copies the store-wide pauses (such as "pause --all") from d.Rules into the key's document, where older
-// versions of lockrun can see them. The call to endOwn matches no pause, and serves to rewrite the stored pauses.
+// versions of lockrun can see them. endOwn ends no pause here; it is called only to rebuild the stored pauses.
 func (d *Document) CopyRules(at Moment) {
 	d.noteLastUse()
 	d.endOwn(func(Pause) bool { return false }, at)
@@ -205,7 +207,7 @@ func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	return found
 }
 
-// IgnorePauses clears the active pauses, so that they do not prevent the key from being forgotten.
+// IgnorePauses clears the active pauses from d, so that "lockrun forget" can remove a paused key.
 func (d *Document) IgnorePauses() { d.Pause, d.Rules = nil, PauseRules{} }
 
 // pastPauses returns the key's most recently ended pauses, including store-wide ones, oldest first.

@@ -11,16 +11,16 @@ import (
 // A drain takes a host out of service: it is a pause that applies to one host rather than to keys. Older versions of
 // lockrun ignore drains, because they look for pauses only in a key's document, where drains are never stored.
 
-// These constants limit the list of past drains (periods in which an operator had paused a host). The list keeps
-// reports from blaming a host for ticks that passed while it was paused. It must stay short, because every run reads
-// it.
+// The store keeps a list of past periods in which an operator had paused a host, so that reports do not count the ticks
+// in those periods as missed by that host. These constants limit the number and age of the entries, because every run
+// reads the list.
 const (
 	maxUndrained = 32
 	undrainedAge = 100 * 24 * time.Hour
 )
 
-// isDrain reports whether p is a drain, which pauses a host rather than a set of keys. Any scope that does not select
-// keys counts, because in a fallback store the scope of a drain can name a primary store as well as a host.
+// isDrain reports whether p pauses a host (a drain) rather than a set of keys. It tests for the absence of a key prefix
+// instead of for a host name, because in a fallback store a drain's scope can also name the main store.
 func (p Pause) isDrain() bool {
 	_, ofKeys := p.Scope.Prefix()
 	return !ofKeys

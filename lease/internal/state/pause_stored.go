@@ -10,12 +10,12 @@ import (
 // role distinguishes the three kinds of pause in a key's document, listed below. It exists for compatibility with older
 // versions of lockrun, which support only one pause per key.
 //
-// Older versions honour only Document.Pause, so that field holds the active pause that ends last. Any other active
-// pauses are appended to Document.Pauses, which older versions treat as history. Only the trailing entries of that list
-// can be active, so an older version cancels them when it appends an entry by pausing or resuming the key.
+// Older versions honour only Document.Pause, so that field holds the active pause that ends last. Other active pauses
+// go at the end of Document.Pauses, which older versions treat as history. They stay active only while no history entry
+// follows them. An older version appends such an entry when it pauses or resumes the key, which cancels them.
 //
-// The role is encoded in the nanosecond digits of Pause.At, as is a copy of the Bulk flag. Version 0.2.0 would drop a
-// new field, but it preserves those digits and never sets them itself.
+// The role has no field of its own, because version 0.2.0 drops unknown fields. Instead, the role and a copy of
+// Pause.Bulk are encoded in the nanosecond digits of Pause.At, which that version preserves and never sets.
 type role int
 
 const (
@@ -24,8 +24,9 @@ const (
 	covered             // an active pause, kept in Document.Pauses because another pause ends later
 )
 
-// bulkBit is set in the nanosecond digits of Pause.At if Pause.Bulk is true. The flag then survives a rewrite by
-// version 0.2.0, which drops unknown fields. The lower bits hold the value of Pause.role.
+// bulkBit stores a copy of the Pause.Bulk flag inside the timestamp Pause.At, because version 0.2.0 drops unknown
+// fields when it rewrites a document. The timestamp's last three digits hold the pause's role (0 to 2), plus bulkBit if
+// Bulk is true.
 const bulkBit = 4
 
 func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
@@ -64,8 +65,8 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 // storePauses is the inverse of ownPauses: it stores the key's active pauses (own) and past pauses (ended) in d.Pause
 // and d.Pauses. It also updates the document's copy of any store-wide pause. own must not contain expired pauses.
 func (d *Document) storePauses(own, ended []Pause, at Moment) {
-	// Move the pause that was set on this key individually to the front, so that it takes precedence over bulk pauses
-	// that end at the same time.
+	// If several pauses end at the same time, the first in the list takes precedence. Put the pause that was set on
+	// this key by name ahead of those set with --all or --prefix.
 	if i := slices.IndexFunc(own, Pause.byName); i > 0 {
 		own[0], own[i] = own[i], own[0]
 	}
@@ -74,8 +75,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		// In lockrun 0.3.0, "resume --all" fully resumes any key whose pause has the Bulk flag. Leave the flag unset if
-		// the key was also paused by name, because that pause must survive "resume --all".
+		// If the key was also paused individually, it must stay paused after "resume --all". Leave Bulk unset in that
+		// case, because on a host with lockrun 0.3.0 that command fully resumes any key whose pause has the flag.
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
@@ -94,9 +95,9 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	}
 }
 
-// rulesInForce returns the store-wide pauses (such as "pause --all") that currently apply to the key, oldest first.
-// They come from d.Rules. The key's document may also hold a copy of such a pause, which is included only if it is
-// newer than d.Rules.
+// rulesInForce returns the store-wide pauses in d.Rules, such as "pause --all", that currently apply to the key, oldest
+// first. d.Pause may hold a copy of such a pause for older lockrun versions. If the copy is newer than d.Rules, for
+// example because the store has lost the original, the copy is returned too.
 func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	for _, rule := range d.Rules.Rules {
 		lifted := func(p Pause) bool { return !p.At.Before(rule.At) && d.liftedCopy(p) }
@@ -111,27 +112,28 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether the ended pause p shows that an older version of lockrun resumed this key during a
-// store-wide pause. All hosts then treat the key as exempt from the store-wide pause.
+// liftedCopy reports whether an older version of lockrun resumed this key during a store-wide pause, judging by the
+// past pause p. If so, all hosts exempt the key from the store-wide pause.
 //
-// Older versions see only the key's copy of the store-wide pause. They end that copy both when they resume the key and
-// when they pause it again. p therefore counts as a resume only if no other pause began at the moment when p ended.
+// Older versions cannot see a store-wide pause, so it is copied into the key's document, and they resume the key by
+// ending that copy. They also end the copy when they replace it with a new pause, so p does not count if another pause
+// began exactly when p ended.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether the caller must reread d.Rules, the store-wide pause rules. Call it if the rules
-// were read earlier than the key's document.
-//
-// Every change to the rules updates RulesSeen in the affected keys, so a newer RulesSeen shows that d.Rules is stale.
-// Rules that pause this key are always reread, because the pause may since have been lifted.
+// NeedsCurrentRules reports whether d.Rules, a copy of the store-wide pause rules that was read before the key's
+// document, must be read again. That is necessary in two cases:
+//   - The copy is older than d.RulesSeen, a timestamp that every rule change writes to the affected keys.
+//   - The copy says that this key is paused. The pause may since have been lifted.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }
 
-// expirePauses drops pauses that ended before the given time. It keeps an entry that shows that the key was resumed
-// during a store-wide pause (see liftedCopy), because that pause would otherwise apply to the key again.
+// expirePauses drops pauses that ended before the given time, with one exception. If an older version of lockrun
+// resumed this key during a store-wide pause, the ended pause records that fact (see liftedCopy). Dropping it would
+// pause the key again.
 func (d *Document) expirePauses(before time.Time) {
 	_, ended := d.ownPauses()
 	kept := slices.DeleteFunc(slices.Clone(ended), func(p Pause) bool { return p.Until.Before(before) && !d.liftedCopy(p) })

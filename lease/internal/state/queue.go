@@ -53,8 +53,8 @@ type QueueEntry struct {
 	Item   backends.Item `json:"-"` // the document as last read or written
 }
 
-// Ticket returns the name of a queue entry, which determines its order. number is the run's arrival time in Unix
-// microseconds, or slightly later.
+// Ticket returns the name of a queue entry. The queue is sorted by these names. number is the run's arrival time in
+// Unix microseconds, which NextTicket increases if necessary to put the run last.
 func Ticket(number int64, owner string) string { return fmt.Sprintf("%016d-%s", number, owner) }
 
 func splitTicket(ticket string) (number int64, owner string) {
@@ -109,16 +109,16 @@ func (d *Document) Served(p *QueueEntry, at Moment) bool {
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
 
-// ServedInTurn reports whether the waiter with this ticket (queue position) reached the front of the queue and now
-// holds the key exclusively. If so, no earlier waiter remains, so the run directly behind that waiter knows that it is
-// next without reading the queue again.
+// ServedInTurn reports whether the waiter with this ticket now holds the key exclusively, and did not jump the queue to
+// get it. In that case all earlier waiters are gone, so the next waiter is at the front and need not read the queue
+// again.
 func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 	_, owner := splitTicket(ticket)
 	l := d.LeaseOf(owner, at)
 
 	hasWholeKey := l != nil && l.Limit == 1 && !l.Provisional && ticket == d.Queue.Served
-	// Return false if the holder may have jumped the queue. A run with --replace can always do that, and a run nested
-	// inside another run can do it while the key is paused.
+	// Earlier waiters may remain if the holder jumped the queue. A run with --replace can always jump it, and a run
+	// nested inside another run can do so while the key is paused.
 	return hasWholeKey && ticket > d.Queue.Replacer && !d.Paused(at)
 }
 
@@ -131,14 +131,13 @@ func (d *Document) wants(p *QueueEntry, at Moment) bool {
 // Obstacle describes how earlier waiters block a run. The zero value means that the run is not blocked.
 type Obstacle struct {
 	*QueueEntry // one of the blocking waiters
-	// Sufficient is true if the earlier waiters alone are enough to block the run, even if nobody holds the key. In
-	// that case a release of the key would not unblock the run, so the run watches QueueEntry for changes instead of
-	// the key.
+	// Sufficient is true if the waiters ahead would block this run even if the key were free. There is then no point in
+	// watching for the key's release, so the run watches QueueEntry instead.
 	Sufficient bool
 }
 
-// ObstacleTo determines whether earlier waiters block request r. The request is blocked if giving each earlier waiter a
-// slot would leave none for r.
+// ObstacleTo checks whether a slot would be left for request r after the earlier waiters have taken theirs. If not, it
+// returns one of the waiters that block r.
 //
 // The parameter ahead lists the earlier waiters, starting with the one directly in front of r. Waiters whose queue
 // entries had expired by asOf are ignored.
@@ -174,11 +173,11 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 
 // HeldError returns the error that refuses request r because waiter p is ahead of it in the queue.
 //
-// The error is marked as transient, so that r is retried, in two cases:
+// In two cases the error is marked as transient, so that the request is retried:
 //
-//   - r has a run id. If r gave up and p turned out to be dead, the work might never be done. r is therefore retried
-//     until p starts or p's queue entry expires.
-//   - p needs several keys. p will leave this queue if it has to wait for one of the other keys.
+//   - The request has a run id. The waiter may be dead, so giving up could leave the work undone. Retries continue
+//     until the waiter starts or its queue entry expires.
+//   - The waiter needs several keys, and will leave this queue if it has to wait for another of them.
 func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
@@ -186,8 +185,9 @@ func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 	return cause.With(no, cause.Cause{Kind: cause.Waiter})
 }
 
-// RefusalInQueue returns an error if request r cannot be granted now. It does not check whether other runs are ahead in
-// the queue. The parameter own is the run's queue entry, or nil if the run is not queued.
+// RefusalInQueue returns an error if r cannot be granted now, either because of the key's state or because a run with
+// --replace takes priority. It does not check for ordinary waiters ahead of r. `own` is the run's queue entry, or nil
+// if the run is not queued.
 func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
@@ -218,8 +218,8 @@ func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether d.Queue, the summary of the key's queue, is out of date for waiter p. If so, p must call
-// Announce.
+// Unannounced reports whether waiter p must call Announce to update d.Queue, the summary of the key's queue. It must if
+// the summary expires before p's entry does, or fails to show that p is the newest --replace run.
 //
 // New runs rely on the summary to see that a run is waiting. Runs with --replace also rely on it to see that a newer
 // --replace run has superseded them.
@@ -231,8 +231,9 @@ func (d *Document) Unannounced(p *QueueEntry) bool {
 	return noteEndsEarly || (newest && !notedAsFirst)
 }
 
-// Announce records in d.Queue that p is waiting. It adds margin to the expiry time so that updates are rare, because
-// each update makes the lease holder's next write conflict and costs it a round trip.
+// Announce records in the key's document that p is waiting. The announcement outlasts p's queue entry by `margin`, so
+// that it rarely needs renewing. Each change to the document costs the lease holder a round trip, because the holder's
+// next compare-and-swap fails.
 func (d *Document) Announce(p *QueueEntry, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = schedule.Latest(d.Queue.Until, p.Until.Add(margin))

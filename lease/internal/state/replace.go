@@ -18,8 +18,8 @@ func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket 
 
 // replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil otherwise.
 //
-// The newest --replace run has priority over ordinary waiters, because it would stop them as soon as they started. It
-// is recorded in the key's document, because waiters do not watch for later arrivals in the queue.
+// The newest --replace run goes before ordinary waiters, because it would stop them as soon as they started. Waiters
+// watch only the queue entries ahead of their own, so they learn of that run from d.Queue.First.
 func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
 	first := d.Queue.First
 	if r.Replace || !at.Now.Before(first.Until) || d.passesPause(r, at) {
@@ -44,14 +44,14 @@ func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	return d.NextTicket(r.Owner, "", at)
 }
 
-// ServeReplacer records that the --replace run with this ticket has been granted its lease.
+// ServeReplacer records that a run with --replace has been granted its lease. ticket is the run's queue position.
 func (d *Document) ServeReplacer(ticket string) {
 	d.Queue.Replacer = max(d.Queue.Replacer, ticket)
 	d.Queue.First = waitingReplacer{}
 }
 
-// WithdrawReplacer unblocks the other waiters when the --replace run with this ticket stops waiting. It reports whether
-// the document changed.
+// WithdrawReplacer records that the --replace run with this ticket has stopped waiting, and reports whether the
+// document changed. The other waiters, over which that run had priority, can now proceed.
 func (d *Document) WithdrawReplacer(ticket string) bool {
 	if d.Queue.Replacer != ticket || d.Queue.First.Until.IsZero() {
 		return false
@@ -78,11 +78,11 @@ const (
 	ignores
 )
 
-// stopSupportOf returns whether the holder of l honours stop requests.
+// stopSupportOf determines whether the holder of l honours stop requests. The answer can be unknown (mayStop).
 //
-// Version 0.2.0 ignores stop requests, and also drops l.Stoppable and l.Limit whenever it writes the document. If those
-// fields are missing and the holder made the last write, the holder must be running 0.2.0. If another host made the
-// last write, the holder's version is unknown.
+// A holder that runs lockrun 0.2.0 ignores stop requests, and its lease has neither l.Stoppable nor l.Limit. However, a
+// newer holder's lease also loses both fields when any 0.2.0 host writes the document. The missing fields therefore
+// identify a 0.2.0 holder only if the holder itself made the last write.
 func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	switch {
 	case l.Stoppable:
@@ -95,15 +95,15 @@ func (d *Document) stopSupportOf(l *Slot) stopSupport {
 
 // ToReplace returns the leases whose holders must stop before the --replace request r can be granted.
 //
-// A holder with the same run id as r is chosen first. More holders are then added until there is room for r. Holders
-// that honour stop requests are preferred, oldest first.
+// If a holder has the same run id as r, it is chosen first. Others are chosen only until r could acquire a slot.
+// Holders that honour stop requests are preferred, oldest first.
 func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	if d.pauseFor(r, at) != nil {
 		return nil
 	}
 
-	// Ignore r.Caution, which makes a request wait briefly after a store outage. Stopping a holder cannot shorten that
-	// wait, so the loop below would otherwise select holders that do not need to stop.
+	// The loop below selects holders until r would be granted. Just after a store outage, r.Caution can cause a refusal
+	// even if there is room for r. Clear it, or the loop would select holders that do not need to stop.
 	r.Caution = backends.Caution{}
 
 	rest := *d

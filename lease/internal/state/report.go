@@ -44,9 +44,9 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		// The result arrived late, so ticks may have been recorded as skipped because of a job that had already ended.
-		// Reclassify the ticks up to leaseOver, the latest time at which the lease can have expired, given that
-		// renewals stopped when the job ended.
+		// The result arrived late, so the lease outlived the job. Ticks in that gap may have been recorded as skipped
+		// although the job was no longer running, and may now count as missed. Renewals stopped when the job ended, so
+		// the gap ends at leaseOver at the latest.
 		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}
@@ -83,15 +83,15 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	}
 }
 
-// CompleteUnlocked adds the job's details to the record of a lease that an operator unlocked. The recorded outcome does
-// not change.
+// CompleteUnlocked handles the result of a job whose lease an operator has already unlocked. It adds details such as
+// the exit code and output to the run's record, but leaves the recorded outcome unchanged.
 func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	rec := r.Lease.endRecord(d.Key, r.End, at.Now.Add(-r.Ago), outputName)
 	d.Log.add(d.Log.completed(r.Known, rec), d.Retention(k), at)
 }
 
-// completed merges rec with known, an earlier record of the same run, which may be nil. The merge is needed only if the
-// earlier record has been archived. If it is still in g.Recent, Log.add does the merge, so rec is returned unchanged.
+// completed returns rec merged with `known`, an earlier record of the same run, if that record has been archived. It
+// returns rec unchanged if `known` is nil, or if it is still in g.Recent, where Log.add does the merge.
 func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
 	if known != nil && g.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)
@@ -100,7 +100,7 @@ func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Re
 }
 
 // uncoverTicks corrects the status of ticks that were wrongly recorded as skipped because a job appeared to be running.
-// The parameter after is the period from the job's real end to the expiry of its lease.
+// It examines the given period, which runs from the job's real end to the expiry of its lease.
 //
 // For example, a job ends at 03:00:50 but cannot reach the store, so its lease stays live and the 03:01 tick is
 // recorded as skipped. When the job's result finally arrives, it shows that the job did not block that tick. The tick

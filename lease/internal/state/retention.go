@@ -29,10 +29,10 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	return k
 }
 
-// Retention returns how much history to keep during any operation other than starting a run.
+// Retention returns how much history to keep for the key. A run that is starting uses AdoptRetention instead.
 //
-// The caller's settings (the parameter own) normally override those stored with the key. However, if the key is set to
-// keep more than the default, the caller can only increase that amount.
+// The caller's settings, own, normally override those stored with the key. If a stored setting is above the default,
+// however, the larger of the two applies, so that a caller with a lower setting does not delete data early.
 func (d *Document) Retention(own backends.Keep) backends.Keep {
 	usual := backends.DefaultKeep
 	return backends.Keep{
@@ -49,7 +49,7 @@ func retained[T int | time.Duration](own, stored, usual T) T {
 	return cmp.Or(unless(own, usual), stored, usual)
 }
 
-// unless returns v, or 0 if v equals usual.
+// unless returns 0, which stands for "use the default", if v equals the default value `usual`. Otherwise it returns v.
 func unless[T int | time.Duration](v, usual T) T {
 	if v == usual {
 		return 0
@@ -88,8 +88,8 @@ func (d *Document) LastUse() time.Time {
 	return schedule.Latest(append(times, d.Used)...)
 }
 
-// noteLastUse saves the time of the key's last use in d.Used. Call it before a maintenance write, or an idle key could
-// look recently used: if a key has no runs or pauses, LastUse falls back to the time of the last write.
+// noteLastUse saves the time of the key's last use in d.Used, and must be called before a maintenance write. For a key
+// with no runs or pauses, LastUse would otherwise return the time of that write, making an idle key look recently used.
 func (d *Document) noteLastUse() {
 	if len(d.uses()) == 0 {
 		d.Used = d.LastUse().UTC()

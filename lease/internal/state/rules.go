@@ -208,8 +208,8 @@ func (d *Document) Abandon(owner string, at Moment) {
 // AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports whether a lease was
 // cancelled.
 //
-// This prevents a duplicate run when the response that granted the lease is lost. By the time r is retried, an earlier
-// attempt may have reported success, so the job must not start again.
+// Suppose that r was granted a lease, but the response was lost. Before r is resent, an earlier attempt of the same run
+// id reports success. Returning the existing lease to r would now run the job a second time.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
 	if !isDone || d.LeaseOf(r.Owner, at) == nil {
@@ -270,14 +270,15 @@ func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	}
 }
 
-// maxBroken is the maximum length of Document.Broken.
+// maxBroken limits how many forcibly unlocked --with leases are remembered in Document.Broken.
 const maxBroken = 16
 
 // Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// Unlock records the run as "unlocked", and that outcome stands even if the holder later reports a result, so the job
-// does not count as a success. A lease on an additional key (--with) has no run record, so Unlock adds the token to
-// d.Broken, which the holder checks instead.
+// Unlock records the run as "unlocked". That outcome stands even if the holder later reports a success.
+//
+// A lease acquired through --with has no run record to show its holder that it was unlocked. Unlock adds the token of
+// such a lease to d.Broken, which the holder checks when it releases the lease.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token

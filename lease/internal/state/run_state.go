@@ -23,8 +23,8 @@ type RunState struct {
 	Zone     string `json:"zone,omitempty"`
 	Failed   int    `json:"failed,omitempty"` // number of the last attempt that failed and must not be retried by a standby
 
-	// Declared equals Done if an operator, rather than a successful run, marked the run id as done ("lockrun done"). It
-	// is set only if the run id had been attempted.
+	// Declared is set to the same time as Done when an operator marks the run id as done with "lockrun done". It stays
+	// zero if the run id had never been attempted.
 	//
 	// Declared is not a boolean because older versions of lockrun change Done without updating it. A stale boolean
 	// would attribute a later successful run to the operator.
@@ -35,8 +35,8 @@ type RunState struct {
 
 func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
-// Started reports whether the run id has been attempted or marked as done. In both cases, this state may be needed to
-// refuse a later run with the same id.
+// Started reports whether the run id has been attempted or marked as done. If so, m is worth keeping, because a later
+// run with the same id may have to be refused.
 func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
 
 // RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free slots.
@@ -75,9 +75,9 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	return d.lockDelayRefusal(r.RunID, at)
 }
 
-// standbyRefusal returns an error if a standby (a run waiting to take over from a failed host) must not retry this run
-// id, for example because the job itself failed. It checks the run history as well as RunState.Failed, because older
-// versions of lockrun do not set that field.
+// standbyRefusal returns an error if a standby must not retry this run id. A standby takes over after a host failure,
+// but not, for example, after the job itself has failed. Older versions of lockrun do not set RunState.Failed, so the
+// run history is checked as well.
 func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts
@@ -123,9 +123,9 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 			continue
 		}
 
-		// An empty schedule matches, because version 0.2.0 drops the field.
+		// If no schedule is stored, assume that it is the same, because version 0.2.0 drops the field.
 		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule)
-		// Ignore a tick that was run before its scheduled time, which is possible with --run-id.
+		// A user can run a future tick early by passing its time to --run-id. Such a run must not block earlier ticks.
 		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
@@ -143,8 +143,8 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	return nil
 }
 
-// hasStarted reports whether a job with this run id may have started. An attempt does not count while its lease is
-// provisional, that is, until the run has its leases on all of its stores and keys and has confirmed them.
+// hasStarted reports whether a job with this run id may have started. It ignores an attempt whose lease is still
+// provisional, because a run starts its job only after confirming its leases on all of its stores and keys.
 func (d *Document) hasStarted(id string) bool {
 	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
@@ -153,8 +153,8 @@ func (d *Document) hasStarted(id string) bool {
 	return runState.Started()
 }
 
-// conclusive reports whether the run failed because of the job itself, or was ended by an operator. It returns false
-// for host problems, such as a crash or a shutdown.
+// conclusive reports whether a run's failure is final, so that a standby must not retry it. That is the case if the job
+// itself failed or an operator ended it, but not after a host problem such as a crash or a shutdown.
 func conclusive(r backends.Record) bool {
 	shutDown := r.Outcome == backends.Failed && r.Signal != ""
 	return r.Outcome.Traits().Conclusive && !shutDown
@@ -166,8 +166,9 @@ func mayBeShutdown(r backends.Record) bool {
 	return r.Outcome == backends.Failed && r.ExitCode != nil && slices.Contains([]int{129, 130, 143}, *r.ExitCode)
 }
 
-// countAttempts adds n to the attempt count of a run id and returns the new count. A non-zero done marks the run id as
-// done. An existing Done time is never changed, even by a rerun or by a run that lost its lease.
+// countAttempts adds n to the attempt count of a run id and returns the new count. If `done` is not zero, it is
+// recorded as the run id's completion time. An existing completion time is never changed, even by a rerun or by a run
+// that lost its lease.
 func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) int {
 	runState := d.Runs[id]
 	runState.Rev, runState.At = d.NextRev(at), at.Now
@@ -263,13 +264,13 @@ func (d *Document) newestRunIDs() []string {
 const (
 	// RecentRunStates is the number of run ids that stay in the key's document when the rest are archived.
 	RecentRunStates = 8
-	// recentSchedules is how many of a key's schedules keep their latest tick in the key's document instead of the
-	// archive. Older versions of lockrun need the tick there, because they cannot read the compact ranges in which
-	// ticks are archived.
+	// The latest tick of each schedule stays in the key's document, because older versions of lockrun cannot read the
+	// compact format of archived ticks. recentSchedules limits this to the key's most recently used schedules.
 	recentSchedules = 4
 )
 
-// RunIDsToArchive returns the run ids whose state can be moved to the archive. Running ones are excluded.
+// RunIDsToArchive returns the run ids whose state can be moved from the key's document to the archive. A run id is
+// never archived while its job is running.
 func (d *Document) RunIDsToArchive() []string {
 	ids := d.newestRunIDs()
 
@@ -287,10 +288,11 @@ func (d *Document) RunIDsToArchive() []string {
 	})
 }
 
-// DropArchived removes the state of ids, which the caller has copied to the archive from the document old.
+// DropArchived removes ids from d.Runs after the caller has copied their state to the archive. The parameter old is the
+// version of the document that the caller copied from.
 //
-// A run id may have run again, and even succeeded, since the copy was made. State that differs from old is therefore
-// kept for a later compaction.
+// A run id may have run again, and even succeeded, since then. If its state has changed, it stays in d.Runs until a
+// later compaction.
 func (d *Document) DropArchived(old *Document, ids []string) {
 	for _, id := range ids {
 		d.Archived = true
@@ -321,8 +323,8 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is the longest time that is assumed to pass between a tick and the end of its run. It limits how far back
-// lockrun searches for a run's tick when the run's schedule was not stored.
+// LatestEnd is how long after its scheduled time a run is assumed to end, at most. If a run's schedule was not stored,
+// lockrun searches this far back from the end of the run to find the scheduled time.
 const LatestEnd = 25 * time.Hour
 
 // Schedules returns the schedules that occur in d.Runs and in the recent records.
@@ -352,8 +354,9 @@ func (d *Document) Schedules() (all Schedules) {
 // Foldable reports whether a run id's state may be archived in the compact format for ticks (see ticks.go). Older
 // versions of lockrun cannot read that format.
 //
-// Only run ids that are timestamps qualify. If runState has no schedule, the id could be either a tick whose schedule
-// an older version dropped, or a timestamp chosen by the user. Such an id qualifies only if all of these are true:
+// The run id must be a timestamp. If runState has no schedule, that timestamp is ambiguous: the user may have chosen
+// it, or it may be a tick whose schedule field was dropped by an older version. It is then treated as a tick only if
+// all of these are true:
 //
 //   - It is a tick of a known schedule.
 //   - It ran within LatestEnd of that tick.

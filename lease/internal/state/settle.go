@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle brings two lists up to date: d.Ledger, the ticks that have no completed run, and d.FinalAttempts, the runs
-// that used the last attempt allowed by --attempts.
+// Settle updates d.Ledger and d.FinalAttempts. d.Ledger lists the ticks that have no completed run, and d.FinalAttempts
+// lists the runs that used the last attempt allowed by --attempts.
 //
 // Call it both before and after each change to the document. The first call is needed because the change may remove a
 // lease or pause that explains why a tick did not run.
@@ -118,13 +118,11 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether the list of incomplete ticks must be updated for the run that holds lease l.
+// needsProcessing reports whether the run that holds lease l still has to be applied to the ledger of incomplete ticks.
+// A scheduled run is applied only once. An unscheduled run is applied on every update, which is harmless.
 //
-// A scheduled run is processed once. A manual run (one without a schedule) is processed every time, which is harmless.
-//
-// A manual run is ignored while its lease is provisional, that is, while the run still needs leases from other stores
-// or on other keys. If one of its stores is down, a single run can acquire many such leases, which would look like many
-// manual runs.
+// An unscheduled run is ignored until it holds its leases in all of its stores and on all of its keys. While one store
+// is down, the run can acquire many provisional leases in the others, and each would look like a separate run.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -135,8 +133,8 @@ func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	return l.Token > b.Token
 }
 
-// follow checks whether run r shows that the job's schedule has changed or been removed, and updates the schedule that
-// is used to detect missed ticks.
+// follow keeps the ledger's copy of the job's schedule up to date, so that missed ticks are detected correctly. It
+// infers from the run record r whether the schedule has been changed or removed.
 func (b *bookkeeper) follow(r backends.Record) {
 	tick, isTick := TickOf(r.RunID)
 	c := b.current()
@@ -157,8 +155,9 @@ func (b *bookkeeper) follow(r backends.Record) {
 	}
 }
 
-// maxManualTicks is the threshold for deciding that a job's schedule has been removed. If the job runs without
-// --schedule for more than this many consecutive ticks, lockrun stops expecting ticks of that schedule.
+// A run without --schedule may be a one-off manual run, or may mean that the job's schedule has been removed. lockrun
+// assumes removal once more than maxManualTicks of the schedule's intervals have had such a run, with no scheduled run
+// in between.
 const maxManualTicks = 3
 
 func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
@@ -172,16 +171,16 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	}
 }
 
-// change makes the ledger track the schedule of run r, so that missed ticks are detected from tick onwards. It returns
-// the schedule's Calendar, or nil if the schedule was not adopted.
+// change switches missed-tick detection to the schedule of run r, starting at r's tick. It returns the schedule's
+// Calendar, or nil if it did not switch.
 //
-// A backfill (a run of a past tick) does not prove that its schedule has been in use since that tick. Its schedule is
-// therefore adopted only if no other is being tracked, and only from r's start time.
+// If r is a backfill of a past tick, the schedule may not have been in use since that tick. Detection then starts at
+// r.StartedAt instead, and only if no other schedule is being tracked.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
 	if cron == nil || !cron.Has(tick) {
-		// The schedule cannot be parsed or does not contain the tick, so stop tracking ticks. This can happen because
-		// older versions did not record the time zone, and this host's zone may differ from the run's.
+		// The schedule cannot be parsed or does not contain the tick, so stop tracking ticks. For example, a record
+		// from an older version has no time zone, so this host may evaluate the schedule in the wrong zone.
 		b.endCurrent(r.StartedAt)
 		return nil
 	}
@@ -207,8 +206,9 @@ func punctual(cron *schedule.Schedule, r backends.Record, tick time.Time) bool {
 // endCurrent stops expecting ticks of the current schedule after the given time. It is called when the job's schedule
 // appears to have been changed or removed.
 //
-// Ticks that were already missed stay missed, because lockrun cannot know when the crontab changed, or whether two jobs
-// share the key. The latest tick is dropped if it is not yet late enough to count as missed.
+// Earlier ticks that did not run still count as missed, because the schedule may have been in use until now: lockrun
+// cannot know when the crontab changed, or whether two jobs share the key. The latest tick does not count if it is
+// still within its grace period.
 func (b *bookkeeper) endCurrent(when time.Time) {
 	c := b.current()
 	if c == nil {
@@ -251,8 +251,8 @@ func (b *bookkeeper) enterUntil(now int64) {
 	}
 }
 
-// enterRun updates the status of a tick, given its run id. The parameter started is true if a run of the tick has
-// started, and the callback over reports whether one has completed.
+// enterRun records in the ledger whether the tick with this run id has started or completed, as reported by `started`
+// and `over` respectively. It does nothing if id is not a tick.
 func (b *bookkeeper) enterRun(id string, started bool, over func() bool) {
 	t, isTick := TickOf(id)
 	if !isTick {

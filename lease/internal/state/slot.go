@@ -44,8 +44,8 @@ type Slot struct {
 // Terms holds the lease settings that older versions of lockrun do not know about. Those versions drop the settings
 // when they rewrite the key's document, so the lease holder restores them on each write.
 type Terms struct {
-	// Limit is the maximum number of concurrent holders that this holder allows. It is 0 if an older version of lockrun
-	// dropped the field. That is treated as no limit, because assuming a limit of 1 would wrongly skip runs.
+	// Limit is this run's --slots value: how many runs may hold the key concurrently. It is 0 if an older version of
+	// lockrun dropped the field. 0 is treated as no limit, because assuming 1 would wrongly skip runs.
 	Limit     int    `json:"limit,omitempty"`
 	Zone      string `json:"zone,omitempty"`
 	Stoppable bool   `json:"stoppable,omitempty"`
@@ -62,9 +62,10 @@ type Terms struct {
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
 
-	// With and Job link the leases of a run that holds additional keys (--with). With lists the additional keys, one
-	// per line. Job is set in the lease on an additional key, and names the run's main key. Such a lease must leave no
-	// run record, so it is created with Slot.Recorded already set.
+	// A run that uses --with holds one lease on its main key and one on each additional key. With lists the additional
+	// keys, one per line. In the lease on an additional key, Job names the main key.
+	//
+	// A lease on an additional key must not produce a run record, so it is created with Slot.Recorded already set.
 	With string `json:"with,omitempty"`
 	Job  string `json:"job,omitempty"`
 }
@@ -100,14 +101,15 @@ func (l *Slot) Live(at Moment) bool {
 // backends.Witness can detect this.
 func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
 
-// occupied reports whether the slot is unavailable to other runs, either because its lease is live or because it is
-// reserved until l.Hold. l.Hold is ignored for a provisional (unconfirmed) lease, whose job never started.
+// occupied reports whether the slot is unavailable to other runs. Even after the lease ends, --hold-at-least or
+// --lock-delay can keep the slot occupied until l.Hold. That does not apply to a provisional lease, whose job never
+// started.
 func (l *Slot) occupied(at Moment) bool {
 	onHold := !l.Provisional && at.Now.Before(l.Hold)
 	return l.Live(at) || onHold
 }
 
-// until is when the slot will be free without a renewal.
+// until returns the time at which the slot becomes free, assuming that its lease is not renewed.
 func (l *Slot) until(at Moment) time.Time {
 	if l.Live(at) && l.Expires.After(l.Hold) {
 		return l.Expires
@@ -115,8 +117,8 @@ func (l *Slot) until(at Moment) time.Time {
 	return l.Hold
 }
 
-// left returns the time remaining to a deadline. For the lease's own expiry time, which is padded to allow for clock
-// error, it returns at most the requested TTL.
+// left returns the time from now to `until`. If `until` is l.Expires, the result is capped at the requested TTL,
+// because l.Expires includes a margin for clock error.
 func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(l.Expires) {
 		return min(until.Sub(at.Now), l.For)
@@ -124,7 +126,8 @@ func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	return until.Sub(at.Now)
 }
 
-// reason explains why the slot is occupied. It returns "" for an ordinary live lease of the key's own job.
+// reason explains why the slot is occupied if its lease has already ended, or if another job locked the key with
+// --with. Otherwise it returns "".
 func (l *Slot) reason(at Moment) string {
 	var parts []string
 	if !l.Live(at) {

@@ -12,8 +12,8 @@ import (
 )
 
 // With --pause-after, a key is paused automatically after a number of consecutive unsuccessful runs. The pause is set
-// in the same write that records the last failure, so no waiter can acquire the key in between. It is an ordinary pause
-// of the key, which all versions honour and can resume.
+// in the same write that records the last failure, so no waiter can acquire the key in between. It is an ordinary
+// pause, so older versions of lockrun also honour it and can resume the key.
 
 // Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop it, which only
 // delays the automatic pause.
@@ -27,7 +27,8 @@ type Streak struct {
 
 func (s *Streak) visit(tree object, f visitor) { f(reflect.TypeFor[Streak](), &s.unknown, tree) }
 
-// addedRecord is a record that the pending write adds to the log or corrects.
+// addedRecord is a record that has been added to the log in memory since the document was read. corrects is true if it
+// updates an existing record of the same run.
 type addedRecord struct {
 	backends.Record
 	corrects bool
@@ -46,9 +47,9 @@ func limitOf(r backends.Request) int {
 	return r.PauseAfter
 }
 
-// AdoptLimit saves r's --pause-after limit, the number of consecutive failures after which the key is paused. It is
-// called when r is granted a lease. If r has no limit, the saved limit is cleared, provided that r is the only holder
-// and this is its main key.
+// AdoptLimit is called when r is granted a lease. It saves r's --pause-after limit, the number of consecutive failures
+// after which the key is paused. A run without that option clears the saved limit, unless other runs also hold the key
+// or r holds it only as an additional key (--with).
 func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 	hasOtherHolders := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
 	onlyHolds := r.Job != "" // this is an additional key (--with) of another job
@@ -120,9 +121,9 @@ func (g *Log) lastSuccessToken() int64 {
 
 // restartStreak resets the count of consecutive failures after a successful run.
 //
-// If the run had been recorded as crashed and reported its success late, for example after a store outage, the failures
-// of later runs still count. If those are fewer than the limit and --pause-after has paused the key, the key is
-// resumed.
+// A success can arrive late, for example after a store outage, and correct a run that was recorded as crashed. Only the
+// failures after that run then count. If --pause-after has paused the key and the corrected count is below the limit,
+// the key is resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -172,8 +173,8 @@ func (d *Document) selfPause(at Moment) *Pause {
 }
 
 // AutoPauseRecord returns an audit log entry if the key is paused by --pause-after or has just been resumed
-// automatically. The entry's Owner field holds an ID derived from the time of the event, which lets the audit log
-// recognise a pause that it has already recorded.
+// automatically. Repeated calls for the same pause return the same Owner, an ID derived from the time of the event, so
+// that the audit log can detect duplicates.
 func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	act := backends.Record{Key: d.Key, Holder: reason.PauseAfter}
 
@@ -196,9 +197,9 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 // CountCrashes makes crashed runs count towards --pause-after, which pauses a key after a number of consecutive
 // failures. It reports whether the document changed.
 //
-// Normally a crash is recorded by the next run that acquires the lease, but no run can acquire a paused key.
-// CountCrashes therefore records the crashes itself if they bring the failure count to the limit, or if --pause-after
-// has already paused the key.
+// Normally a crash is recorded when the next run acquires the lease. That cannot happen if --pause-after has already
+// paused the key, or is about to because these crashes reach its limit. In those two cases, CountCrashes records the
+// crashes instead.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()

@@ -17,8 +17,9 @@ type stretch struct {
 	first, last int64
 }
 
-// stretches is a sorted list of non-overlapping tick ranges. Each range is encoded as its status letter, its first tick
-// and its length in seconds: "m1772409540+600 s1772410200+0".
+// stretches is a sorted list of non-overlapping ranges of ticks. A range is encoded as a status letter, a Unix time and
+// a length in seconds. For example, "m1772409540+600 s1772410200+0" is ten minutes of missed ticks followed by one
+// skipped tick.
 type stretches []stretch
 
 // MarshalText implements encoding.TextMarshaler.
@@ -97,7 +98,7 @@ func (all stretches) with(cron *schedule.Schedule, e entry, from, to int64) (res
 	return result
 }
 
-// upTo returns a copy without the ticks after t.
+// upTo returns a copy of the list that contains only the ticks at or before Unix time t.
 func (all stretches) upTo(cron *schedule.Schedule, t int64) stretches {
 	return all.with(cron, absent, t+1, math.MaxInt64)
 }

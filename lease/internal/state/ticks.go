@@ -10,16 +10,19 @@ import (
 	"time"
 )
 
-// Old ticks of a schedule are archived as run-length encoded ranges. Each document covers 100 days, with one line per
-// day:
+// Old ticks of a schedule are archived with run-length encoding. Each document covers 100 days, with one line per day:
 //
+//	DATE REVISION TIME STEP TICKS
 //	2026-03-01 1772409540000000 1772409540 60 600Bb2.837B
 //
-// The fields are the date, the revision and time of the newest RunState, a step in seconds, and a string with one
-// character for each step since midnight. An upper-case letter is a tick that is done, a lower-case letter is a tick
-// that is not done, and a dot means no tick. B or b means one attempt, C or c two, and so on. A number repeats the next
-// character, so the example has 600 ticks that are done, one that is not, two minutes without a tick, and 837 more that
-// are done.
+// REVISION and TIME are those of the newest RunState. TICKS has one character for every STEP seconds since midnight:
+//
+//	B, C, ...  a tick that is done, after 1, 2, ... attempts
+//	b, c, ...  a tick that is not done, after 1, 2, ... attempts
+//	.          no tick
+//
+// A number repeats the next character, so the example has 600 ticks that are done, one that is not, two minutes without
+// a tick, and 837 more that are done.
 //
 // If a tick failed permanently, its day has a second line with failedSuffix after the date, whose letters encode
 // RunState.Failed. Older versions preserve that line but ignore it.
@@ -39,7 +42,8 @@ func TickOf(id string) (time.Time, bool) {
 	return t, err == nil && t.Unix() >= 0 && t.UTC().Format(time.RFC3339) == id
 }
 
-// TickLines is a parsed document of archived ticks. It maps each date to the rest of its line.
+// TickLines is a parsed document of archived ticks, which has one line per day in the format described above. It maps
+// the date at the start of each line to the remaining fields.
 type TickLines map[string]string
 
 // ParseTicks parses a document of archived ticks. Empty data yields an empty map.
@@ -78,8 +82,8 @@ func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) 
 
 // Add merges the state of tick into the line for its day.
 //
-// The parameter forgot says when the key's data was last erased. A line written before then is obsolete and is deleted
-// first, because updating it would make its erased ticks look current again.
+// If the line was written before the key's data was last erased, as recorded in forgot, Add deletes the line first. All
+// ticks on a line share one revision, so updating the line would bring the erased ticks back.
 func (lines TickLines) Add(tick time.Time, runState RunState, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
@@ -113,7 +117,8 @@ func (lines TickLines) Erase(tick time.Time) {
 	}
 }
 
-// Retain calls retains with the newest state of each day, and deletes the days for which it returns false.
+// Retain deletes archived ticks a whole day at a time. A day is kept if the callback returns true for that day's newest
+// RunState.
 func (lines TickLines) Retain(retains func(newest RunState) bool) {
 	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
 }
@@ -194,8 +199,8 @@ func (day *tickDay) encode() string {
 	return string(text)
 }
 
-// position returns a pointer to the element of day.states for tick. The slice has one element every day.step seconds.
-// If tick falls between two elements, position first rebuilds the slice with a smaller step.
+// position returns a pointer to the byte that holds tick's state. day.states has one byte for every day.step seconds
+// since midnight UTC. If tick is not a multiple of that step, position first rebuilds the slice with a smaller step.
 func (day *tickDay) position(tick time.Time) *byte {
 	second := int(tick.Unix() % daySeconds)
 

@@ -10,7 +10,7 @@ import (
 // Newer versions may add fields to stored documents. Unknown fields are preserved when a document is rewritten, which
 // allows rolling upgrades.
 
-// unknown is an encoded JSON object containing the members that match no struct field, or "" if there are none.
+// unknown holds the JSON fields that this version does not recognise, encoded as one object, or "" if there are none.
 type unknown string
 
 // object is parsed JSON.
@@ -18,8 +18,8 @@ type object = map[string]any
 
 // extensible is a stored struct that keeps unknown fields.
 type extensible interface {
-	// visit calls f for this struct and for each struct nested in it. The parameter tree is this struct's parsed JSON.
-	// Each call of f receives the JSON object for its own struct, or nil if tree has none.
+	// visit walks this struct together with tree, the struct's parsed JSON. It calls f for the struct and for each
+	// nested struct, passing the corresponding part of tree, or nil if that part is missing.
 	visit(tree object, f visitor)
 }
 

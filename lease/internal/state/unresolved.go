@@ -13,9 +13,9 @@ import (
 // Document.FinalAttempts is used to report runs that were interrupted and cannot be retried because they reached the
 // --attempts limit.
 //
-// An entry is added by the write that grants or confirms the last attempt's lease, and removed by the write that
-// reports a normal exit. An entry without a live lease therefore means that the attempt was interrupted. This is true
-// even if an older version of lockrun cleaned up the expired lease.
+// An entry is added when the last permitted attempt gets its lease, in the same write that grants or confirms the
+// lease. The entry is removed by the write that reports a normal exit. If the entry outlives the lease, the attempt
+// must have been interrupted, even if an older version of lockrun has since cleaned up the expired lease.
 //
 // Older versions do not update the list, so each entry is checked against its RunState, which they do update. Version
 // 0.2.0 drops the list altogether. The runs then disappear from reports, but still cannot be retried.
@@ -24,14 +24,14 @@ const (
 	maxUnresolved    = 20 // maximum number of interrupted run ids remembered per key
 	maxUnresolvedAge = 30 * 24 * time.Hour
 
-	// maxEntriesPerRunID is how many interrupted attempts of one run id are remembered. Two are needed because the
-	// newest may only appear to have crashed while its host cannot reach the store. If it later reports a normal exit,
-	// the previous interrupted attempt must be shown again.
+	// maxEntriesPerRunID is how many interrupted attempts of one run id are remembered. One is not enough, because an
+	// attempt also looks interrupted while its host cannot reach the store. If the newest attempt turns out to have
+	// exited normally, reports must show the previous interrupted attempt again.
 	maxEntriesPerRunID = 2
 )
 
-// FinalAttempt describes the last attempt that --attempts permits for a run id, while it is running or after it was
-// interrupted.
+// FinalAttempt tracks the last attempt that --attempts allows for a run id. If that attempt is interrupted, it cannot
+// be retried, so the entry is kept in order to report the unfinished run.
 type FinalAttempt struct {
 	RunID     string    `json:"run_id"`
 	Attempt   int       `json:"attempt"`
@@ -45,15 +45,15 @@ type FinalAttempt struct {
 	Signal  string           `json:"signal,omitempty"`
 	EndedAt time.Time        `json:"ended,omitzero"`
 
-	// Done is true while the run id is marked as done. The FinalAttempt is still kept, space permitting, because it is
-	// needed again if an operator removes the mark.
+	// Done is true while the run id is marked as done, which hides this attempt from reports. The entry is kept unless
+	// the list is full, so that the attempt can be reported again if an operator removes the mark.
 	Done bool `json:"done,omitempty"`
 
 	unknown unknown
 }
 
-// hasSlot reports whether l is the lease of this attempt. Comparing fencing tokens would not work, because a lease gets
-// a new token if the write that created its key was slow; see CreationTooSlow.
+// hasSlot reports whether l is the lease of this attempt. It does not compare fencing tokens, because a lease's token
+// can change after the lease is granted; see CreationTooSlow.
 func (a *FinalAttempt) hasSlot(l *Slot) bool {
 	return l.RunID == a.RunID && l.Attempt == a.Attempt && l.At.Equal(a.StartedAt)
 }
@@ -108,8 +108,9 @@ func (d *Document) enterFinalAttempt(l *Slot) {
 	slices.SortStableFunc(d.FinalAttempts, func(a, b FinalAttempt) int { return cmp.Compare(a.Token, b.Token) })
 }
 
-// updateEnded fills in the outcome of an attempt whose lease has ended. It reports whether to keep the attempt in
-// d.FinalAttempts. An attempt is kept only if it was interrupted within the last maxUnresolvedAge.
+// updateEnded fills in the outcome of a run id's last permitted attempt, once its lease has ended. It reports whether
+// to keep the attempt in d.FinalAttempts. Only interrupted attempts, such as crashes, are kept, and for no longer than
+// maxUnresolvedAge.
 func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	rec := d.Log.Find(a.Token)
 	if l := d.FindSlot(a.hasSlot); l != nil && !l.Recorded {
@@ -160,8 +161,8 @@ func (d *Document) removeFinalAttempts(l *Slot, o backends.Outcome) {
 	})
 }
 
-// finalAttemptRecord builds a run record for attempt n of a run id, or returns nil if that attempt is not in
-// d.FinalAttempts. That list holds only running or interrupted attempts that reached the --attempts limit.
+// finalAttemptRecord builds a run record for attempt n of a run id from d.FinalAttempts, or returns nil if it is not
+// listed. An attempt is listed only if it is the last one that --attempts allows, and is running or was interrupted.
 func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	for _, a := range slices.Backward(d.FinalAttempts) {
 		if a.RunID == id && a.Attempt == n {
@@ -172,8 +173,8 @@ func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	return nil
 }
 
-// Unresolved returns the runs whose last permitted attempt was interrupted, newest first. The caller must have restored
-// the archived RunState of every entry in d.FinalAttempts.
+// Unresolved returns the runs whose last permitted attempt was interrupted, newest first. It skips any entry of
+// d.FinalAttempts that has no state in d.Runs, so the caller must first load the missing states from the archive.
 func (d *Document) Unresolved(at Moment) (runs []unresolved.Run) {
 	d.updateFinalAttempts(at)
 

@@ -6,12 +6,13 @@ import (
 	"strings"
 )
 
-// maxWarned limits the size of Document.Warned, which lists the warnings already issued about leases so that other runs
-// do not repeat them. The newest maxWarned entries are always kept, and an older entry is kept only while its lease is
-// still in the document. Once an entry is dropped, its warning may be issued again.
+// maxWarned is the number of recent entries that Document.Warned always keeps. That list records warnings about leases,
+// so that other runs do not repeat them. An older entry is dropped once its lease has left the document, and its
+// warning may then be issued again.
 const maxWarned = 4
 
-// WarnerOf returns the owner ID of the run that is responsible for warning about subject, or "".
+// WarnerOf returns the owner ID of the run that has claimed the warning named by subject, or "". Only that run prints
+// the warning; see NoteWarning.
 func (d *Document) WarnerOf(subject string) string {
 	for _, entry := range d.Warned {
 		if owner, found := strings.CutPrefix(entry, subject+" by "); found {

@@ -47,8 +47,8 @@ func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) 
 	return c.ChangeFrom(ctx, key, "", v, decide)
 }
 
-// ChangeNew is like Change, but skips the read if the key is predicted to be new. decide must tolerate first being
-// called with an empty document even though the key exists.
+// ChangeNew is like Change, but skips the read if the key is predicted to be new. The prediction can be wrong, so
+// decide must tolerate being called with an empty document and then again with the real one.
 func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decision) error {
 	v, likely := c.newKeys.predict(key)
 	if !likely || c.Can.creator == nil {
@@ -71,9 +71,9 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 //   - The write conflicted and runID is set. The other writer may have moved that run id's state to the archive.
 //   - The write conflicted and v only assumed that the key was new; see ChangeNew.
 //
-// ChangeFrom also reads again if the store-wide pause rules in v may be stale; see NeedsCurrentRules. Although the
-// rules are a separate document, changing them still causes a conflict, because each change is then also written to the
-// documents of the affected keys.
+// The store-wide pause rules in v may be out of date too. They are a separate document, but every change to them is
+// then also written to the documents of the affected keys. A write based on old rules therefore conflicts, and
+// ChangeFrom rereads the rules; see NeedsCurrentRules.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
@@ -127,9 +127,9 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.writeKey(ctx, v, d, at)
 	c.updateCache(d, is, err == nil)
 
-	// Return now unless the write succeeded and this process holds a lease. The checks below can make the caller repeat
-	// the operation, which is safe only when acquiring or renewing. A repeated release, for example, would fail because
-	// the lease no longer exists.
+	// The checks below can make the caller repeat a successful write, which is safe only when acquiring or renewing a
+	// lease. Skip them if this process holds no lease in d: a repeated release, for example, would fail because the
+	// lease no longer exists.
 	if err != nil || !c.hasLeaseIn(d) {
 		return is, err
 	}
@@ -183,7 +183,8 @@ func (c *Client) Cached(key string) (v View, ok bool) {
 	return v, ok
 }
 
-// useCached is like Cached, but removes the decoded document from the cache, because the caller will modify it.
+// useCached returns the key's cached view to a caller that will modify the decoded document. The cache therefore drops
+// its reference to that document, and keeps the rest of the view.
 func (c *Client) useCached(key string) (v View, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,7 +19,8 @@ type Client struct {
 	Settings  backends.Keep // the configured retention; a zero field means "not set"
 	Retention backends.Keep // Settings with the defaults applied
 
-	// BeforeRead is an optional hook called by Ready. It must be set before the first request.
+	// BeforeRead is an optional hook that Ready calls before a read, to upgrade data left by an older version. It must
+	// be set before the first request.
 	BeforeRead func(context.Context) error
 
 	// Owns reports whether owner is a run in this process. The Client caches a key only while such a run holds it. If
@@ -42,15 +43,15 @@ func New(s backends.Store, o backends.Options) *Client {
 		cache: map[string]View{}}
 }
 
-// Shut makes all further reads fail, and reports whether this was the first call. The store stays open so that final
-// deletions can complete.
+// Shut makes all further reads fail, and reports whether this was the first call. It does not close c.Raw, because the
+// caller must first delete this process's queue entries.
 func (c *Client) Shut() bool { return !c.closed.Swap(true) }
 
 // Name is the name of the store, for messages.
 func (c *Client) Name() string { return c.Raw.Name() }
 
-// Explain adds the operation and the store's name to err. nil and definite refusals (see backends.Positive) are
-// returned unchanged.
+// Explain adds the operation and the store's name to err. It returns err unchanged if err is nil or is a refusal rather
+// than a store failure, for example because the key is held; see backends.Positive.
 func (c *Client) Explain(op string, err error) error {
 	if err == nil || backends.Positive(err) {
 		return err

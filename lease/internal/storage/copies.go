@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 )
 
-// minCopies is the minimum number of cache hits for which a version check is worthwhile. With fewer hits, it is cheaper
-// to fetch all the documents.
+// minCopies is how many of the requested documents must be in the cache for the cache to be used. Validating cached
+// documents takes an extra request for their versions, so with fewer it is cheaper to fetch all the documents.
 const minCopies = 8
 
 // Copies is a document cache for readers that poll the same names. Versions are never reused, so a cached document is
@@ -22,8 +22,8 @@ type Copies struct {
 	byName map[string]backends.Item
 }
 
-// KeepOnly evicts cached documents that do not belong to one of keys, which must be sorted. The pause rules are always
-// kept.
+// KeepOnly evicts everything from the cache except the pause rules and the documents of the given keys. The keys must
+// be sorted.
 func (c *Copies) KeepOnly(keys []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -18,7 +18,7 @@ func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 }
 
 // ListFrom returns, in sorted order, up to limit names in directory that come after the given name. It adds no timeout
-// to ctx. Unlike List, it does not call c.Ready, because its callers have just read from the store.
+// to ctx. Unlike List, it does not call c.Ready, because the caller's preceding read has already done so.
 func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
 	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
 }
@@ -77,7 +77,8 @@ func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error)
 	return names, err
 }
 
-// awaitSilence probes the store periodically and returns the first error, or nil when ctx ends.
+// awaitSilence blocks until a periodic probe of the store fails, and returns that error. It returns nil if ctx ends
+// first.
 func (c *Client) awaitSilence(ctx context.Context) error {
 	for backends.Sleep(ctx, c.Timeouts.Liveness) {
 		_, err := backends.Within(ctx, c.Timeouts.Request, c.Now)

@@ -16,9 +16,9 @@ import (
 // Kind is a type of stored document. Its value is the directory that contains all documents of that type.
 type Kind string
 
-// The document kinds. A document's name is its kind, used as a prefix, followed by the pattern in the comment beside
-// that kind. For example, "h/backup/3" is history page 3 of the key "backup". KEY stands for the escaped key. Names are
-// at most 850 bytes, within the 1024-byte limit of object stores.
+// These are the name prefixes for each kind of document. The comment beside each prefix shows the rest of the name,
+// where KEY is the escaped key. For example, "h/backup/3" is history page 3 of the key "backup". Names are at most 850
+// bytes, within the 1024-byte limit of object stores.
 const (
 	Keys            Kind = "k/" // KEY: the state of a key, see state.Document
 	Rosters         Kind = "a/" // KEY/hosts: the hosts that run a job; KEY/turn: see RosterTurnName
@@ -53,9 +53,8 @@ func KeyName(key string) string { return Keys.Prefix(key) }
 // RosterName returns the name of a key's roster, the summary of its runs per host.
 func RosterName(key string) string { return Rosters.Dir(key) + "hosts" }
 
-// RosterTurnName returns the name of the document that limits updates of a key's roster (its summary of runs per host).
-// Many hosts may be refused the lease for the same tick. Each tries to write the tick to this document, and only the
-// first to succeed updates the roster.
+// RosterTurnName returns the name of the document used to elect one host per tick to update a key's roster. Hosts that
+// are refused the lease may try to write the tick to this document, and only the first to succeed updates the roster.
 func RosterTurnName(key string) string { return Rosters.Dir(key) + "turn" }
 
 // StopName returns the name of the document that holds a stop request for the lease with this token.
@@ -68,7 +67,7 @@ func SnapshotName(key string, token int64) string {
 	return Snapshots.Dir(key) + strconv.FormatInt(token, 10)
 }
 
-// PageName is the name of page n of a key's records.
+// PageName returns the name of the document that holds page n of a key's history.
 func PageName(key string, n int) string { return Pages.Dir(key) + strconv.Itoa(n) }
 
 // PageNames returns the names of all of a key's history pages, oldest first.

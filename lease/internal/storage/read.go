@@ -23,8 +23,8 @@ type View struct {
 	Stale          bool            // true if the view is reused from an earlier operation and may be out of date
 }
 
-// Moment returns the store's time for v. For a stale view it extrapolates to the present: the elapsed time is at least
-// the time since the response arrived, and at most the time since the request was sent.
+// Moment returns the store's time for v. If v is reused from an earlier operation, Moment adds the time that has passed
+// since then, counting from the response for the lower bound and from the request for the upper bound.
 func (c *Client) Moment(v View) state.Moment {
 	early, late := v.Now, v.Now
 	if v.Stale {
@@ -83,12 +83,13 @@ func (c *Client) Reader(batch int, timeout time.Duration) Reader {
 // Read loads a key's document, the archive documents for runID if it is set, any extra documents, and the store-wide
 // pause rules.
 //
-// The key's document must be read before the archive, so it is the first name requested. A run id's state is archived
-// before it is removed from the key's document, so state that is missing from that document is found in the archive. If
-// the archive were read first, the state could move between the two reads, and both would miss it.
+// The key's document must be read before the archive, so it is requested first. Cleanup copies a run id's state to the
+// archive and then removes it from the key's document. If the archive were read first, both steps could happen between
+// the two reads, and neither read would find the state.
 //
-// The archive names depend on the store's time and the key's retention, which are known only from the response. Read
-// predicts the names from the host's clock to save a round trip, and loads everything again if it missed one.
+// Which archive documents are needed depends on the store's time and the key's retention, which are known only from the
+// response. To save a round trip, Read guesses from the host's clock, and repeats the whole request if the guess left
+// out a document.
 func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (View, error) {
 	v, err := c.read(ctx, key, runID, append(slices.Clip(extra), PauseRulesName)...)
 	if err == nil {
@@ -135,8 +136,8 @@ func (c *Client) read(ctx context.Context, key, runID string, extra ...string) (
 	}
 }
 
-// doneAgeOf returns the DoneAge field of an encoded document. It returns 0 for an invalid document, which Decode
-// reports later.
+// doneAgeOf returns the retention period of run ids (DoneAge) from an encoded document. If the document is invalid,
+// doneAgeOf returns 0 and leaves the error to a later call of Decode.
 func doneAgeOf(data []byte) time.Duration {
 	d, err := state.Decode("", data)
 	if err != nil {

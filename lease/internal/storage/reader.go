@@ -17,8 +17,8 @@ type Reader struct {
 	copies  *Copies       // document cache; nil disables caching
 }
 
-// WithCopies returns a Reader that caches documents in copies and fetches only those that have changed, if the store
-// supports version checks. copies may be nil.
+// WithCopies returns a Reader that uses the given cache, and fetches only the documents that have changed. Nothing is
+// cached if `copies` is nil or the store does not support version checks.
 func (r Reader) WithCopies(copies *Copies) Reader {
 	if r.c.Can.versioner != nil {
 		r.copies = copies
@@ -79,7 +79,8 @@ func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (name
 	return names, len(names) == limit, err
 }
 
-// AllPages returns all names under prefix that sort after the given name, in order.
+// AllPages follows a paginated listing to its end. It returns, in order, all names under prefix that sort later than
+// `after`.
 func (r Reader) AllPages(ctx context.Context, prefix, after string) (all []string, err error) {
 	const pageSize = 1000
 

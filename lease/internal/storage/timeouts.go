@@ -14,7 +14,7 @@ import (
 // lease.
 type Timeouts struct {
 	Request   time.Duration // one request or document update; set by --backend-timeout
-	Listing   time.Duration // listing a whole directory without pagination; ends the wait for a lost response
+	Listing   time.Duration // a full, unpaginated directory listing, which could hang if a response is lost
 	Liveness  time.Duration // the interval between health probes during a full listing
 	ForgetRun time.Duration // erasing a run id's state from the key's document and the archive
 	StopWatch time.Duration // one watch for a stop request, in case the connection has silently died
@@ -47,9 +47,9 @@ func timeoutsFor(request time.Duration) Timeouts {
 // lingerTime is how long a request may continue after cancellation: about one slow round trip.
 const lingerTime = 300 * time.Millisecond
 
-// Lingering returns a context that has ctx's deadline, but is cancelled lingerTime later than ctx, so that a write in
-// flight can finish. Interrupting the write would break the connection, and after SIGTERM there is no time to reconnect
-// and undo the write.
+// Lingering returns a context that lets a write continue for lingerTime after ctx is cancelled, but not past ctx's
+// deadline. Interrupting the write would break the connection. The store might still apply the write, and after SIGTERM
+// there is no time to reconnect and undo it.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		return ctx, func() {}

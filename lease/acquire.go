@@ -86,7 +86,7 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	a.memory.crashes = nil
 	for _, crash := range unconfirmed {
 		foundAgain := slices.ContainsFunc(a.crashes, func(r backends.Record) bool { return r.Token == crash.Token })
-		if !foundAgain && a.d != nil && a.d.ShowsCrash(crash.Token) {
+		if !foundAgain && a.d != nil && a.d.HasReportedCrash(crash.Token) {
 			a.crashes = append(a.crashes, crash)
 		}
 	}

@@ -26,8 +26,8 @@ const (
 func (c *Call) page() *show.Page { return show.NewPage(c.Out, c.Env, c.Cfg.JSON) }
 
 // show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
-func (c *Call) show(standIn bool, ask func(context.Context, survey.Source, *config.Config, *show.Page) (bool, error)) error {
-	from, err := c.openSource(standIn)
+func (c *Call) show(allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *show.Page) (bool, error)) error {
+	from, err := c.openSource(allowPartial)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 }
 
 // openSource opens the stores that the verb reports on.
-func (c *Call) openSource(standIn bool) (storeset.Report, error) {
+func (c *Call) openSource(allowPartial bool) (storeset.Report, error) {
 	set, err := c.openStores()
-	return storeset.Report{Set: set, StandIn: standIn}, err
+	return storeset.Report{Set: set, AllowPartial: allowPartial}, err
 }

@@ -65,7 +65,7 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 //
 // If the job never started, the outcome is NotStarted, which does not count towards --attempts.
 func (r *Run) classify(job Result) Ending {
-	if job.RanOn {
+	if job.StopDenied {
 		job.Cause, job.Detail = NotStopped, ""
 	}
 

@@ -25,9 +25,9 @@ const (
 
 // Observer receives a run's events. It must not block, and cannot change the run's outcome.
 type Observer interface {
-	// Hears reports whether the observer wants the given event. Detecting some events costs an extra store request, which
-	// the run skips if Hears returns false.
-	Hears(Event) bool
+	// Wants reports whether the observer wants the given event. Detecting some events costs an extra store request, which
+	// the run skips if Wants returns false.
+	Wants(Event) bool
 
 	// Event reports an event other than the run's outcome. It may be called from any goroutine.
 	Event(Event, backends.Record)

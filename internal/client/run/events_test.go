@@ -27,7 +27,7 @@ func listenTo(r *Run) *audience {
 	return a
 }
 
-func (*audience) Hears(Event) bool                       { return true }
+func (*audience) Wants(Event) bool                       { return true }
 func (a *audience) PausedItself(string)                  { a.pauses++ }
 func (a *audience) Event(event Event, _ backends.Record) { a.events = append(a.events, event) }
 

@@ -21,7 +21,7 @@ import (
 // It sets r.wasFailed to a function that waits for the result. A successful run must call that function before
 // releasing its lease, because the release may delete the record of the earlier failure.
 func (r *Run) startHealthCheck() {
-	if r.Lease == nil || !r.Observer.Hears(EventRecovered) {
+	if r.Lease == nil || !r.Observer.Wants(EventRecovered) {
 		return
 	}
 

@@ -67,8 +67,8 @@ type Result struct {
 	// Exit, if set, overrides the exit code of a failed job.
 	Exit Exit
 
-	RanOn     bool // the job could not be stopped and finished on its own, so Cause and Detail are ignored
-	Survivors bool // some of the job's processes could not be killed, so the lease must not be released
+	StopDenied bool // the job could not be stopped and finished on its own, so Cause and Detail are ignored
+	Survivors  bool // some of the job's processes could not be killed, so the lease must not be released
 
 	KeepsOutput bool
 	Output      string // the tail of the job's output

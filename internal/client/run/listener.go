@@ -69,7 +69,7 @@ func (Silent) Reporting(error, bool)                    {}
 func (Silent) Ended(Ending)                             {}
 func (Silent) PausedItself(string)                      {}
 func (Silent) Missed(Step, error)                       {}
-func (Silent) Hears(Event) bool                         { return false }
+func (Silent) Wants(Event) bool                         { return false }
 func (Silent) Event(Event, backends.Record)             {}
 func (Silent) Crash(backends.Record)                    {}
 func (Silent) Outcome(Ending, backends.Record, []Event) {}

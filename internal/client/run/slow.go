@@ -19,7 +19,7 @@ import (
 // set the marker by printing the warning, and no host would emit the event.
 func (r *Run) notifySlowHolder(e Ending) {
 	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
-	if !isHeld || e.Exit != Skipped || !r.Observer.Hears(EventSlow) {
+	if !isHeld || e.Exit != Skipped || !r.Observer.Wants(EventSlow) {
 		return
 	}
 

@@ -97,7 +97,7 @@ func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backen
 		switch {
 		case err == nil:
 			all = append(all, e.Missed()...)
-		case !r.StandIn || len(all) == 0:
+		case !r.AllowPartial || len(all) == 0:
 			return nil, err
 		}
 	}

@@ -14,19 +14,19 @@ import (
 type Report struct {
 	*Set
 
-	// StandIn lets a query return partial results instead of an error when the main store is unavailable. The results then
-	// come from the stores with the Record or Fallback role. Do not set StandIn for health checks, because partial results
+	// AllowPartial lets a query return partial results instead of an error when the main store is unavailable. The results then
+	// come from the stores with the Record or Fallback role. Do not set AllowPartial for health checks, because partial results
 	// cannot prove that a job is healthy.
-	StandIn bool
+	AllowPartial bool
 }
 
 var _ survey.Source = Report{}
 
-// Now returns the time on the main store's clock. If the main store fails and r.StandIn allows another store to be used
+// Now returns the time on the main store's clock. If the main store fails and r.AllowPartial allows another store to be used
 // instead, Now tries the record store and the fallback store.
 func (r Report) Now(ctx context.Context) (time.Time, error) {
 	now, err := r.clockOf(ctx, r.Main())
-	if err == nil || !r.StandIn {
+	if err == nil || !r.AllowPartial {
 		return now, err
 	}
 
@@ -79,12 +79,12 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 // surveyWithoutMain completes a Survey after the main store has failed with the error `down`. `named` is the number of keys
 // that the caller requested by name.
 //
-// If r.StandIn allows partial results, surveyWithoutMain yields the keys that are held in the fallback store. Other keys
+// If r.AllowPartial allows partial results, surveyWithoutMain yields the keys that are held in the fallback store. Other keys
 // cannot be reported, because only the main store can show that a key is free. The survey fails with `down` if there is no
 // key to report, or if a key requested by name is missing.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
-	if r.StandIn {
+	if r.AllowPartial {
 		others.cursors = slices.DeleteFunc(others.cursors, func(c *cursor) bool { return c.Is(Backend) })
 		others.yieldBefore(afterAllKeys, func(e *backends.Entry, _ error) bool {
 			if e.States[0].State == backends.Held {
@@ -144,8 +144,8 @@ func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.S
 
 		known := len(all)
 		all = unite(all, more)
-		mayStandIn := r.StandIn && !m.Is(Backend)
-		stoodIn = stoodIn || (mayStandIn && len(all) > known)
+		mayReplaceMain := r.AllowPartial && !m.Is(Backend)
+		stoodIn = stoodIn || (mayReplaceMain && len(all) > known)
 	}
 
 	if down != nil && !stoodIn {

@@ -44,12 +44,12 @@ func (clockless) Now(context.Context) (time.Time, error) {
 
 func TestOnlyAStandInThatAnswersTellsTheTime(t *testing.T) {
 	set := storeset.New(storeset.Opened(storeset.Backend, clockless{inMemory()}), storeset.Opened(storeset.Record, clockless{inMemory()}))
-	if now, err := (storeset.Report{Set: set, StandIn: true}).Now(t.Context()); err == nil {
+	if now, err := (storeset.Report{Set: set, AllowPartial: true}).Now(t.Context()); err == nil {
 		t.Errorf("no store answers, but the time is %v", now)
 	}
 
 	set = storeset.New(set.Main(), storeset.Opened(storeset.Record, inMemory()))
-	if _, err := (storeset.Report{Set: set, StandIn: true}).Now(t.Context()); err != nil {
+	if _, err := (storeset.Report{Set: set, AllowPartial: true}).Now(t.Context()); err != nil {
 		t.Errorf("the record store does not stand in: %v", err)
 	}
 }

@@ -22,15 +22,15 @@ func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
 		isNew, hasGrown := gap.StartedAt.After(told), gap.EndedAt.After(told)
 		if isNew || (hasGrown && isOver(e, gap)) {
 			news = append(news, gap)
-			g.Told(gap)
+			g.MarkReported(gap)
 		}
 	}
 
 	return news
 }
 
-// Told marks the missed ticks in r as already reported.
-func (g *Gaps) Told(r backends.Record) {
+// MarkReported marks the missed ticks in r as already reported.
+func (g *Gaps) MarkReported(r backends.Record) {
 	if g.told == nil {
 		g.told = map[string]time.Time{}
 	}

@@ -205,7 +205,7 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	}
 }
 
-// In each case, the job exits during the grace period. Result.RanOn must be true only if lockrun
+// In each case, the job exits during the grace period. Result.StopDenied must be true only if lockrun
 // could not signal any of the job's processes and nothing else killed the job.
 func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
 	t.Parallel()
@@ -229,7 +229,7 @@ func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
 		s.awaitFile("warning", "no permission to kill the job")
 
 		s.signal("worker", c.end)
-		if rep := s.report(); rep.RanOn != c.ranOn || !rep.Gone || rep.Cause != CauseStopped {
+		if rep := s.report(); rep.StopDenied != c.ranOn || !rep.Gone || rep.Cause != CauseStopped {
 			t.Errorf("%s, %v: %+v", c.script, c.end, rep)
 		}
 	}

@@ -94,8 +94,8 @@ type Result struct {
 	Ended bool  // the command itself was reaped
 	Cause Cause // why the job was stopped, or CauseNone
 
-	Signal syscall.Signal // first termination signal that lockrun forwarded, or 0
-	RanOn  bool           // lockrun lacked permission to signal the job, which later exited on its own
+	Signal     syscall.Signal // first termination signal that lockrun forwarded, or 0
+	StopDenied bool           // lockrun lacked permission to signal the job, which later exited on its own
 
 	// Gone is true if every descendant is dead or was left running on purpose. Do not release the
 	// lease if Gone is false, because a process that survived SIGKILL may still be working.

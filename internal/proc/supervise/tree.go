@@ -187,7 +187,7 @@ func (t *Tree) finish() Result {
 	t.detach()
 
 	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal}
-	r.RanOn = t.runsOn() && t.gone && t.status.Exited()
+	r.StopDenied = t.runsOn() && t.gone && t.status.Exited()
 	if t.ended {
 		r.Code = exitCode(t.status)
 	}

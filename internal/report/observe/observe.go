@@ -48,7 +48,7 @@ func New(cfg *config.Config, u *ui.Printer, env func(more ...string) []string) *
 	ctx, stop := context.WithCancelCause(context.Background())
 	o := &Observers{cfg: cfg, ui: u, env: env, ctx: ctx, stop: stop, hooks: map[string][]<-chan struct{}{}}
 
-	if o.Hears(run.EventProblem) {
+	if o.Wants(run.EventProblem) {
 		o.crashEnv = o.hookEnv(config.EventProblem, backends.Record{Outcome: backends.Crashed})
 	}
 	return o
@@ -67,8 +67,8 @@ func (o *Observers) start(ctx context.Context, what string, do func(context.Cont
 	})
 }
 
-// Hears reports whether an event has a hook.
-func (o *Observers) Hears(event run.Event) bool { return len(o.cfg.Hooks[string(event)]) > 0 }
+// Wants reports whether an event has a hook.
+func (o *Observers) Wants(event run.Event) bool { return len(o.cfg.Hooks[string(event)]) > 0 }
 
 // Event starts the hooks of an event that stands alone.
 func (o *Observers) Event(event run.Event, rec backends.Record) {
@@ -119,7 +119,7 @@ func (o *Observers) Crash(crash backends.Record) {
 	defer o.mu.Unlock()
 
 	name := fmt.Sprint("the crash of ", crash.Token) // the run may have a problem of its own too
-	if o.hooks[name] == nil && o.Hears(run.EventProblem) {
+	if o.hooks[name] == nil && o.Wants(run.EventProblem) {
 		o.hooks[name] = o.runHooks(config.EventProblem, o.crashEnv, crash, nil)
 	}
 }

@@ -97,7 +97,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 	past, err = survey.Collect(recordsOf(ctx, f.from, cfg, f.query))
 	for _, r := range past {
 		f.early[survey.ID(&r)] = r.Outcome
-		f.gaps.Told(r)
+		f.gaps.MarkReported(r)
 	}
 	slices.Reverse(past)
 

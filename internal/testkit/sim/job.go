@@ -181,7 +181,7 @@ func (j *job) result() product.Result {
 		return result
 	}
 	if j.outOfReach && j.cause != "" {
-		result.Cause, result.RanOn = causes[j.cause], true
+		result.Cause, result.StopDenied = causes[j.cause], true
 	}
 
 	result.Tries, result.StartedAt, result.Duration = 1, j.ran.from, j.ran.length()

@@ -171,8 +171,8 @@ func (u *user) Ended(e product.Ending) {
 	})
 }
 
-// Hears is true only if the plan says so, because the event recovered costs requests.
-func (u *user) Hears(product.Event) bool { return u.r.Hooks }
+// Wants is true only if the plan says so, because the event recovered costs requests.
+func (u *user) Wants(product.Event) bool { return u.r.Hooks }
 
 func (u *user) Event(event product.Event, _ backends.Record) { u.fire(fired{event: event}) }
 

@@ -99,9 +99,9 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 	return crashes
 }
 
-// ShowsCrash reports whether the run with this token crashed and CollectCrashes has already flagged the crash as
-// reported. If the store's response to a write is lost, the caller uses ShowsCrash to check whether the flag was saved.
-func (d *Document) ShowsCrash(token int64) bool {
+// HasReportedCrash reports whether the run with this token crashed and CollectCrashes has already flagged the crash as
+// reported. If the store's response to a write is lost, the caller uses HasReportedCrash to check whether the flag was saved.
+func (d *Document) HasReportedCrash(token int64) bool {
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 
 	if rec != nil && rec.Outcome != backends.Crashed {

@@ -137,7 +137,7 @@ checksum:
   algorithm: sha256
 
 snapshot:
-  version_template: "1.3.0" # as in main.go, so that make dist needs no tag
+  version_template: "1.4.0" # as in main.go, so that make dist needs no tag
 
 changelog:
   disable: true # CHANGELOG.md is written by hand

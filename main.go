@@ -150,7 +150,7 @@ func reject(c *call.Call, problems []config.Problem) int {
 }
 
 // version is the newest release in CHANGELOG.md. A packager may set another with the linker's -X.
-var version = "1.3.0"
+var version = "1.4.0"
 
 func manual() help.Manual {
 	return help.Manual{Version: version, Verbs: verbs.Rows(), ExitCodes: exitCodes}

@@ -141,7 +141,7 @@ func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {
 	}
 
 	c.lockrun("history k --json --outcome missed").says(t, 0, `"ticks":4`)
-	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "tick 2026-10-15T02:00:00Z .* not be reported as missed")
+	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "runs from 2026-10-15T02:00:00Z .* not be reported as missed")
 }
 
 func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
@@ -153,7 +153,7 @@ func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
 		c.at(fmt.Sprintf("10 16:%02d:30", minute)).lockrun("--key k -- /bin/true").want(t, 0)
 	}
 
-	c.at("10 16:06:01").start(eachMinute, "--catch-up 1h").want(t, 0, "tick 2026-10-10T16:04:00Z .* not be reported as missed")
+	c.at("10 16:06:01").start(eachMinute, "--catch-up 1h").want(t, 0, "runs from 2026-10-10T16:04:00Z .* not be reported as missed")
 }
 
 func TestBackfillsHideNoFailure(t *testing.T) {

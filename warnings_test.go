@@ -72,7 +72,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 			{"00:30:00", "b", halfPast, 0, ""},
 			{"01:00:00", "b", hourly, 0, ""},
 			{"02:00:00", "a", hourly, 0, ""},
-			{"02:30:00", "b", halfPast, 0, "tick 2026-11-30T01:30:00Z .* not be reported as missed"},
+			{"02:30:00", "b", halfPast, 0, "runs from 2026-11-30T01:30:00Z .* not be reported as missed"},
 		},
 		"jobs of different hosts exclude each other": {
 			{"01:00:00", "a", hourly, 0, ""},

@@ -273,8 +273,8 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	}
 }
 
-// withdraw removes the note in the key's document that the --replace run w is waiting. Errors are ignored, because the
-// note expires at the same time as w's queue entry.
+// withdraw records in the key's document that w, a --replace run, has stopped waiting. Errors are ignored, because w's
+// claim on the key expires at the same time as w's queue entry.
 func (q *queue) withdraw(ctx context.Context, w *waiter) {
 	_ = q.store.Change(ctx, w.key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.WithdrawReplacer(path.Base(w.name)) {

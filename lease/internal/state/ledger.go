@@ -11,7 +11,7 @@ import (
 )
 
 // The ledger tracks ticks (scheduled times) whose runs have not completed. A tick is removed when its run completes, so
-// a healthy job's ledger is empty. Consecutive missed ticks are stored as one range of constant size.
+// a healthy job's ledger is empty. Consecutive missed ticks are stored as a single range, however many there are.
 //
 // When a tick is missed, no process is running that could record it. Instead, the next process that writes the key's
 // document classifies the ticks that have passed, according to whether the key was held or paused at the time. Readers

@@ -323,7 +323,7 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is how long after its scheduled time a run is assumed to end, at most. If a run's schedule was not stored,
+// LatestEnd is the assumed maximum time from a run's scheduled time to its end. If a run's schedule was not stored,
 // lockrun searches this far back from the end of the run to find the scheduled time.
 const LatestEnd = 25 * time.Hour
 

@@ -105,9 +105,12 @@ WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|Te
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
 
+# With BEFORE_RACE=true, make test omits the packages that make race will test.
+TESTED = $(if $(BEFORE_RACE),$(addprefix ./,$(WITHOUT_RACE)),./testscripts $(SLOWEST) ./...)
+
 test: needs ## the command, and every store against its real server; installs those servers
 	$(TEST) -count=1 -p 3 -timeout 20m -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
-		$(call packages,./testscripts $(SLOWEST) ./...,$(WITH_RELEASES) $(LEAVE_OUT))
+		$(call packages,$(TESTED),$(WITH_RELEASES) $(LEAVE_OUT))
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
 	$(TEST) -count=1 $(TESTFLAGS) ./backends/$*/...
@@ -164,10 +167,10 @@ vulncheck: ## look for known vulnerabilities. It asks vuln.go.dev, so it is no p
 	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
 # These have nothing for the race detector to find. The first three run lockrun as a program, and the others start no goroutine.
-WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup internal/testkit/sandbox
+WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup lease/internal/state internal/cli/crontab internal/testkit/sandbox
 
 # The race detector needs its own build of SQLite, which takes a minute with optimizing and a fifth of that without.
-race: ci-needs ## the tests again, with the race detector; also those of the browser
+race: ci-needs ## the tests of concurrent code, with the race detector; also those of the browser
 	CGO_CFLAGS=-O0 $(TEST) -race -count=1 -p 3 -timeout 20m $(TESTFLAGS) \
 		$(call packages,./internal/testkit/sim ./internal/report/web ./lease $(SLOWEST) ./...,$(WITHOUT_RACE))
 

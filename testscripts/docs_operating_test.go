@@ -3,6 +3,7 @@ package testscripts
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,7 @@ func (d *document) operating() {
 	d.shell("! lockrun retry shop/backup")
 
 	var server *testserver.Postgres
+	env := d.env
 	d.scenes = map[string]func(){
 		"crash": d.crashPayment,
 		"server": func() {
@@ -38,8 +40,14 @@ func (d *document) operating() {
 			server = d.moveToPostgres()
 			d.asShown = strings.NewReplacer(server.Addr(), "db.example:5432")
 		},
-		"outage":  func() { server.Kill() },
-		"restart": func() { server.Restart() },
+		"outage": func() {
+			server.Kill()
+			d.env = append(slices.Clone(env), "LOCKRUN_BACKEND_TIMEOUT=2s") // lockrun retries for the whole timeout
+		},
+		"restart": func() {
+			server.Restart()
+			d.env = env
+		},
 	}
 
 	nightly, err := schedule.Parse("0 2 * * *")

@@ -109,6 +109,10 @@ func (k *checker) check() {
 func (k *checker) alone(r *run) {
 	if r.job != nil {
 		for _, m := range r.job.met {
+			if m.other == 0 { // the other job had locked the claim file, but had not yet written its run number
+				k.wrong(ruleOverlap, "with an unidentified run that had just started", r)
+				continue
+			}
 			k.meet(&k.runs[m.other-1], r, cmp.Or(m.until, r.job.seen))
 		}
 	}

@@ -21,6 +21,7 @@ func TestChecker(t *testing.T) {
 	}{
 		"one after the other":           {change: func(a, b *run) {}},
 		"two at once":                   {change: meet, want: []string{ruleOverlap}},
+		"overlap with an unknown run":   {change: func(a, b *run) { b.hear("O ") }, want: []string{ruleOverlap}},
 		"two at once, one frozen whole": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 20 * ms, 220 * ms} }},
 		"two at once, one frozen later": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
 		"two at once, one stopped":      {change: func(a, b *run) { meet(a, b); a.act = act{stopRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},

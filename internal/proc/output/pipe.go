@@ -138,7 +138,7 @@ func (p *pipe) finish() {
 	}
 
 	// Empty the pipe with one large read instead of reading until EOF, because a process that
-	// outlives the command may print for ever.
+	// outlives the command may print indefinitely.
 	buf := make([]byte, largestPipeSize)
 	n, _ := unix.Read(ui.FdOf(p.r), buf)
 	p.rest = slices.Clone(buf[:max(n, 0)])

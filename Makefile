@@ -58,8 +58,9 @@ DISTFLAGS := --snapshot
 STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 
 # Tests send INT and HUP, which a shell's & and nohup would have them ignore. CANARY=true needs root.
+# Go's default timeout of 10 minutes is too short when several targets share a slow machine.
 TEST := $(if $(CANARY),scripts/canary) scripts/loopback-only \
-	$(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test -vet=off
+	$(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test -vet=off -timeout 20m
 
 # make test and make check give go no flags, so that they reuse what go run . has compiled. These targets have the flags of a
 # release, and their tests start lockrun as make build makes it. So does make test AS_RELEASED=true.
@@ -109,7 +110,7 @@ SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/r
 TESTED = $(if $(BEFORE_RACE),$(addprefix ./,$(WITHOUT_RACE)),./testscripts $(SLOWEST) ./...)
 
 test: needs ## the command, and every store against its real server; installs those servers
-	$(TEST) -count=1 -p 3 -timeout 20m -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
+	$(TEST) -count=1 -p 3 -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
 		$(call packages,$(TESTED),$(WITH_RELEASES) $(LEAVE_OUT))
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
@@ -171,18 +172,18 @@ WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup lease/intern
 
 # The race detector needs its own build of SQLite, which takes a minute with optimizing and a fifth of that without.
 race: ci-needs ## the tests of concurrent code, with the race detector; also those of the browser
-	CGO_CFLAGS=-O0 $(TEST) -race -count=1 -p 3 -timeout 20m $(TESTFLAGS) \
+	CGO_CFLAGS=-O0 $(TEST) -race -count=1 -p 3 $(TESTFLAGS) \
 		$(call packages,./internal/testkit/sim ./internal/report/web ./lease $(SLOWEST) ./...,$(WITHOUT_RACE))
 
 # The tests' own calls of go use the compiler that the releases were built with, so they need not compile SQLite again.
 releases: ci-needs ## today's lockrun against the earlier releases, and a short torture beside them
 	$(GO) tool -modfile=tools/go.mod -n apidiff >/dev/null
-	$(TEST) -count=1 -timeout 20m -exec "env $(if $(BUILD_CC),'CC=$(BUILD_CC)')" $(TESTFLAGS) $(addprefix ./,$(WITH_RELEASES))
+	$(TEST) -count=1 -exec "env $(if $(BUILD_CC),'CC=$(BUILD_CC)')" $(TESTFLAGS) $(addprefix ./,$(WITH_RELEASES))
 
 # A cold and busy machine can spend minutes on SQLite in Go, which would count against the time of a test.
 examples: ci-needs ## the end-to-end tests that need cron, Ansible, Prometheus and the like
 	$(MAKE) -s static-pure OUT=/dev/null
-	$(TEST) -count=1 -timeout 20m -run '$(WITH_TOOLS)' $(TESTFLAGS) ./testscripts
+	$(TEST) -count=1 -run '$(WITH_TOOLS)' $(TESTFLAGS) ./testscripts
 
 # It cannot run inside the canary. Linux stacks at most two overlays, and the root of a container is one already.
 canary: # the canary's own test

@@ -71,8 +71,11 @@ $(RELEASED): export AS_RELEASED := true
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-.PHONY: $(RELEASED) install check test lint needs installed-servers built-servers fmt vet staticcheck tidy actionlint vulncheck \
-	simulate mistakes mutate clean help
+# Less frequent garbage collection speeds up the compiler, the linker and the simulator. Set GOGC=100 if memory is short.
+test ci: export GOGC ?= 400
+
+.PHONY: $(RELEASED) install check test lint needs system-packages downloader installed-servers built-servers \
+	fmt vet staticcheck tidy actionlint vulncheck simulate mistakes mutate clean help
 
 build: ## lockrun for this machine, static where possible (apt install musl-tools makes it start faster)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -126,16 +129,22 @@ lint: fmt vet staticcheck tidy actionlint ## what needs no test run
 
 DOWNLOAD = $(GO) run ./internal/testkit/testserver/download
 
-# What make test uses beside Go: installed where that is allowed, else named. One half waits for the network, and one compiles.
+# Install the programs that make test needs, or list those that cannot be installed. Downloads and compilation run in parallel.
 needs:
-	@$(GO) mod download
 	@$(MAKE) -s -j2 installed-servers built-servers
 
-installed-servers:
+system-packages:
 	@scripts/install-test-needs test
+
+# Fill the build cache first, or the two concurrent go run commands below would each compile the same packages.
+downloader:
+	@$(GO) mod download
+	@$(DOWNLOAD)
+
+installed-servers: system-packages downloader
 	@$(DOWNLOAD) azblob dynamodb kafka mysql weed
 
-built-servers:
+built-servers: downloader
 	@$(DOWNLOAD) gs nats s3
 
 ci-needs: needs # the same for make ci

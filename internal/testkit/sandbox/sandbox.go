@@ -39,7 +39,7 @@ const programs = `
 var folder string
 
 // settings matches the variables that would change what lockrun does, or where it writes.
-var settings = regexp.MustCompile(`^(LOCKRUN_|XDG_(CONFIG|STATE|DATA)_HOME$|OTEL_|TRACEPARENT$|PG[A-Z]+$|MYSQL_|SENDMAIL$)`)
+var settings = regexp.MustCompile(`^(LOCKRUN_|XDG_(CONFIG|STATE|DATA)_HOME$|OTEL_|TRACEPARENT$|PG[A-Z]+$|MYSQL_|SENDMAIL$|GOGC$)`)
 
 // Run runs the tests of a package without the caller's settings and cloud logins. Call it from TestMain with m.Run.
 func Run(tests func() int) (code int) {

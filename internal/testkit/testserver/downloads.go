@@ -18,7 +18,7 @@ var downloads = map[string]download{
 	"azblob":   npm("azurite@3.37.0"),
 	"browser":  npm("playwright-core@1.66.0", "axe-core@4.14.1"), // axe-core checks accessibility
 	"dynamodb": npm("dynalite@4.0.0"),
-	"gs":       goInstall("github.com/fsouza/fake-gcs-server@v1.56.1"),
+	"gs":       goInstall("github.com/fsouza/fake-gcs-server@v1.56.1", "-N", "-l"), // large, so skip optimisation
 	"kafka":    {"kafka-" + kafkaVersion + "-1", fetchKafka},
 	"mysql":    condaForge("mysql-server=" + mysqlVersion),
 	"nats":     goInstall("github.com/nats-io/nats-server/v2@v2.15.3"),
@@ -78,10 +78,13 @@ func npm(packages ...string) download {
 	}}
 }
 
-// goInstall builds a Go program.
-func goInstall(version string) download {
+// goInstall builds a Go program without debug information. The standard library keeps its default compiler flags, so that it
+// comes from the build cache.
+func goInstall(version string, compilerFlags ...string) download {
+	gcflags := "-gcflags=all=-dwarf=false " + strings.Join(compilerFlags, " ")
+
 	return download{strings.ReplaceAll(version, "/", "-"), func(dir string) error {
-		return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", "-ldflags=-s -w", version)
+		return runAs("", "env", "GOBIN="+dir, "GOFLAGS=", "go", "install", gcflags, "-gcflags=std=", "-ldflags=-s -w", version)
 	}}
 }
 

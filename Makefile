@@ -71,8 +71,8 @@ $(RELEASED): export AS_RELEASED := true
 # The race detector would sleep for a second at the end of each package.
 export GORACE := atexit_sleep_ms=0
 
-# Less frequent garbage collection speeds up the compiler, the linker and the simulator. Set GOGC=100 if memory is short.
-test ci: export GOGC ?= 400
+# Less frequent garbage collection speeds up the compiler and the linker. Set GOGC=100 if memory is short.
+test: export GOGC ?= 400
 
 .PHONY: $(RELEASED) install check test lint needs system-packages downloader installed-servers built-servers \
 	fmt vet staticcheck tidy actionlint vulncheck simulate mistakes mutate clean help

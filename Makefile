@@ -108,6 +108,7 @@ WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|Te
 
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
+SLOWEST += ./backends/kubernetes ./backends/zookeeper ./backends/etcd ./backends/firestore ./backends/nats ./lock
 
 # With BEFORE_RACE=true, make test omits the packages that make race will test.
 TESTED = $(if $(BEFORE_RACE),$(addprefix ./,$(WITHOUT_RACE)),./testscripts $(SLOWEST) ./...)

@@ -43,6 +43,7 @@ var All = []Release{
 	{Version: "1.1.0", Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
 	{Version: "1.2.0", Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
 	{Version: "1.3.0", Commit: "3f57808", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
+	{Version: "1.4.0", Commit: "6245403", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
 }
 
 // Latest returns the newest release.

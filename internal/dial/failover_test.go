@@ -39,3 +39,30 @@ func TestASlowButResponsiveNameServerStaysPreferred(t *testing.T) {
 		})
 	}
 }
+
+// Go's resolver waits for the first name server again for each search domain.
+func TestAShortResolverTimeoutDoesNotDelayTheFailover(t *testing.T) {
+	const searchDomains = 5
+
+	for _, timeout := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			defer time.Sleep(lookupLimit)
+
+			r := &resolver{query: func(ctx context.Context, _ string, permit func(context.Context, string) bool) ([]net.IPAddr, error) {
+				for range searchDomains {
+					ctx, cancel := context.WithTimeout(ctx, timeout)
+					if permit(ctx, "first") {
+						<-ctx.Done()
+					}
+					cancel()
+				}
+				return []net.IPAddr{{IP: net.IPv6loopback}}, nil
+			}}
+
+			began := time.Now()
+			if _, err := r.resolve(t.Context(), "db"); err != nil || time.Since(began) != failoverDelay {
+				t.Errorf("timeout %v: got %v after %v", timeout, err, time.Since(began))
+			}
+		})
+	}
+}

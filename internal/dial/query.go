@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -46,45 +47,72 @@ type queries struct {
 	host  string
 
 	mu        sync.Mutex
-	exchanges []exchange
+	exchanges []*exchange
 }
 
+// exchange is one DNS request. Its context ends when the server responds or the request times out.
 type exchange struct {
-	ctx    context.Context
-	server string
-	sent   time.Time
+	ctx       context.Context
+	server    string
+	sent      time.Time
+	first     bool        // it belongs to the first attempt
+	responded atomic.Bool // it ended before its deadline
 }
 
 type answer struct {
-	ips []net.IPAddr
-	err error
+	ips     []net.IPAddr
+	err     error
+	servers []string // the name servers that the attempt contacted
 }
 
 // run makes one attempt, without the name servers in bypass.
-func (q *queries) run(ctx context.Context, bypass []string) answer {
+func (q *queries) run(ctx context.Context, first bool, bypass []string) answer {
+	var servers []string
 	ips, err := q.query(ctx, q.host, func(ctx context.Context, server string) bool {
 		if slices.Contains(bypass, server) {
 			return false
 		}
 
+		// ctx.Err cannot identify a timeout, because the resolver cancels ctx if the socket's
+		// deadline fires before the context's.
+		e := &exchange{ctx: ctx, server: server, sent: time.Now(), first: first}
+		context.AfterFunc(ctx, func() {
+			deadline, _ := ctx.Deadline()
+			e.responded.Store(time.Now().Before(deadline))
+		})
+
 		q.mu.Lock()
 		defer q.mu.Unlock()
 
-		q.exchanges = append(q.exchanges, exchange{ctx: ctx, server: server, sent: time.Now()})
+		q.exchanges, servers = append(q.exchanges, e), append(servers, server)
 		return true
 	})
 
-	return answer{ips: ips, err: err}
+	q.mu.Lock() // a cancelled query may still call permit
+	defer q.mu.Unlock()
+
+	return answer{ips: ips, err: err, servers: servers}
 }
 
 // deliver sends the result of run to answers, unless ctx ends first.
 func (q *queries) deliver(ctx context.Context, bypass []string, answers chan<- answer) {
-	a := q.run(ctx, bypass)
+	a := q.run(ctx, false, bypass)
 
 	select {
 	case answers <- a:
 	case <-ctx.Done():
 	}
+}
+
+// overtook reports whether a involved a name server that the first attempt has not contacted. That
+// happens if an overloaded server refuses a repeated query while it works on the first.
+func (q *queries) overtook(a answer) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	return slices.ContainsFunc(a.servers, func(server string) bool {
+		return !slices.ContainsFunc(q.exchanges, func(e *exchange) bool { return e.first && e.server == server })
+	})
 }
 
 // unresponsive returns the name servers for which an attempt is waiting.
@@ -103,13 +131,14 @@ func (q *queries) unresponsive() (servers []string) {
 
 // untilFailover returns how much longer to wait before a name server can be considered down. Each DNS request is timed
 // separately, because a lookup with several search domains can be slow even though the server responds to every request.
+// A request that has timed out still counts, because the timeout may be shorter than failoverDelay.
 func (q *queries) untilFailover() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	wait := failoverDelay
 	for _, e := range q.exchanges {
-		if deadline, ok := e.ctx.Deadline(); ok && e.ctx.Err() == nil {
+		if deadline, ok := e.ctx.Deadline(); ok && !e.responded.Load() {
 			wait = min(wait, max(failoverDelay-time.Since(e.sent), time.Until(deadline.Add(-failoverLead))))
 		}
 	}

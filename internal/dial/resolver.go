@@ -117,13 +117,16 @@ func (r *resolver) complete(l *lookup, host string) {
 // With split-horizon DNS, a later name server may not know the host, or may return the address of a different server. A bypassing
 // query therefore never fails the lookup, and its answer has to wait for failoverDelay. The exception is an address that is also
 // in previous, which lets a renewal or release reconnect quickly.
+//
+// An unchanged query that overtakes the first one is discarded, because it too may have a later name
+// server's answer.
 func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
 	defer cancel()
 
 	q := &queries{query: r.query, host: host}
 	first, repeated, bypassed := make(chan answer, 1), make(chan answer), make(chan answer)
-	go func() { first <- q.run(ctx, nil) }()
+	go func() { first <- q.run(ctx, true, nil) }()
 
 	var fallback []net.IPAddr
 	delay := retryDelay
@@ -136,7 +139,9 @@ func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, err
 			return r.accept(a)
 
 		case a := <-repeated:
-			if dns, ok := errors.AsType[*net.DNSError](a.err); a.err == nil || (ok && dns.IsNotFound) {
+			dns, ok := errors.AsType[*net.DNSError](a.err)
+			conclusive := a.err == nil || (ok && dns.IsNotFound)
+			if conclusive && !q.overtook(a) {
 				return r.accept(a)
 			}
 

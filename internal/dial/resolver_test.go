@@ -12,7 +12,10 @@ import (
 
 const never = time.Hour
 
-// nameServer returns an address, or "" for an unknown host, and how long the response takes.
+// refused is the response of a name server that makes the resolver continue with the next one.
+const refused = "REFUSED"
+
+// nameServer returns an address, refused, or "" for an unknown host, and how long the response takes.
 type nameServer func() (ip string, delay time.Duration)
 
 func responds(ip string, delay time.Duration) nameServer {
@@ -53,6 +56,10 @@ func useNameServers(t *testing.T, servers ...nameServer) {
 			case <-time.After(delay):
 			}
 
+			if ip == refused {
+				cancel()
+				continue
+			}
 			if ip == "" {
 				return nil, &net.DNSError{Name: host, IsNotFound: true}
 			}
@@ -76,20 +83,23 @@ func wantLookup(t *testing.T, host, want string) {
 
 func TestConsecutiveLookups(t *testing.T) {
 	one, two, dead := responds("::1", 0), responds("::2", 0), responds("", never)
-	slow := responds("::1", 3*time.Second)
+	slow, refuses := responds("::1", 3*time.Second), responds(refused, 0)
 
 	for name, c := range map[string]struct {
 		first, second nameServer
 		want          []string
 	}{
-		"a moved name":                 {changes(one, two), dead, []string{"::1 after 0s", "::2 after 0s"}},
-		"a lost packet":                {changes(dead, one), two, []string{"::1 after 400ms"}},
-		"a dead first server":          {dead, two, []string{"::2 after 3.5s", "::2 after 0s"}},
-		"a first server that dies":     {changes(one, dead), one, []string{"::1 after 0s", "::1 after 400ms"}},
-		"split horizon, other address": {changes(one, slow), two, []string{"::1 after 0s", "::1 after 3s"}},
-		"split horizon, unknown host":  {responds("::1", 4*time.Second), responds("", 0), []string{"::1 after 4s"}},
-		"an unknown host":              {changes(responds("", 0), one), two, []string{"error after 0s", "::1 after 0s"}},
-		"no stale address":             {changes(one, dead), dead, []string{"::1 after 0s", "error after 10s"}},
+		"a moved name":                   {changes(one, two), dead, []string{"::1 after 0s", "::2 after 0s"}},
+		"a lost packet":                  {changes(dead, one), two, []string{"::1 after 400ms"}},
+		"a dead first server":            {dead, two, []string{"::2 after 3.5s", "::2 after 0s"}},
+		"a first server that dies":       {changes(one, dead), one, []string{"::1 after 0s", "::1 after 400ms"}},
+		"split horizon, other address":   {changes(one, slow), two, []string{"::1 after 0s", "::1 after 3s"}},
+		"split horizon, unknown host":    {responds("::1", 4*time.Second), responds("", 0), []string{"::1 after 4s"}},
+		"a refused repeat":               {changes(slow, refuses), two, []string{"::1 after 3s"}},
+		"a refused repeat, unknown host": {changes(slow, refuses), responds("", 0), []string{"::1 after 3s"}},
+		"a refusal, then a lost packet":  {refuses, changes(dead, two), []string{"::2 after 400ms"}},
+		"an unknown host":                {changes(responds("", 0), one), two, []string{"error after 0s", "::1 after 0s"}},
+		"no stale address":               {changes(one, dead), dead, []string{"::1 after 0s", "error after 10s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -109,3 +109,32 @@ func TestHedgedRelease(t *testing.T) {
 		})
 	}
 }
+
+// The first attempt outlives a release that the second attempt has completed. If it wrote again, it
+// would restore a key that has been removed since.
+func TestASupersededReleaseAttemptDoesNotWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data := memory.New(nil)
+		old := &delayedStore{Store: data}
+		b := host(old)
+		b.SetReopen(func() (backends.Store, error) { return &delayedStore{Store: data}, nil })
+
+		r := Request("id")
+		l := full.LeaseOf(Acquired(t, b, r))
+		synctest.Wait()
+		old.request = 2 * hedgeDelay
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		if _, err := l.Report(ctx, Success, 0); err != nil {
+			t.Fatal(err)
+		}
+		if err := data.Delete(ctx, KeyName(r.Key)); err != nil {
+			t.Fatal(err)
+		}
+		<-ctx.Done()
+
+		WantHistory(t, host(data), backends.Query{}, 0)
+	})
+}

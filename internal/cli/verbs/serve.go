@@ -68,6 +68,8 @@ func serve(ctx context.Context, c *Call, page web.Options) error {
 		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
 		ReadTimeout:  5 * time.Second, // for the request only, so it does not end a stream of events
 		WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
+
+		MaxHeaderBytes: 64 << 10, // includes the query, which the page repeats many times
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	return s.Serve(l)

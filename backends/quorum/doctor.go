@@ -67,7 +67,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 func (q *Store) checkClocks(ctx context.Context) backends.Check {
 	offsets := make([]time.Duration, len(q.of))
 	err := backends.Each(len(q.of), func(i int) error {
-		_, now, err := q.of[i].Load(ctx, "doctor/absent")
+		_, now, err := q.of[i].Load(ctx, "k/now") // even a user for only some keys can read it
 		offsets[i] = time.Until(now)
 		return err
 	})

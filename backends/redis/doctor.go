@@ -94,23 +94,44 @@ func (e *exam) add(check string, ok, fine bool, cause, remedy string) {
 }
 
 func (e *exam) checkRights(ctx context.Context) error {
-	needed, useful, err := e.store.missingRights(ctx, e.addr, false)
+	gaps, err := e.store.probeACL(ctx, e.addr, false)
 	if err != nil {
 		return err
 	}
 
 	cause := "the server allows every command that a run needs"
 	switch {
-	case needed != nil:
+	case gaps.needed != nil:
 		cause = "the user lacks Redis permissions that every run needs"
-	case slices.Contains(useful, "+asking"):
+	case slices.Contains(gaps.useful, "+asking"):
 		cause = "the user lacks permission for the ASKING command, so jobs may be stopped while the cluster is resharded"
-	case useful != nil:
+	case gaps.useful != nil:
 		cause = "the user lacks Pub/Sub permissions, so waiting runs are not notified when a lock is released and must poll"
 	}
 
-	missing := slices.Concat(needed, useful)
-	e.add("rights", needed == nil, len(missing) == 0, cause, e.store.grant(missing))
+	missing := gaps.rules()
+	e.add("rights", gaps.needed == nil, len(missing) == 0, cause, e.store.grant(missing))
+
+	if gaps.someKeys {
+		return e.checkSharedKeys(ctx)
+	}
+	return nil
+}
+
+// checkSharedKeys examines a user who can access only some keys. The store does not know the job's
+// key, which the doctor command reads itself.
+func (e *exam) checkSharedKeys(ctx context.Context) error {
+	keys, err := e.store.deniedSharedKeys(ctx, e.addr, e.tag)
+	if err != nil {
+		return err
+	}
+
+	cause := "the user can access only some jobs' keys; doctor --key checks that it can read a particular key"
+	if keys != nil {
+		cause = "the user lacks access to Redis keys that all jobs share: " + strings.Join(keys, ", ")
+	}
+
+	e.add("keys", keys == nil, keys == nil, cause, e.store.keysRemedy())
 	return nil
 }
 
@@ -121,6 +142,10 @@ func (e *exam) checkWrite(ctx context.Context) {
 	}
 
 	err := backends.ProbeWrites(ctx, e.store, name)
+	if deniedKey(err) {
+		e.add("write", true, true, "not checked, because the user cannot access the test key", "")
+		return
+	}
 	if err == nil && e.store.replicas > 0 {
 		err = e.awaitReplicas(ctx)
 	}

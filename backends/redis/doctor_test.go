@@ -41,8 +41,25 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	works(t, url)
 	backendtest.Findings(t, driver.Open(t, url), "^advice persistence.*$")
 
-	backendtest.Refuses(t, driver.Open(t, url+"?prefix=other:"), backendtest.Permanent, `SETUSER old '~other:\*'`)
+	backendtest.Refuses(t, driver.Open(t, url+"?prefix=other:"), backendtest.Permanent, `prefix.*ACL GETUSER old .*redis.md\)$`)
 	backendtest.Refuses(t, driver.Open(t, addUser(server, "u", "~* +@all -select")+"/1"), backendtest.Permanent, `SETUSER u \+select$`)
+}
+
+// Advice to grant all keys would remove the isolation between teams.
+func TestAUserForSomeKeysIsNotAdvisedToTakeAll(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	addDocumentedUsers(t, server)
+	team := driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr())
+
+	backendtest.Findings(t, team, "^advice persistence.*$")
+	backendtest.Fails(t, backendtest.Try(t.Context(), team, "team-b-job"), backendtest.Permanent, `^[^~]*ACL GETUSER team-a[^~]*$`)
+
+	server.Must("ACL", "SETUSER", "team-a", "-zrem")
+	backendtest.Findings(t, team, `^failed rights: .*SETUSER team-a \+zrem\nadvice persistence.*$`)
+
+	server.Must("ACL", "SETUSER", "team-a", "+zrem", "resetkeys", "~lockrun:?/team-a-*", "%R~lockrun:names", "~lockrun:k/now")
+	backendtest.Findings(t, team, `^failed keys: .* lockrun:names, lockrun:p/all; [^~]*$`)
 }
 
 func TestUserWithoutChannels(t *testing.T) {

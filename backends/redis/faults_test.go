@@ -258,10 +258,8 @@ func TestQuorum(t *testing.T) {
 	backendtest.Fails(t, l.Renew(t.Context(), time.Minute), backendtest.Temporary, "only 1 of 3 servers responded")
 }
 
-// The rights that the documentation lists are enough, and a reader needs no right to write.
-func TestRights(t *testing.T) {
-	t.Parallel()
-	server := testserver.StartRedis(t, testserver.RedisConfig{})
+// addDocumentedUsers creates the ACL users that the manual shows.
+func addDocumentedUsers(t *testing.T, server *testserver.Redis) {
 	text, err := os.ReadFile("../../docs/backends/redis.md")
 	if err != nil {
 		t.Fatal(err)
@@ -271,6 +269,14 @@ func TestRights(t *testing.T) {
 			server.Must(strings.Fields(line)...)
 		}
 	}
+}
+
+// The rights that the documentation lists are enough, and a reader needs no right to write.
+func TestRights(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{})
+	addDocumentedUsers(t, server)
+
 	s := driver.Open(t, "redis://lockrun:PASSWORD@"+server.Addr()+"/1")
 	b := lease.New(s, backends.Options{})
 	l := backendtest.Acquire(t, s, "k")

@@ -49,11 +49,11 @@ func (c *HTTP) newClients(config *tls.Config) *clients {
 		return dial.Dialer{}.DialContext(ctx, network, addr)
 	}
 
-	proxy := http.ProxyFromEnvironment
+	proxy := dial.CheckedProxy(http.ProxyFromEnvironment)
 	if c.Direct {
 		proxy = nil
 	} else if c.Proxy != nil {
-		proxy = http.ProxyURL(c.Proxy)
+		proxy = dial.CheckedProxy(http.ProxyURL(c.Proxy))
 	}
 
 	transport := func() *http.Transport {

@@ -14,6 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/dial"
 )
 
+const proxyRemedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"
+
 // Unreachable describes a network error: the step that failed, the cause and a remedy. addr is the server's address as the user
 // wrote it. An error that has been described already is returned unchanged.
 func Unreachable(ctx context.Context, addr string, err error) error {
@@ -31,7 +33,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 	why, remedy, permanent := whyUnreachable(err)
 	if proxy, ok := errors.AsType[*proxyError](err); ok {
 		why = "proxy " + proxy.addr + ": " + why
-		remedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"
+		remedy = proxyRemedy
 	}
 
 	return &Error{Err: InWords(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
@@ -46,6 +48,8 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	var inner *reworded
 	var step *dial.Error
 	switch {
+	case errors.Is(err, dial.ErrProxyURL):
+		return dial.ErrProxyURL.Error(), proxyRemedy, false
 	case errors.As(err, &inner):
 		return inner.text, "check the address and any firewalls", false
 	case dial.IsTimeout(err):

@@ -33,7 +33,7 @@ func Proxy(r *http.Request) (*url.URL, error) {
 		return nil, nil
 	}
 
-	return http.ProxyFromEnvironment(r)
+	return dial.CheckedProxy(http.ProxyFromEnvironment)(r)
 }
 
 // RunProgram returns what a credential program prints. The program gets none of the job's streams. It stays in

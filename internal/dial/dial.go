@@ -1,4 +1,4 @@
-// Package dial opens the network connections of all stores.
+// Package dial opens the network connections of all stores, and those for pings, pushes and traces.
 //
 // It builds on Go's resolver and dialer, whose failover is too slow for a request that has five seconds. It retries slow DNS
 // lookups, races the addresses of a host, and records which step of a connection has failed. An [Allowance] keeps the time spent
@@ -6,6 +6,7 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"math/rand/v2"
@@ -29,7 +30,13 @@ type Dialer struct {
 	TLS       *tls.Config // if not nil, DialContext performs the handshake, with the current CA certificates
 	Shuffle   bool        // try a host's addresses in random order instead of the resolver's order
 	KeepAlive net.KeepAliveConfig
+
+	names *resolver // nil for the stores' resolver
 }
+
+// Isolated returns a Dialer with its own resolver. Its lookups neither use the stores' [Allowance]
+// nor change which name server the stores prefer.
+func Isolated() Dialer { return Dialer{names: &resolver{query: querySystem}} }
 
 // DialContext connects to addr on the network "tcp" or "unix". A network failure is returned as an [*Error].
 func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -46,8 +53,7 @@ func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 
 	addrs, err := d.resolve(ctx, network, addr)
 	if err != nil {
-		// Client libraries recognise a request that was never sent by the operation "dial".
-		return nil, &Error{Step: Lookup, Err: &net.OpError{Op: "dial", Net: network, Err: err}}
+		return nil, err
 	}
 
 	conn, err := race(ctx, network, addrs, (&net.Dialer{KeepAliveConfig: d.KeepAlive}).DialContext)
@@ -61,6 +67,13 @@ func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 	return handshake(ctx, conn, config, addr)
 }
 
+// Prefetch looks up host, so that a dial that follows immediately does not wait for a slow or
+// unresponsive name server.
+func (d Dialer) Prefetch(ctx context.Context, host string) error {
+	_, err := d.resolve(ctx, "tcp", net.JoinHostPort(host, "0"))
+	return err
+}
+
 // resolve returns the addresses to try for addr, in order.
 func (d Dialer) resolve(ctx context.Context, network, addr string) ([]string, error) {
 	host, port, _ := net.SplitHostPort(addr) // net.Dialer reports a malformed address
@@ -70,9 +83,10 @@ func (d Dialer) resolve(ctx context.Context, network, addr string) ([]string, er
 
 	defer traceOf(ctx).Begin(Lookup)()
 
-	ips, err := names.resolve(ctx, host)
+	ips, err := cmp.Or(d.names, names).resolve(ctx, host)
 	if err != nil {
-		return nil, err
+		// Client libraries recognise a request that was never sent by the operation "dial".
+		return nil, &Error{Step: Lookup, Err: &net.OpError{Op: "dial", Net: network, Err: err}}
 	}
 
 	var addrs []string

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -63,6 +64,12 @@ func (c collector) String() string { return c.url.Scheme + "://" + c.url.Host }
 
 // export sends an encoded ExportTraceServiceRequest. It gives up at once if the next try would come too late.
 func (c collector) export(ctx context.Context, body []byte) error {
+	// Bypassing an unresponsive name server takes longer than c.patience, so only ctx limits the
+	// first lookup. Errors other than a timeout are left to the retries below.
+	if err := prefetch(ctx, c.url); dial.IsTimeout(err) {
+		return unreachable(ctx, c.String(), err)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
 	deadline, _ := ctx.Deadline()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
@@ -24,6 +25,8 @@ func TestMain(m *testing.M) {
 		_ = HookMain()
 		return
 	}
+
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: new(nameServer).dial}
 	os.Exit(m.Run())
 }
 

@@ -86,14 +86,3 @@ func (r request) try(ctx context.Context, to *url.URL) (retry bool, err error) {
 	}
 	return answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, errors.New(server + " responded with " + answer.Status)
 }
-
-func newClient() *http.Client {
-	return &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
-}
-
-// unreachable explains the error of an HTTP client without its URL.
-func unreachable(ctx context.Context, server string, err error) error {
-	var why *backends.Error
-	errors.As(backends.Unreachable(ctx, server, err), &why)
-	return why.Err
-}

@@ -17,7 +17,7 @@ import (
 // pace holds the polling and refresh intervals for a store.
 type pace struct {
 	beat             time.Duration // how often a waiter refreshes its queue entry
-	life             time.Duration // the TTL of a queue entry; effectively 2 s longer if the store's clock is imprecise
+	life             time.Duration // the TTL of a queue entry
 	fastest, slowest time.Duration // bounds of the first waiter's polling interval, on stores without notifications
 	stop             time.Duration // polling interval for stop requests, on stores without notifications
 }

@@ -130,14 +130,17 @@ func (w *waiter) caution() backends.Caution {
 	return waiting.Caution(w.run, w.seen, w.Now())
 }
 
-// notify invokes the callback that corresponds to step.Notice.
+// notify invokes the callback that corresponds to step.Notice, if that callback is set. Package
+// waiting does not know which callbacks are set, so any notice can occur with any options.
 func (w *waiter) notify(ctx context.Context, step waiting.Step, op operation) {
 	switch step.Notice {
 	case waiting.KeyBusy:
 		op.keyBusy(ctx, w.seen.Refusal)
 
 	case waiting.StoreDown:
-		w.onDown(step.Err)
+		if w.onDown != nil {
+			w.onDown(step.Err)
+		}
 		w.outageReported = true
 
 	case waiting.StoreLost:

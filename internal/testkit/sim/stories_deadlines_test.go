@@ -47,6 +47,21 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Run{At: 10 * ms, Wait: 30 * s},
 			}}},
 
+		{"a run that may start without its store hangs until its limit", "lost unavailable",
+			Plan{Seed: 83902209, Steps: []Step{
+				Run{TTL: 60 * s, Job: 80 * s},
+				Run{At: 13 * ms, Wait: 60 * s, Anyway: true},
+				Outage{At: 3 * s, For: 180 * s, Silent: true},
+			}}},
+
+		{"a run that may start without its store is refused a connection and then hangs", " unavailable",
+			Plan{Seed: 83905841, Steps: []Step{
+				Run{Job: 25 * s},
+				Run{At: 1874 * ms, Wait: 7969 * ms, Anyway: true},
+				Outage{At: 3 * s, For: 60 * s},
+				Outage{At: 4695 * ms, For: 4925 * ms, Silent: true},
+			}}},
+
 		{"a lost release without a run id is repeated", "succeeded succeeded",
 			Plan{Steps: []Step{
 				Run{TTL: 2700 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1900 * ms, For: 500 * ms}},

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"syscall"
 	"time"
-
-	"github.com/lockrun/lockrun/backends"
 )
 
 // Contact tracks the availability of the store as one run has observed it. The zero value means that no request has been sent.
@@ -19,8 +17,7 @@ type Contact struct {
 	failure  error // the error of the latest failed try
 	failures int
 	worst    severity
-
-	passwordRejected bool // the store has rejected the password at least once
+	lockout  lockout
 
 	downSince  time.Duration // when the current series of failed requests began
 	inError    bool          // the latest failure was an error other than an outage, such as a rejected password
@@ -39,6 +36,7 @@ const (
 
 // Tried records whether the store responded. Call it each time a request returns, including each retry.
 func (c *Contact) Tried(err error, now time.Duration) {
+	c.lockout.tried(err, now)
 	if KindOf(err) != Unanswered {
 		c.answered(now)
 		return
@@ -46,7 +44,6 @@ func (c *Contact) Tried(err error, now time.Duration) {
 
 	c.answering, c.failure = false, err
 	c.failures++
-	c.passwordRejected = c.passwordRejected || errors.Is(err, backends.ErrLogin)
 
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):

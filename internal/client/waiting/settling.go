@@ -44,15 +44,7 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	answeredFor := m.Store.answeredFor()
 	settledAt = Forever
 
-	// reportTime is how long to wait for the previous lease holder to record its result. If the store was rejecting
-	// this run's password, it probably rejected the holder's too. Allow extra time in that case, because the holder
-	// backs off before it tries again.
-	reportTime := ReportTime
-	if m.Store.passwordRejected {
-		reportTime += backoff.Postponement
-	}
-
-	if m.HasRunID && answeredFor < reportTime {
+	if reportTime := m.reportTime(); m.HasRunID && answeredFor < reportTime {
 		c.Unreported, settledAt = true, m.now+reportTime-answeredFor
 	}
 
@@ -71,6 +63,16 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 	}
 
 	return c, settledAt
+}
+
+// reportTime returns how long to wait for the previous lease holder to record its result. If the
+// store was rejecting this run's password, it probably rejected the holder's too. Allow extra time
+// in that case, because the holder backs off before it tries again.
+func (m *moment) reportTime() time.Duration {
+	if m.Store.lockout.state == neverRejected {
+		return ReportTime
+	}
+	return ReportTime + backoff.Postponement
 }
 
 // waitDeadline returns the time at which the run stops waiting, whether for the key or for the store.

@@ -49,6 +49,10 @@
 //	a run that is already waiting    no longer than during an outage
 //	any other run                    no wait
 //
+// A run whose password is accepted again may complete one settling period (see settling.go) past
+// its limit, if that period ends at least two minutes after the first rejection and no request
+// fails after the login.
+//
 // # Request timeouts
 //
 // Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that is not allowed to wait
@@ -384,10 +388,10 @@ func (m *moment) afterSleep() Step {
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
-	case !flapping:
+	case !flapping, m.mayFinishSettling():
 		m.wokeAt = m.now
 	case m.now >= m.wokeAt+m.Timeout:
-		return m.afterFailure(m.Store.failure)
+		return m.afterFailure(m.unsettledError())
 	}
 	return m.ask()
 }

@@ -41,6 +41,20 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Outage{At: 4 * s, For: 90 * s, Says: Login},
 			}}},
 
+		{"a standby whose password is accepted after its limit takes over", "lost succeeded",
+			Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s, Job: 100 * s},
+				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s},
+				Outage{At: 4 * s, For: 66 * s, Says: Login},
+			}}},
+
+		{"a run that logs in early to meet its limit does not repeat a finished job", "succeeded unavailable",
+			Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 90 * s, Job: 5 * s},
+				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 90 * s},
+				Outage{At: 4 * s, For: 70 * s, Says: Login},
+			}}},
+
 		{"a silent store is back shortly before a waiting run gives up", "succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 28500 * ms, Silent: true},

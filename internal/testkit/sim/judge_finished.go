@@ -19,7 +19,7 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 		granting := r.granting(o)
 		limits := slices.Concat(w.markLimits(o, granting), []limit{w.goneBeforeStart(r), limitIf(r.outage || o.outage, onUnavailable)})
 		if o.releasedAt >= granting.from { // once the stores have the report, nothing that has happened to the lease matters
-			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, granting)})
+			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, r)})
 		}
 
 		w.violateUnless(limits, StaysFinished, "%s starts %q again, which has ended with 0 in %s", r.name, r.RunID, o.name)
@@ -28,7 +28,8 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 
 // silenced applies if a run has had no time to report its success before another got the lease. An outage is no reason, since
 // it keeps the other out too. So it takes a fault of the run's own, which has lasted until the store was back.
-func (w *world) silenced(finished *run, granting span) limit {
+func (w *world) silenced(finished, next *run) limit {
+	granting := next.granting(finished)
 	lastChance := span{finished.job.ran.to, granting.to}
 	for _, o := range w.outages {
 		if back := o.At + o.For; o.Store == 0 && back < granting.from {
@@ -43,6 +44,8 @@ func (w *world) silenced(finished *run, granting span) limit {
 		return cutOff
 	case !w.plan.Strict && w.reportTime(finished).to < granting.to:
 		return reportEnded
+	case w.cutLockoutShort(next, granting):
+		return ""
 	}
 	return finished.passwordHeldBack(granting)
 }

@@ -89,8 +89,8 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 	}
 
 	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore acquire the other slots
-	// between r's grant and the start of r's job.
-	forbids := func(o *run) bool { return r.clashes(o) || len(unexcused) >= o.Slots }
+	// between r's grant and the start of r's job. 0.2.0 does see a run that was granted earlier.
+	forbids := func(o *run) bool { return r.clashes(o) || len(unexcused) >= o.Slots || o.grantedAt < r.askedAt }
 	limits = append(limits, limitIf(r.Old && !slices.ContainsFunc(unexcused, forbids), oldHost))
 
 	w.violateUnless(limits, NoOverlap, "%s runs beside %s", r.name, append(unexcused, running...)[0].name)

@@ -45,3 +45,20 @@ func (r *run) passwordHeldBack(granting span) limit {
 
 	return limitIf(slices.ContainsFunc(r.rejectedAt, late.has), rejectedPassword)
 }
+
+// cutLockoutShort reports whether r was locked out too, and overran its wait limit to get the lease
+// within two minutes of its first rejection. The holder has then had no chance to log in, so
+// passwordHeldBack is no excuse.
+func (w *world) cutLockoutShort(r *run, granting span) bool {
+	if len(r.rejectedAt) == 0 || len(r.mishaps) > 0 || r.Replace {
+		return false
+	}
+
+	waitEnds := r.life.from + max(r.Wait, r.Standby)
+	if w.awaitsError(r) {
+		waitEnds = max(waitEnds, r.nextTick())
+	}
+
+	overran := granting.from-requestTimeout-w.reaction() > waitEnds
+	return overran && granting.to < r.rejectedAt[0]+passwordWindow
+}

@@ -22,6 +22,8 @@ const (
 
 const restore = "restore the database from a backup, or move it and its -wal and -shm files to another directory while no jobs are running"
 
+const checkDisk = "check the kernel log for disk errors"
+
 // temporary reports whether a retry may succeed: another process holds the lock, or has just created a -wal or -shm file and not yet
 // set its mode.
 func temporary(err error, tries int) bool {
@@ -50,6 +52,8 @@ func (s *Store) explain(err error) error {
 		e.Remedy = "run " + listUsers + s.path + " to list the processes that have the database open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if the disk is not full, check the kernel log for disk errors", false
+	case errors.Is(err, unix.EIO):
+		e.Remedy = checkDisk
 	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // as after an error of the disk
 		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
 		e.Remedy = "remount the file system read-write, or use another file"

@@ -2,7 +2,8 @@
 //
 // All its users are processes of one host. Time is the host's, by a clock that nobody can set
 // (clock.go). A holder that died is noticed at once, by a lock of the kernel (alive.go). Commits do not wait for the disk:
-// a power cut that loses the last ones also ends every job.
+// a power cut that loses the last ones also ends every job. Writes that must survive one are
+// followed by [Store.Sync].
 //
 // Beside the database SQLite keeps two files, -wal and -shm, with the same mode. A new database takes its mode from its folder
 // (file.go), so a group can share one.
@@ -41,6 +42,7 @@ const longLog = 256 << 10
 type Store struct {
 	path     string
 	readOnly bool
+	syncs    chan struct{} // holds one element for each sync in progress
 	turn     chan struct{} // holds one element while an operation uses what follows
 	c        *conn         // nil: there is no file, or it has not been opened
 	ino      uint64        // of the file that c has open
@@ -71,7 +73,10 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if len(u.Hosts) > 0 || u.User != "" || !filepath.IsAbs(u.Path) || strings.HasSuffix(u.Path, "/") || strings.ContainsFunc(u.Path, unicode.IsControl) {
 		return nil, u.Wrong("the URL must contain an absolute path to a file", "sqlite:///var/lib/lockrun/lockrun.db, with three slashes")
 	}
-	return &Store{path: filepath.Clean(u.Path), readOnly: o.ReadOnly, turn: make(chan struct{}, 1)}, nil
+	return &Store{
+		path: filepath.Clean(u.Path), readOnly: o.ReadOnly,
+		syncs: make(chan struct{}, maxSyncs), turn: make(chan struct{}, 1),
+	}, nil
 }
 
 func (s *Store) Name() string { return "sqlite:" + s.path }
@@ -193,18 +198,6 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 			return ctx.Err()
 		}
 	}
-}
-
-// Sync implements backends.Syncer.
-func (s *Store) Sync(ctx context.Context) error {
-	_, err := s.do(ctx, func(*conn, *answer) error {
-		f, err := os.Open(s.file() + "-wal")
-		if err == nil {
-			err = cmp.Or(f.Sync(), f.Close())
-		}
-		return err
-	})
-	return err
 }
 
 // Close copies the write-ahead log into the database when it is long, since the next run has to read it. That waits for the disk,

@@ -39,6 +39,15 @@ func (l *held) Interrupted() *backends.Record { return l.interrupted }
 // FirstRepeat implements full.Lease.
 func (l *held) FirstRepeat() *backends.Record { return l.repeats }
 
+// Syncers implements full.Lease.
+func (l *held) Syncers() []backends.Syncer {
+	countsAttempt := l.slot.Job == "" // an additional key does not
+	if s := l.b.store.Can.Syncer; s != nil && countsAttempt {
+		return []backends.Syncer{s}
+	}
+	return nil
+}
+
 func (l *held) Files() []*os.File {
 	if l.b.store.Can.Witness != nil && l.slot.Proof != "" {
 		if f := l.b.store.Can.Witness.File(l.slot.Proof); f != nil {

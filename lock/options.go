@@ -65,6 +65,9 @@ func WithSlot(key string, n int) Option {
 // crashed run counts as an attempt, so n = 1 gives at-most-once execution. Further runs return
 // [ErrHeld], with a [backends.HeldError] whose Attempts field is positive. This option requires
 // [Schedule] or [RunID].
+//
+// On SQLite, the attempt is synced to disk before the function is called, so that it survives a
+// power failure. If the sync fails or takes more than a few seconds, the function is still called.
 func Attempts(n int) Option { return func(s *settings) { s.Attempts = n } }
 
 // Standby makes Run wait up to d if another host is running the job for the same scheduled time or

@@ -108,6 +108,7 @@ func (l foreignLease) Request() backends.Request { return l.request }
 
 func (foreignLease) Interrupted() *backends.Record { return nil }
 func (foreignLease) FirstRepeat() *backends.Record { return nil }
+func (foreignLease) Syncers() []backends.Syncer    { return nil }
 
 func (l foreignLease) AwaitStop(ctx context.Context) (string, error) {
 	if stoppable, ok := l.Lease.(backends.Stoppable); ok {

@@ -88,6 +88,10 @@ type Lease interface {
 	// runs show no such repeat. Otherwise it returns nil.
 	FirstRepeat() *backends.Record
 
+	// Syncers returns the stores that counted this lease as an attempt and could lose that write in
+	// a power failure.
+	Syncers() []backends.Syncer
+
 	// Report tells the store how a job has ended, so long ago, and frees the lease. Unlike Release, it also works if the
 	// lease is gone. It returns backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
 	Report(ctx context.Context, end backends.End, ago time.Duration) (Receipt, error)

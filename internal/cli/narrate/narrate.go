@@ -227,6 +227,9 @@ func (n *Narrator) Missed(step run.Step, err error) {
 	switch step {
 	case run.HoldFallback:
 		n.UI.Alarm("the fallback store is unavailable, so a run that falls back to that store on another host may overlap with this run: %v", err)
+	case run.SyncAttempt:
+		n.UI.Alarm("cannot sync the attempt to disk: %v; continuing, but after a power failure "+
+			"the job could start more often than --attempts allows (key %q)", err, n.Cfg.Key)
 	case run.Abandon:
 		n.UI.Warn("cannot release the lock, so %q may remain held for %s: %v", n.Cfg.Key, ui.Duration(n.run.Request.TTL), err)
 	case run.WriteRecord:

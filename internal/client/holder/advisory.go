@@ -162,6 +162,7 @@ func (l noLease) Grant() backends.Grant                    { return backends.Gra
 func (l noLease) Request() backends.Request                { return l.req }
 func (noLease) Interrupted() *backends.Record              { return nil }
 func (noLease) Files() []*os.File                          { return nil }
+func (noLease) Syncers() []backends.Syncer                 { return nil }
 func (noLease) Renew(context.Context, time.Duration) error { return nil }
 func (noLease) StopRequested(context.Context) bool         { return false }
 func (noLease) AwaitStop(context.Context) (string, error)  { return "", errors.ErrUnsupported }

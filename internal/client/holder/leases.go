@@ -89,6 +89,14 @@ func (l *leases) Files() (files []*os.File) {
 	return files
 }
 
+// Syncers implements full.Lease.
+func (l *leases) Syncers() (all []backends.Syncer) {
+	for _, h := range l.all {
+		all = append(all, h.Syncers()...)
+	}
+	return all
+}
+
 // Renew renews all of the run's leases concurrently, so that an unresponsive store cannot delay the others. It returns as
 // soon as any lease turns out to be lost.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {

@@ -96,8 +96,21 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 		r.Store, r.panicked = nil, true
 	case blocked != "" && ExitOf(err) == Skipped:
 		return &NestedError{Refusal: err, Key: blocked}
+	case err == nil:
+		r.syncAttempt(ctx)
 	}
 	return err
+}
+
+// syncAttempt keeps a power failure from erasing an attempt that counts towards Spec.Attempts. If
+// the sync fails, the job still starts, because the attempt has already been counted.
+func (r *Run) syncAttempt(ctx context.Context) {
+	if r.Lease == nil || r.Spec.Attempts == 0 {
+		return
+	}
+	if err := r.Lease.SyncAttempt(ctx); err != nil && ctx.Err() == nil {
+		r.Listener.Missed(SyncAttempt, err)
+	}
 }
 
 // acquisition returns the Acquisition that obtains this run's lease from its stores. ago is the time since the run started.

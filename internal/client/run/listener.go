@@ -48,6 +48,7 @@ type Step int
 // If one of these optional steps fails, the run calls Listener.Missed.
 const (
 	HoldFallback Step = iota // hold the fallback's lease in addition to the backends' leases
+	SyncAttempt              // make the attempt survive a power failure
 	Abandon                  // release a lease that was never used
 	WriteRecord              // record a run that had no lease
 	CopyRecord               // copy the run's record to the record store

@@ -15,8 +15,11 @@ type Run struct {
 	Key, RunID string
 	Schedule   string // "" unless RunID is a tick
 
-	Holder    string    // of the interrupted attempt
-	StartedAt time.Time // of the interrupted attempt
+	// These fields describe the interrupted attempt.
+	Token     int64
+	Holder    string
+	StartedAt time.Time
+	Reported  bool // its holder may have reported a result, so its record can have output
 
 	Attempts  int    // used so far, including later attempts that an operator allowed
 	RunningOn string // the holder of a later attempt that is running now, or ""

@@ -37,7 +37,7 @@ func doLogs(c *Call) error {
 			return false, err
 		}
 		if log.Output == "" {
-			c.UI.Err("%s", log.WhyEmpty())
+			c.UI.Err("%s", log.WhyEmpty(show.AdviserFor(cfg)))
 			return false, nil
 		}
 

@@ -16,7 +16,7 @@ import (
 // Adviser writes the shell lines that reports advise.
 //
 // Such a line may be pasted hours later, when another host or person has long done the work. So none has --rerun, and
-// --attempts allows just the next start. A method returns "" if its line could not be pasted safely.
+// --attempts allows just the next start. Most methods return "" if the line could not be pasted safely.
 type Adviser struct {
 	stores []string // the options that choose them
 }
@@ -101,9 +101,31 @@ func (a Adviser) Check(key string) string {
 // History returns the line that lists the runs of a job.
 func (a Adviser) History(key string) string { return a.line("history", key) }
 
+// Logs returns the line that prints the output of the run with this token. A run without a lease
+// has the token 0, and its line selects the newest output.
+func (a Adviser) Logs(key string, token int64) string {
+	if token == 0 {
+		return a.line("logs", key)
+	}
+	return a.line("logs", key, "--token", fmt.Sprint(token))
+}
+
 // Doctor returns the line that examines the stores.
-func (a Adviser) Doctor() string {
-	return shellLine(slices.Concat([]string{"lockrun", "doctor"}, a.stores))
+func (a Adviser) Doctor() string { return a.Command("doctor") }
+
+// Command returns the line for a subcommand with these arguments, for use within a sentence. If the
+// line cannot be pasted safely, it returns only the name of the subcommand.
+func (a Adviser) Command(name string, args ...string) string {
+	return cmp.Or(shellLine(slices.Concat([]string{"lockrun", name}, a.stores, args)), "lockrun "+name)
+}
+
+// InRemedy adds the store options to the commands that a store's remedy names. A store cannot add
+// them itself, because it does not know how the user selected it.
+func (a Adviser) InRemedy(remedy string) string {
+	for _, name := range []string{"doctor", "init", "migrate", "prune", "resume"} {
+		remedy = strings.ReplaceAll(remedy, "lockrun "+name, a.Command(name))
+	}
+	return remedy
 }
 
 // Resume returns the line that ends the pause of a key.
@@ -144,7 +166,7 @@ func WhereOutputIs(r *backends.Record) string {
 	case file != "":
 		return fmt.Sprintf("the job's output was redirected to %s on %s", file, r.Holder)
 	case silent:
-		return "the job printed nothing; check for a log file on " + r.Holder
+		return "the job printed nothing or redirected its output; check for a log file on " + r.Holder
 	case r.Outcome.Kind() != backends.KindFailure:
 		return "check for a log file on " + r.Holder
 	}

@@ -39,7 +39,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 	var unresolvedRuns []string
 
 	fleet := roster.Fleet{}
-	snapshots := snapshotQuoter{from: from, advise: AdviserFor(cfg), room: p.terminal}
+	outputs := &outputQuoter{from: from, advise: AdviserFor(cfg), room: p.terminal}
 	for e, err := range from.Survey(ctx, sel) {
 		if err != nil {
 			return found, err
@@ -55,7 +55,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 		}
 
 		if cfg.Within == 0 && !cfg.Quiet {
-			unresolvedRuns = append(unresolvedRuns, unresolvedReport(e, v, AdviserFor(cfg))...)
+			unresolvedRuns = append(unresolvedRuns, unresolvedReport(ctx, e, v, outputs)...)
 		}
 
 		text := complaint(e, v)
@@ -69,7 +69,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 			continue
 		}
 
-		lines := append(heading(e.Key, v.About, text), facts(e, v, snapshots.quote(ctx, e, v), AdviserFor(cfg), p.terminal)...)
+		lines := append(heading(e.Key, v.About, text), facts(e, v, outputs.quote(ctx, e, v), outputs.advise)...)
 		fmt.Fprintln(p, strings.Join(oneLineEach(lines), "\n"+indent))
 	}
 

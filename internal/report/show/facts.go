@@ -16,22 +16,22 @@ import (
 // indent sets off what a job printed, and the lines to paste.
 const indent = "    "
 
-// facts returns what an operator needs to know about a job in trouble, and what to do. With room, it has more of the output.
-// snapshot has the lines that quote the snapshot of a slow or crashed run.
-func facts(e *backends.Entry, v health.Verdict, snapshot []string, advise Adviser, room bool) (all []string) {
+// facts returns what an operator needs to know about a job in trouble, and what to do.
+// output has the lines that quote the output of the failed or slow run.
+func facts(e *backends.Entry, v health.Verdict, output []string, advise Adviser) (all []string) {
 	j := jobOf(e, v)
 
 	switch {
 	case v.Health == health.Failed:
-		all = failureFacts(withOutput(v.Last, e.Records), snapshot, room)
+		all = failureFacts(withOutput(v.Last, e.Records), output)
 		all = append(all, leaseFacts(j, e.At)...)
 	case v.Health == health.Slow && v.Overdue != nil:
 		all = []string{fmt.Sprintf("its last heartbeat was %s", ago(*v.Overdue.RenewedAt, e.At)), leaseEnd(*v.Overdue)}
-		all = append(all, snapshot...)
+		all = append(all, output...)
 	case v.Health == health.Slow:
 		l := health.Oldest(health.OwnRuns(e))
 		all = []string{fmt.Sprintf("the job is running on %s as process %d", l.Holder, l.PID)}
-		all = append(all, snapshot...)
+		all = append(all, output...)
 	case v.Health == health.Late && !v.NeverFinishes():
 		all = lateFacts(j)
 	}
@@ -101,7 +101,7 @@ func withOutput(run *backends.Record, records []backends.Record) *backends.Recor
 	return run
 }
 
-func failureFacts(r *backends.Record, snapshot []string, room bool) (all []string) {
+func failureFacts(r *backends.Record, output []string) (all []string) {
 	if sign := lastSign(r); sign != "" {
 		all = append(all, sign+"; the job may have continued after that")
 	}
@@ -112,11 +112,10 @@ func failureFacts(r *backends.Record, snapshot []string, room bool) (all []strin
 		all = append(all, wrapped("reason: "+why)...)
 	}
 
-	quote := append(quoted(r.Output, "last output", "lockrun logs", room), snapshot...)
-	if quote == nil && r.Outcome.Started() {
-		quote = wrapped("no output was kept: " + WhereOutputIs(r))
+	if output == nil && r.Outcome.Started() {
+		output = wrapped("no output was kept: " + WhereOutputIs(r))
 	}
-	return append(all, quote...)
+	return append(all, output...)
 }
 
 // textWidth leaves room for the indent in a line of 100 columns.

@@ -145,8 +145,16 @@ func (l *Log) readSnapshot(ctx context.Context, from snapshot.Reader) error {
 			return err
 		}
 
-		if s != nil && (s.Output != "" || l.query.namesRun()) {
+		if s == nil {
+			continue
+		}
+
+		// An empty snapshot of the latest run explains why there is no output, unless another run has some.
+		explains := l.Output == "" && len(l.runs) > 0 && token == l.newest().Token
+		if s.Output != "" || l.query.namesRun() || explains {
 			l.snapshot, l.Output, l.run = s, s.Output, cmp.Or(l.withToken(token), runOf(s))
+		}
+		if s.Output != "" {
 			break
 		}
 	}

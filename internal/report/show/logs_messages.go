@@ -29,33 +29,35 @@ func (l *Log) Caption() (text string, essential bool) {
 }
 
 // WhyEmpty explains why l has no output, and where to look instead.
-func (l *Log) WhyEmpty() string {
+func (l *Log) WhyEmpty(advise Adviser) string {
 	key, failure := l.query.Key, l.first(isFailure)
 
 	switch {
 	case l.run != nil:
-		return fmt.Sprintf("no output was kept for the run of %q that %s; %s", key, describeRun(l.run), l.remedy(l.run))
+		return fmt.Sprintf("no output was kept for the run of %q that %s; %s", key, describeRun(l.run), l.remedy(l.run, advise))
 	case l.query.Token != 0:
-		return fmt.Sprintf("no run of %q has token %d; see lockrun history", key, l.query.Token)
+		return fmt.Sprintf("no run of %q has token %d; see %s", key, l.query.Token, advise.Command("history"))
 	case len(l.runs) == 0:
-		return fmt.Sprintf("no output was kept for %q: this store has no run of that key; see lockrun status", key)
+		return fmt.Sprintf("no output was kept for %q: this store has no run of that key; see %s", key, advise.Command("status"))
 	case failure != nil && byStart(*failure, *l.newest()) == 0:
 		return fmt.Sprintf("no output was kept for %q: %s", key, WhereOutputIs(failure))
 	}
-	return fmt.Sprintf("no output was kept for %q: its latest run %s; %s", key, describeRun(l.newest()), l.remedy(l.newest()))
+	return fmt.Sprintf("no output was kept for %q: its latest run %s; %s", key, describeRun(l.newest()), l.remedy(l.newest(), advise))
 }
 
 // remedy is true with or without --live-output, because the store does not record whether a run had that option.
-func (l *Log) remedy(r *backends.Record) string {
+func (l *Log) remedy(r *backends.Record, advise Adviser) string {
+	ifRedirected := "; if the job redirects its output, check for a log file on " + r.Holder
+
 	switch {
 	case l.snapshot != nil:
-		return "the job had printed nothing as of " + utc(l.snapshot.CapturedAt)
+		return fmt.Sprintf("as of %s, the job had printed nothing or had redirected its output; check for a log file on %s", utc(l.snapshot.CapturedAt), r.Holder)
 	case r.Outcome == backends.NotStarted:
-		return "lockrun history shows why"
+		return advise.Command("history") + " shows why"
 	case r.Outcome == backends.Succeeded:
-		return "the output of a successful run is kept only with --live-output, and only for recent runs"
+		return "the output of a successful run is kept only if the run is recent and used --live-output" + ifRedirected
 	case r.Outcome == stillRunning, r.Outcome == missedHeartbeat, EndIsUnknown(r):
-		return "the output of an unfinished run is available only if the job uses --live-output and has already saved some output"
+		return "the output of an unfinished run is available only if the job uses --live-output and has already saved some output" + ifRedirected
 	}
 	return WhereOutputIs(r)
 }

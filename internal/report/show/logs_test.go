@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -65,7 +66,7 @@ func (j loggedJob) wantLog(q LogQuery, output, part string) {
 
 	message := ""
 	if log.Output == "" {
-		message = log.WhyEmpty()
+		message = log.WhyEmpty(Adviser{})
 	} else if caption, essential := log.Caption(); essential {
 		message = caption
 	}
@@ -161,5 +162,64 @@ func TestCheckQuotesSnapshots(t *testing.T) {
 				j.t.Errorf("want %q and the snapshot in:\n%s", state, got)
 			}
 		}
+	})
+}
+
+// check returns the report of lockrun check -b prod, as a script receives it.
+func (j loggedJob) check() string {
+	var out strings.Builder
+	page := &Page{Writer: bufio.NewWriter(&out)}
+	_, err := Check(j.t.Context(), j, &config.Config{Backends: []config.Store{{Name: "prod"}}, BackendsFlagged: true}, page)
+	j.must(errors.Join(err, page.Flush()))
+	return out.String()
+}
+
+func TestCheckLeadsToTheOutputOfAnUnresolvedRun(t *testing.T) {
+	for name, test := range map[string]struct {
+		snapshot string
+		end      *backends.End // nil for a crash
+		want     bool
+	}{
+		"crash":          {snapshot: "card 20", want: true},
+		"silent crash":   {},
+		"timeout":        {end: &backends.End{Outcome: backends.TimedOut, Output: "card 20"}, want: true},
+		"silent timeout": {end: &backends.End{Outcome: backends.TimedOut}},
+	} {
+		withLoggedJob(t, func(j loggedJob) {
+			l, err := j.Acquire(j.t.Context(), full.Plain(backends.Request{Key: "k", RunID: "may", Attempts: 1,
+				Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Hour, Slots: 2}))
+			j.must(err)
+
+			token := l.Grant().Token
+			if test.snapshot != "" {
+				_, err = j.SaveSnapshot(j.t.Context(), snapshot.Snapshot{Key: "k", Token: token, CapturedAt: time.Now(), Output: test.snapshot}, "")
+				j.must(err)
+			}
+			if test.end != nil {
+				j.must(l.Release(j.t.Context(), *test.end))
+			}
+			time.Sleep(2 * time.Hour)
+
+			asFailure := j.check()
+			j.end(j.start("card 40"), backends.Succeeded, "")
+
+			for _, report := range []string{asFailure, j.check()} {
+				if strings.Contains(report, fmt.Sprint("lockrun logs -b prod k --token ", token)) != test.want {
+					j.t.Errorf("%s: the logs command should be offered: %t\n%s", name, test.want, report)
+				}
+			}
+		})
+	}
+}
+
+func TestLogsDoesNotAdviseLiveOutputToAJobThatHasIt(t *testing.T) {
+	withLoggedJob(t, func(j loggedJob) {
+		l := j.start("")
+		_, err := j.SaveSnapshot(j.t.Context(), snapshot.Snapshot{Key: "k", Token: l.Grant().Token, CapturedAt: time.Now(), Final: true}, "")
+		j.must(err)
+		j.end(l, backends.Succeeded, "")
+
+		j.wantLog(LogQuery{}, "", "had redirected its output")
+		j.wantLog(LogQuery{Latest: true}, "", "had redirected its output")
 	})
 }

@@ -1,6 +1,7 @@
 package show
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 }
 
 // unresolvedReport returns a paragraph for each unresolved run of a key.
-func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
+func unresolvedReport(ctx context.Context, e *backends.Entry, v health.Verdict, outputs *outputQuoter) (paragraphs []string) {
 	if len(unresolved.Of(e)) == 0 {
 		return nil
 	}
@@ -40,7 +41,8 @@ func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (para
 		if r.RunningOn != "" {
 			lines = append(lines, "the job is running again on "+r.RunningOn)
 		}
-		for _, c := range advise.ChoicesToResolve(j, r) {
+		lines = append(lines, outputs.refer(ctx, r)...)
+		for _, c := range outputs.advise.ChoicesToResolve(j, r) {
 			lines = append(lines, c.lines()...)
 		}
 		paragraphs = append(paragraphs, strings.Join(oneLineEach(lines), "\n"+indent))

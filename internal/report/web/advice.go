@@ -23,6 +23,19 @@ func choices(advise show.Adviser, j *Job) []show.Choice {
 	return advise.Choices(j.facts(j.Key))
 }
 
+// choicesToResolve returns the ways to resolve r. If r is also the job's failure, they include what
+// check advises for that failure.
+func choicesToResolve(advise show.Adviser, r UnresolvedRun) []show.Choice {
+	if r.isFailure() && r.job.AdviceIsForFailure() {
+		return choices(advise, r.job)
+	}
+	return advise.ChoicesToResolve(r.job.facts(r.Key), r.Run)
+}
+
+// AdviceIsForFailure reports whether the job's choices concern [Job.Failure], and therefore belong
+// below the output of that run.
+func (j *Job) AdviceIsForFailure() bool { return j.Failure() != nil && j.Overdue == nil }
+
 // Failure returns the run that makes the job fail, with its output. It returns nil if the job does not fail.
 func (j *Job) Failure() *backends.Record {
 	if j.State != "failing" || j.keys > 0 {

@@ -1,11 +1,13 @@
 package web
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -24,6 +26,7 @@ func TestInChromium(t *testing.T) {
 	mux.HandleFunc("/live/die", func(http.ResponseWriter, *http.Request) { store.dead.Store(true) })
 	mux.HandleFunc("/live/recover", func(http.ResponseWriter, *http.Request) { store.dead.Store(false) })
 	mux.Handle("/output/", printingJob(t))
+	mux.Handle("/incident/", interruptedPayment(t))
 	s := httptest.NewServer(mux)
 	defer s.CloseClientConnections()
 	link := newestRun(t, get(t, page, "/job?key=supplier-invoices").Body.String())
@@ -41,5 +44,29 @@ func printingJob(t *testing.T) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", New(t.Context(), optionsFor(store)))
 	mux.HandleFunc("/output/print", func(http.ResponseWriter, *http.Request) { save(output + "waiting for <table> orders\n") })
+	return mux
+}
+
+// interruptedPayment serves the page of a job with an unresolved run, blocked ticks and a later
+// success.
+func interruptedPayment(t *testing.T) http.Handler {
+	cards := func(n int) (output string) {
+		for i := range n {
+			output += fmt.Sprintf("charged card %d of 40\n", i+1)
+		}
+		return output
+	}
+
+	var page string
+	withPayments(t, func(p payments) {
+		p.end(p.start(cards(40)), 4*time.Minute, success)
+		p.crash(cards(20))
+		p.end(p.start(cards(40)), time.Second, success)
+		page = p.html("")
+	})
+
+	mux := http.NewServeMux()
+	mux.Handle("/", New(t.Context(), optionsFor(newSnapshotStore())))
+	mux.HandleFunc("/incident/job", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) })
 	return mux
 }

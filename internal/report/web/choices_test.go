@@ -83,6 +83,7 @@ func TestAFunctionHasNoCrontab(t *testing.T) {
 func TestTheLinesNameTheStore(t *testing.T) {
 	store, o := newFlaky()
 	o.Advise = show.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})
+	wants(t, "the empty page", get(t, New(t.Context(), o), "/").Body.String(), "lockrun -b redis://jobs@leases.internal --key nightly")
 	run(t, store, "k", backends.Failed)
 
 	page := text(get(t, New(t.Context(), o), "/job?key=k").Body.String())

@@ -41,7 +41,7 @@ func (p *Page) headline() {
 
 	switch {
 	case p.Err != nil:
-		p.Mood, p.Head, p.Sub = "failing", "The store is unavailable", "The store has been unavailable since lockrun serve started."
+		p.Mood, p.Head, p.Sub = "failing", "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
 		if !p.At.IsZero() {
 			p.Sub = "This page shows the state as of " + p.At.Format("15:04:05") + ". Jobs may have run since."
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/report/show"
 )
 
@@ -138,6 +139,9 @@ func jobLane(w Window, j *Job) template.HTML {
 		l.rect("pause", *p.AcquiredAt, to, j.Name()+"\nPaused by "+p.Holder+"\n"+p.Reason)
 	}
 	l.skips(j.Skips)
+	for _, s := range health.BlockedSince(j.ticks, w.From).Stretches {
+		l.blocked(j, s)
+	}
 	return l.draw()
 }
 

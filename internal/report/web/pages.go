@@ -13,7 +13,6 @@ import (
 	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/roster"
-	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Page is the data for the templates.
@@ -40,8 +39,10 @@ type Page struct {
 	Run, Before, After *backends.Record
 	Beside             template.HTML // what else ran on its host
 
-	Snapshots   []ShownSnapshot
-	SnapshotErr error
+	Unresolved []UnresolvedRun
+	Failure    *Output   // of the run that makes the job fail, unless that run is in Unresolved
+	Others     []*Output // of the running jobs or the latest run; on a run's page, of that run
+	outputs    []*Output // all of the above
 }
 
 // Count is the number of runs with one outcome.
@@ -63,9 +64,10 @@ func functions(advise show.Adviser) template.FuncMap {
 		"choices":      func(j *Job) []show.Choice { return choices(advise, j) },
 		"choicesAfter": func(j *Job, r *backends.Record) []show.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
 		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
-		"choicesToResolve": func(j *Job, r unresolved.Run) []show.Choice {
-			return advise.ChoicesToResolve(j.facts(r.Key), r)
-		},
+
+		"run":              advise.Run,
+		"logs":             advise.Logs,
+		"choicesToResolve": func(r UnresolvedRun) []show.Choice { return choicesToResolve(advise, r) },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window
@@ -151,6 +153,8 @@ func (p *Page) job() {
 		p.W.Stale = p.Err != nil
 	}
 
+	p.selectOutputs()
+
 	want, n := backends.Outcome(p.Query.Get("outcome")), map[backends.Outcome]int{}
 	for _, r := range p.history(p.Job.Key, backends.Query{Notes: true}) {
 		if r.EndedAt.Before(p.W.From) {
@@ -180,6 +184,7 @@ func (p *Page) run() {
 	}
 	r := all[i]
 	p.Name, p.Title, p.Run = "run", nameOf(r)+" "+verb(r), r
+	p.Others = []*Output{p.outputOf(r)}
 	if n := slices.IndexFunc(all[i+1:], func(r *backends.Record) bool { return r.Outcome.Started() }); n >= 0 {
 		p.Before = all[i+1+n]
 	}

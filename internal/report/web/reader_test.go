@@ -131,7 +131,7 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 			if v.updates.Load() == before {
 				t.Error("the viewer was not told")
 			}
-			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store is unavailable This page shows the state as of 00:", "store unavailable since", "Succeeded")
+			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store is unavailable This page shows the state as of 00:", "store unavailable, last read at 00:", "Succeeded")
 			for _, path := range []string{"/healthz", "/metrics", "/api/status", "/api/history"} {
 				if w := get(t, h, path); w.Code != 503 || !strings.Contains(w.Body.String(), "no answer") {
 					t.Errorf("%s: %d %s", path, w.Code, w.Body)
@@ -151,7 +151,7 @@ func TestAStoreThatNeverAnswered(t *testing.T) {
 		m, o := newFlaky()
 		m.dead.Store(true)
 		page := text(get(t, New(ctx, o), "/").Body.String())
-		wants(t, "the page", page, "The store is unavailable The store has been unavailable since")
+		wants(t, "the page", page, "The store is unavailable Every attempt to read the store has failed")
 		if strings.Contains(page, "No runs") {
 			t.Errorf("it seems to be empty: %s", page)
 		}

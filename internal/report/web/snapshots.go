@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
-// maxShownSnapshots limits the requests and the size of the page of a job with many slots.
+// maxShownSnapshots limits the requests and the size of the page of a job with many slots or many
+// unresolved runs.
 const maxShownSnapshots = 4
 
 // snapshotCache loads output snapshots on demand. It reads each at most once per poll, however many viewers there are.
@@ -42,7 +44,7 @@ func (c *snapshotCache) detach() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	c.source = nil
+	c.source, c.err = nil, errors.New("the stored output cannot be read while the store is unavailable")
 }
 
 // get returns the snapshot of a run, or nil.
@@ -71,57 +73,64 @@ func (c *snapshotCache) get(ctx context.Context, run runRef) (*snapshot.Snapshot
 	return s, nil
 }
 
-// ShownSnapshot is an output snapshot together with its run.
-type ShownSnapshot struct {
-	*snapshot.Snapshot
-	Run *backends.Record
+// Output is what the store has of one run's output. It is either in Run or in Snapshot.
+type Output struct {
+	Run      *backends.Record
+	Snapshot *snapshot.Snapshot // nil if there is none
+	Err      error              // set if the snapshot could not be read
+	Now      time.Time
 }
 
-// Text returns the output with each carriage return as a line break, which keeps progress bars readable.
-func (s ShownSnapshot) Text() string {
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(s.Output)
+// Text returns the snapshot with each carriage return as a line break, which keeps progress bars
+// readable.
+func (o *Output) Text() string {
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(o.Snapshot.Output)
 }
 
 // Running reports whether the run still holds its lease.
-func (s ShownSnapshot) Running() bool { return s.Run.Outcome == running }
+func (o *Output) Running() bool { return o.Run.Outcome == running }
 
-// loadSnapshots adds the snapshots that a job's or a run's page shows. The overview shows none.
-func (p *Page) loadSnapshots(ctx context.Context, cache *snapshotCache) {
-	for _, r := range p.runsWithSnapshots() {
-		if r == nil || r.Token == 0 || r.Output != "" {
-			continue
-		}
+func (o *Output) found() bool { return o.Run.Output != "" || o.Snapshot != nil }
 
-		s, err := cache.get(ctx, runRef{r.Key, r.Token})
-		if err != nil {
-			p.SnapshotErr = err
-		}
-		if s != nil && s.Output != "" {
-			p.Snapshots = append(p.Snapshots, ShownSnapshot{Snapshot: s, Run: r})
-		}
-	}
+// outputOf returns the output of r, and adds it to those whose snapshots the page loads.
+func (p *Page) outputOf(r *backends.Record) *Output {
+	o := &Output{Run: r, Now: p.At}
+	p.outputs = append(p.outputs, o)
+	return o
 }
 
-// runsWithSnapshots returns the runs whose snapshots belong on the page. Elements may be nil.
-func (p *Page) runsWithSnapshots() []*backends.Record {
-	if p.Name != "job" {
-		return []*backends.Record{p.Run}
+// selectOutputs chooses the runs whose output a job's page shows, and shows each run only once.
+func (p *Page) selectOutputs() {
+	p.selectUnresolved()
+
+	isShown := func(r *backends.Record) bool {
+		return slices.ContainsFunc(p.outputs, func(o *Output) bool { return o.Run == r })
+	}
+	if failure := p.Job.Failure(); failure != nil && !slices.ContainsFunc(p.Unresolved, UnresolvedRun.isFailure) {
+		p.Failure = p.outputOf(failure)
 	}
 
 	// The oldest runs come first, because they are the ones that may be hung.
-	runs := slices.SortedFunc(slices.Values(p.Job.Held), func(a, b *backends.Record) int { return a.StartedAt.Compare(b.StartedAt) })
-	runs = runs[:min(len(runs), maxShownSnapshots)]
-
-	switch failure := p.Job.Failure(); {
-	case failure != nil:
-		return append(runs, failure)
-	case len(runs) == 0 && len(p.Job.Runs) > 0:
-		return p.Job.Runs[:1]
+	others := slices.SortedFunc(slices.Values(p.Job.Held), func(a, b *backends.Record) int { return a.StartedAt.Compare(b.StartedAt) })
+	if len(others) == 0 && len(p.Job.Runs) > 0 && p.Job.Failure() == nil && !isShown(p.Job.Runs[0]) {
+		others = p.Job.Runs[:1]
 	}
-	return runs
+	for _, r := range others[:min(len(others), maxShownSnapshots)] {
+		p.Others = append(p.Others, p.outputOf(r))
+	}
 }
 
-// HasSnapshotOf reports whether the page shows a snapshot of r.
-func (p *Page) HasSnapshotOf(r *backends.Record) bool {
-	return slices.ContainsFunc(p.Snapshots, func(s ShownSnapshot) bool { return s.Run == r })
+// loadSnapshots reads the snapshots of the runs whose output the page shows.
+func (p *Page) loadSnapshots(ctx context.Context, cache *snapshotCache) {
+	for _, o := range p.outputs {
+		if o.Run.Token == 0 || o.Run.Output != "" {
+			continue
+		}
+
+		s, err := cache.get(ctx, runRef{o.Run.Key, o.Run.Token})
+		if s != nil && s.Output != "" {
+			o.Snapshot = s
+		}
+		o.Err = err
+	}
 }

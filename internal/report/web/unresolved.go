@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -14,18 +15,31 @@ const maxUnresolvedShown = 40
 
 func newestUnresolved(a, b unresolved.Run) int { return b.StartedAt.Compare(a.StartedAt) }
 
-// UnresolvedRuns returns the runs to list on the job's page, newest first. It omits a run that is shown as the job's failure.
-func (j *Job) UnresolvedRuns() []unresolved.Run {
-	if j.keys == 0 {
-		return j.facts(j.Key).OtherUnresolved()
-	}
+// UnresolvedRun is an unresolved run together with the evidence for resolving it.
+type UnresolvedRun struct {
+	unresolved.Run
+	Record *backends.Record // of the interrupted attempt; nil if the page no longer has it
+	Output *Output          // nil for all but the newest runs
 
-	runs := slices.SortedFunc(slices.Values(j.unresolved), newestUnresolved)
-	return runs[:min(len(runs), maxUnresolvedShown)]
+	job *Job
 }
 
-// RecordOf returns the record of the interrupted attempt, or nil if the page no longer has it.
-func (j *Job) RecordOf(run unresolved.Run) *backends.Record {
+// selectUnresolved lists the job's unresolved runs, newest first.
+func (p *Page) selectUnresolved() {
+	runs := slices.SortedStableFunc(slices.Values(p.Job.unresolved), newestUnresolved)
+
+	for i, r := range runs[:min(len(runs), maxUnresolvedShown)] {
+		shown := UnresolvedRun{Run: r, Record: p.Job.recordOf(r), job: p.Job}
+		if i < maxShownSnapshots {
+			// A snapshot can outlive its run's record.
+			placeholder := &backends.Record{Key: r.Key, Token: r.Token, Holder: r.Holder, Outcome: backends.Crashed}
+			shown.Output = p.outputOf(cmp.Or(shown.Record, placeholder))
+		}
+		p.Unresolved = append(p.Unresolved, shown)
+	}
+}
+
+func (j *Job) recordOf(run unresolved.Run) *backends.Record {
 	for _, r := range j.Runs {
 		if r.Key == run.Key && r.RunID == run.RunID && r.StartedAt.Equal(run.StartedAt) {
 			return r
@@ -34,8 +48,33 @@ func (j *Job) RecordOf(run unresolved.Run) *backends.Record {
 	return nil
 }
 
-// unresolvedRemark summarizes the job's unresolved runs, of which there must be at least one.
-func (j *Job) unresolvedRemark(now time.Time) string {
+// isFailure reports whether r is the run that makes the job fail.
+func (r UnresolvedRun) isFailure() bool { return r.Record != nil && r.Record == r.job.Failure() }
+
+// OutputIsKnown reports whether r.Output either has the run's output or proves that none is stored.
+// It proves nothing if the output could be in a record that the cache has dropped or shortened.
+func (r UnresolvedRun) OutputIsKnown() bool {
+	if r.Output == nil {
+		return false
+	}
+
+	outputs := 0
+	for _, run := range r.job.Runs {
+		if run.Output != "" {
+			outputs++
+		}
+	}
+
+	recordIsComplete := r.Record != nil && outputs < maxOutputs
+	return r.Output.found() || !r.Reported || recordIsComplete
+}
+
+// UnresolvedRemark summarizes the job's unresolved runs, or returns "" if there are none.
+func (j *Job) UnresolvedRemark(now time.Time) string {
+	if len(j.unresolved) == 0 {
+		return ""
+	}
+
 	when := moment(slices.MinFunc(j.unresolved, newestUnresolved).StartedAt, now)
 	if len(j.unresolved) == 1 {
 		return "1 unresolved run, started " + when

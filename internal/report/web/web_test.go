@@ -80,7 +80,7 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()
 	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Exit code 2 on web-1. Usually takes", "failed 2", "06:45 failed 2 17 min web-1 supplier-invoices: gave up",
-		"Schedule 0 6 * * * .", "Last lines of output 06:57:07",
+		"Schedule 0 6 * * * .", "Output of the run that failed with exit code 2 06:57:07",
 		"lockrun retry supplier-invoices --run-id 2026-12-17T06:00:00Z Run this")
 	run := text(get(t, h, "/"+newestRun(t, job)).Body.String())
 	wants(t, "the run", run, "supplier-invoices failed with exit code 2 Fetches and books the invoices of all suppliers At 06:45 on web-1, after 17 min.", "WARN supplier 88121: answer 503, asking again in 30s",

@@ -118,9 +118,14 @@ func (j *Job) Habit() string {
 
 // Remarks returns what is worth knowing about a job even if it needs no look now.
 func (j *Job) Remarks(w Window) (all []string) {
-	if len(j.unresolved) > 0 {
-		all = append(all, j.unresolvedRemark(w.Now))
+	if remark := j.UnresolvedRemark(w.Now); remark != "" {
+		all = append(all, remark)
 	}
+	return append(all, j.Lapses(w)...)
+}
+
+// Lapses returns the remarks about frequent failures and missed ticks.
+func (j *Job) Lapses(w Window) (all []string) {
 	if j.Unreliable() && j.State != "failing" {
 		all = append(all, fmt.Sprintf("%d of its last %d runs did not succeed", j.Bad, j.Of))
 	}

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -46,8 +47,8 @@ type Calendar struct {
 // These constants limit the size of a Ledger, the list of a key's ticks that have not run to completion. When a limit
 // is exceeded, the oldest entries are dropped even if they have not expired.
 const (
-	maxGaps      = 200 // ranges of missed ticks
-	maxOthers    = 32  // ranges per status, for statuses other than missed
+	maxGaps      = 200                 // ranges of missed ticks
+	maxOthers    = health.MaxStretches // ranges per status, for statuses other than missed
 	maxCalendars = 6
 )
 

@@ -185,7 +185,8 @@ func (d *Document) Unresolved(at Moment) (runs []unresolved.Run) {
 			continue
 		}
 
-		run := unresolved.Run{Key: d.Key, RunID: a.RunID, Schedule: a.Schedule, Holder: a.Holder, StartedAt: a.StartedAt, Attempts: runState.Attempts}
+		run := unresolved.Run{Key: d.Key, RunID: a.RunID, Schedule: a.Schedule, Attempts: runState.Attempts,
+			Token: a.Token, Holder: a.Holder, StartedAt: a.StartedAt, Reported: a.outcome() != backends.Crashed}
 		if l := d.FindSlot(func(l *Slot) bool { return l.RunID == a.RunID && l.Live(at) }); l != nil {
 			run.RunningOn = l.Holder
 		}

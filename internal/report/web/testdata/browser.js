@@ -77,7 +77,7 @@ async function main() {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
   const watched = Promise.all([watch(browser), readOutput(browser)]); // they mostly wait for the next poll
   const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // axe is not part of the page
-  for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=search-index'], ['run', run]]) {
+  for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=search-index'], ['run', run], ['incident', '../../incident/job']]) {
     await page.goto(url + path);
     await page.evaluate(axe);
     for (const [width, scheme] of [[380, 'dark'], [1280, 'light'], [1600, 'dark']]) await look(page, name, width, scheme);

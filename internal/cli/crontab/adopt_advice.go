@@ -18,23 +18,48 @@ func (a *adoption) numberedKeys(plans []*plan) []Finding {
 		"choose descriptive keys before --apply, because changing a key later needs --force", numbered[0].key()))
 }
 
-// uncapturedLogs finds jobs whose errors --keep-output cannot see, because the line redirects them to a file.
-func uncapturedLogs(plans []*plan) []Finding {
-	logging := slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool {
-		if p.mark.ok || p.settings == nil || p.settings.KeepOutput == 0 || (p.settings.LiveOutput && p.script.appendsBoth) {
-			return true
+// uncapturedLogs finds jobs whose output lockrun cannot store, because the line redirects it to a
+// file.
+func uncapturedLogs(plans []*plan) (findings []Finding) {
+	const (
+		notKept = "--keep-output does not store output that the job redirects to a file"
+		addLive = "use --live-output, which also stores the output of successful runs"
+		rewrite = "write the job as a single command that ends in >>/PATH/NAME.log 2>&1"
+	)
+
+	var withoutLive, withLive []*plan
+	for _, p := range plans {
+		switch {
+		case p.mark.ok, p.settings == nil, p.settings.KeepOutput == 0, !p.writesLog():
+		case !p.settings.LiveOutput:
+			withoutLive = append(withoutLive, p)
+		case !p.script.appendsBoth:
+			withLive = append(withLive, p)
 		}
-		return !p.script.redirectsErrors || OutputFile(p.forShell(p.Host.Cron)) == ""
-	})
-	if len(logging) == 0 {
-		return nil
 	}
 
-	remedy := "use --live-output, which also stores the output of successful runs"
-	if slices.ContainsFunc(logging, func(p *plan) bool { return !p.script.appendsBoth }) {
-		remedy += ", and write the job as a single command that ends in >>/PATH/NAME.log 2>&1"
+	advise := func(plans []*plan, problem, remedy string) {
+		if len(plans) > 0 {
+			findings = append(findings, adviseOnce(plans, problem+"; to see that output in lockrun logs, "+remedy)...)
+		}
 	}
-	return adviseOnce(logging, "--keep-output does not store output that the job redirects to a file; to see that output in lockrun logs, "+remedy)
+
+	if slices.ContainsFunc(withoutLive, func(p *plan) bool { return !p.script.appendsBoth }) {
+		advise(withoutLive, notKept, addLive+", and "+rewrite)
+	} else {
+		advise(withoutLive, notKept, addLive)
+	}
+	advise(withLive, "--live-output cannot reliably capture output that the job redirects in this way", rewrite)
+
+	return findings
+}
+
+// writesLog reports whether the job redirects its messages to a file. A file that receives only
+// stdout may be the job's result instead, so it must be appended to or be named like a log.
+func (p *plan) writesLog() bool {
+	s := &p.script
+	isLog := s.redirectsErrors || len(s.appends) > 0 || logName().MatchString(s.output)
+	return isLog && OutputFile(p.forShell(p.Host.Cron)) != ""
 }
 
 // adviseOnce returns one finding for the first job, which lists the lines of the others.

@@ -14,10 +14,16 @@ func TestAdoptAdvisesOnce(t *testing.T) {
 	for text, want := range map[string]string{
 		"@daily curl https://app.example/a\n@hourly curl https://app.example/b\n@weekly curl https://app.example/c": `5: .*"shop/app-example-2".* \(also line 7\)`,
 
-		"@daily a >>a.log 2>&1\n@daily b >>b.log 2>&1":      `3: --keep-output .* use --live-output.* \(also line 5\)`,
-		"@daily cd app && a >>a.log 2>&1":                   `3: --keep-output .* a single command.*`,
-		"@daily a >>a.log 2>&1 # lockrun: --keep-output 0":  "",
-		"@daily a >>a.log 2>&1 # lockrun: --live-output":    "",
+		"@daily a >>a.log 2>&1\n@daily b >>b.log 2>&1":     `3: --keep-output .* use --live-output.* \(also line 5\)`,
+		"@daily cd app && a >>a.log 2>&1":                  `3: --keep-output .* a single command.*`,
+		"@daily a >>a.log 2>&1 # lockrun: --keep-output 0": "",
+		"@daily a >>a.log 2>&1 # lockrun: --live-output":   "",
+
+		"@daily a >>a.log":                              `3: --keep-output .* use --live-output.* a single command.*`,
+		"@daily bash -l -c 'a >>a.log 2>&1'":            `3: --keep-output .* use --live-output.* a single command.*`,
+		"@daily a >>a.log # lockrun: --live-output":     `3: --live-output cannot [^-]* a single command.*`,
+		"@daily a >a.log 2>&1 # lockrun: --live-output": `3: --live-output cannot [^-]* a single command.*`,
+
 		"@daily step-2 >dump.sql\n@daily b >/dev/null 2>&1": "",
 	} {
 		source, findings := Adopt(defaults+text, o)

@@ -83,7 +83,8 @@ type scriptReader struct {
 	depth int // of substitutions
 
 	decidersOf map[*syntax.CallExpr][]command
-	joints     []*syntax.BinaryCmd // of pipelines, outside of substitutions
+	nested     map[syntax.Command]script // what each call of a shell with -c runs
+	joints     []*syntax.BinaryCmd       // of pipelines, outside of substitutions
 	pipefail   bool
 }
 
@@ -93,7 +94,7 @@ func readScript(line string, vars *variables) script {
 		return script{unreadable: true}
 	}
 
-	r := &scriptReader{shell: shellReader{vars: vars}, decidersOf: map[*syntax.CallExpr][]command{}}
+	r := &scriptReader{shell: shellReader{vars: vars}, decidersOf: map[*syntax.CallExpr][]command{}, nested: map[syntax.Command]script{}}
 	syntax.Walk(file, r.visit)
 
 	r.deciders = r.decide(file.Stmts...)
@@ -176,7 +177,7 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 	inner := readScript(line, nil) // no variables: one may name itself
 	r.commands = append(r.commands, command{words: words[:slices.Index(words, line)+1], substituted: true})
 	r.commands = append(r.commands, inner.commands...)
-	r.decidersOf[call] = inner.deciders
+	r.decidersOf[call], r.nested[call] = inner.deciders, inner
 
 	r.guards = append(r.guards, inner.guards...)
 	r.pipes = append(r.pipes, inner.pipes...)
@@ -275,6 +276,10 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 
 	log := targets["2"]
 	r.output, r.redirectsErrors = cmp.Or(log, targets["1"]), log != ""
+	if inner := r.nested[last.Cmd]; r.output == "" {
+		r.output, r.redirectsErrors = inner.output, inner.redirectsErrors
+	}
+
 	moved := r.folder != "" && strings.IndexAny(log, "/~$") != 0
 	r.mute = log == "/dev/null"
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -17,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -92,21 +94,26 @@ func (c *Call) autoTTL(ctx context.Context, store full.Backend) time.Duration {
 // Failed prints an error and returns its exit code.
 func (c *Call) Failed(err error) int {
 	if c.Cfg.Key != "" {
-		c.UI.Err("%s (key %q)", StoreFailure(err), c.Cfg.Key)
+		c.UI.Err("%s (key %q)", c.StoreFailure(err), c.Cfg.Key)
 	} else {
-		c.UI.Err("%s", StoreFailure(err))
+		c.UI.Err("%s", c.StoreFailure(err))
 	}
 	return c.Code(run.ExitOf(err))
 }
 
 // StoreFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
 // taking the lease just then is only a detail.
-func StoreFailure(err error) string {
+func (c *Call) StoreFailure(err error) string {
 	failure, ofStore := errors.AsType[*backends.Error](err)
-	if !ofStore || failure.Permanent || errors.Is(err, backends.ErrLocal) {
+	if !ofStore {
 		return err.Error()
 	}
-	return "store unavailable: " + err.Error()
+
+	text := strings.Replace(err.Error(), failure.Remedy, show.AdviserFor(c.Cfg).InRemedy(failure.Remedy), 1)
+	if failure.Permanent || errors.Is(err, backends.ErrLocal) {
+		return text
+	}
+	return "store unavailable: " + text
 }
 
 // WriteResult writes the file of --result-file, if there is one.

@@ -92,15 +92,34 @@ func (all Verbs) Meant(word string) string {
 	return meant(word, names)
 }
 
-// commandAdvice says what to do about a first word that is no command.
-func commandAdvice(verbs Verbs, word string) string {
-	if name := verbs.Meant(word); name != "" {
+// commandAdvice returns the advice for a first word that is not a subcommand.
+func (s *resolver) commandAdvice() string {
+	word := s.unknown
+	if name := s.verbs.Meant(word); name != "" {
 		return "did you mean lockrun " + name + "?"
 	}
 	if strings.HasSuffix(word, ".lock") || strings.Contains(word, "/lock/") {
 		return "unlike flock, lockrun takes no lock file; use --key NAME instead"
 	}
-	return "to run it as a job: lockrun --key KEY -- " + ui.OneLine(word)
+
+	intro, key, job := "to run it as a job", "KEY", s.args
+	if len(job) > 1 && !s.isProgram(word) && s.isProgram(job[1]) {
+		intro, key, job = "to use it as the key", word, job[1:]
+	}
+
+	line := "--key " + ui.ShellWord(key) + " -- " + ui.ShellWord(job[0])
+	if len(job) > 1 {
+		line += " ARGUMENTS" // they may contain a secret
+	}
+	if len(s.options) > 0 {
+		return intro + ", write this after your options: " + ui.OneLine(line)
+	}
+	return intro + ": lockrun " + ui.OneLine(line)
+}
+
+// isProgram reports whether word is written as the path of a program, or names a program in PATH.
+func (s *resolver) isProgram(word string) bool {
+	return strings.HasPrefix(word, "/") || strings.HasPrefix(word, "./") || inPath(s.env, word)
 }
 
 // optionAdvice says what to do about an option that a command does not have.

@@ -13,6 +13,8 @@ import (
 // validate checks for missing options, and for options that conflict with each other.
 func (s *resolver) validate() {
 	c := s.cfg
+	c.BackendsFlagged, c.ConfigFlagged = s.flagged("backend"), s.flagged("config")
+
 	s.validateArguments()
 	s.validateSelection()
 	if s.verb.Check != nil && len(s.problems) == 0 { // otherwise the usage line has said it
@@ -56,7 +58,6 @@ func (s *resolver) resolveLiveOutput() {
 func (s *resolver) fillDefaults() {
 	c := s.cfg
 	c.ExplicitBackendTimeout = s.given("backend-timeout")
-	c.BackendsFlagged, c.ConfigFlagged = s.flagged("backend"), s.flagged("config")
 
 	c.Named = c.Holder != ""
 	if !c.Named {
@@ -68,7 +69,7 @@ func (s *resolver) validateArguments() {
 	c, v := s.cfg, s.verb
 	switch {
 	case s.unknown != "" && c.Key == "" && c.shellLine == "":
-		s.reject(exitUsage, "unknown command %s; %s", ui.Quoted(s.unknown), commandAdvice(s.verbs, s.unknown))
+		s.reject(exitUsage, "unknown command %s; %s", ui.Quoted(s.unknown), s.commandAdvice())
 	case len(c.Keys) < v.MinArgs:
 		s.reject(exitUsage, "an argument is missing; usage: %s", v.Usage(""))
 	case v.MaxArgs != Unlimited && len(c.Keys) > v.MaxArgs:

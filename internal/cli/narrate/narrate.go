@@ -50,10 +50,10 @@ func (n *Narrator) Waiting(held *backends.HeldError) {
 }
 
 func (n *Narrator) StoreDown(err error) {
-	n.Progress("%s; waiting for the store (key %q)", call.StoreFailure(err), n.Cfg.Key)
+	n.Progress("%s; waiting for the store (key %q)", n.StoreFailure(err), n.Cfg.Key)
 }
 
-func (n *Narrator) StoreLost(err error) { n.Progress("%s; still waiting", call.StoreFailure(err)) }
+func (n *Narrator) StoreLost(err error) { n.Progress("%s; still waiting", n.StoreFailure(err)) }
 
 func (n *Narrator) Granted() {
 	r := n.run
@@ -85,7 +85,8 @@ func (n *Narrator) announceTick() {
 			req.Key, req.RunID, ui.Duration(r.Tick.Started.Sub(r.Tick.At)))
 	case n.aheadOfItsTick():
 		n.UI.Alarm("tick %s of %q is not due yet; if this run succeeds, "+
-			"the tick is marked as done and will not run at its scheduled time; to remove the mark, run lockrun forget with the same key and --run-id", req.RunID, req.Key)
+			"the tick is marked as done and will not run at its scheduled time%s", req.RunID, req.Key,
+			show.Then("; to remove the mark", n.advise().ForgetRun(req.Key, req.RunID)))
 	}
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
@@ -103,7 +104,7 @@ func (n *Narrator) aheadOfItsTick() bool {
 
 // announceOutage says loudly that the job starts although a backend is down.
 func (n *Narrator) announceOutage() {
-	outage := call.StoreFailure(n.run.Outage)
+	outage := n.StoreFailure(n.run.Outage)
 
 	switch {
 	case n.Cfg.Fallback != nil:
@@ -134,7 +135,7 @@ func (n *Narrator) Renewal(s holder.State, cause error) {
 func (n *Narrator) Reporting(err error, leaseExpired bool) {
 	if !n.toldOfReport && (leaseExpired || n.Watched()) {
 		n.toldOfReport = true
-		n.UI.Alarm("%s; the job has ended, and lockrun keeps trying to record its result (key %q)", call.StoreFailure(err), n.Cfg.Key)
+		n.UI.Alarm("%s; the job has ended, and lockrun keeps trying to record its result (key %q)", n.StoreFailure(err), n.Cfg.Key)
 	}
 }
 
@@ -164,9 +165,9 @@ func (n *Narrator) refused(e run.Ending) {
 	switch {
 	case e.Exit == run.Interrupted:
 	case outage && e.Exit == run.Skipped:
-		n.UI.Alarm("%s; skipped (--on-unavailable skip) (key %q)", call.StoreFailure(err), n.Cfg.Key)
+		n.UI.Alarm("%s; skipped (--on-unavailable skip) (key %q)", n.StoreFailure(err), n.Cfg.Key)
 	case outage && e.Exit == run.Unavailable:
-		n.UI.Err("%s; the command was not started (key %q)%s", call.StoreFailure(err), n.Cfg.Key, n.next(n.advise().Doctor()))
+		n.UI.Err("%s; the command was not started (key %q)%s", n.StoreFailure(err), n.Cfg.Key, n.next(n.advise().Doctor()))
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		n.Failed(err)
 	case errors.Is(err, catchup.ErrNotOwed):
@@ -206,10 +207,10 @@ func (n *Narrator) released(e run.Ending) {
 		n.UI.Info("the lease was lost, and the request to release it also failed: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
 		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and run %q may then be repeated: %s (key %q)%s",
-			req.RunID, call.StoreFailure(e.ReleaseErr), req.Key,
+			req.RunID, n.StoreFailure(e.ReleaseErr), req.Key,
 			show.Then("; the job succeeded, so mark the run as done once the store is available", n.advise().MarkDone(req.Key, req.RunID)))
 	default:
-		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires: %s (key %q)", call.StoreFailure(e.ReleaseErr), req.Key)
+		n.UI.Alarm("cannot release the lock, so it remains held until the lease expires: %s (key %q)", n.StoreFailure(e.ReleaseErr), req.Key)
 	}
 
 	backfill := n.Cfg.RunID != ""

@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/proc/process"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // RenewerName is the name of the background process that takes and renews a lease for --while-pid.
@@ -55,7 +56,7 @@ func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
 	}
 	died := func() acquireResult {
 		return failAcquire(c, run.Internal,
-			"the background process died, so the lease is not being renewed; see lockrun status")
+			"the background process died, so the lease is not being renewed; see %s", show.AdviserFor(c.Cfg).Command("status"))
 	}
 
 	switch sig := signals.Await(renewer.Answered, nil); {

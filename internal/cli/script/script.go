@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -159,8 +160,8 @@ func withLease(c *call.Call, do func(*run.Run, full.Backend) error) int {
 		c.UI.Err("the lease of %q with token %d is no longer held: it was released or unlocked, or has expired; stop the work that depends on the lock",
 			c.Cfg.Key, c.Cfg.Token)
 	case isHeld:
-		c.UI.Err("token %d belongs to a running job on %s; to stop that job: lockrun stop %s --token %[1]d",
-			held.Token, held.Holder, ui.ShellWord(c.Cfg.Key))
+		c.UI.Err("token %d belongs to a running job on %s%s",
+			held.Token, held.Holder, show.Then("; to stop that job", show.AdviserFor(c.Cfg).Stop(c.Cfg.Key, held.Token)))
 	case err != nil:
 		return c.Failed(err)
 	}

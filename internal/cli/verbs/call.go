@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -66,6 +67,11 @@ func (c *Call) printed(err error, result error) error {
 		return No
 	}
 	return result
+}
+
+// command returns the line for a subcommand that uses the same stores as this call.
+func (c *Call) command(name string, args ...string) string {
+	return show.AdviserFor(c.Cfg).Command(name, args...)
 }
 
 // operator returns the name to record for a pause or an unlock.

@@ -6,7 +6,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/report/show"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var checkRow = &config.Verb{
@@ -26,8 +25,8 @@ var checkRow = &config.Verb{
 func checkTimeLimit(in *config.Input) {
 	switch named := len(in.Keys) > 0; {
 	case named && !in.Given("succeeded-within"):
-		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with lockrun check --prefix %s",
-			ui.ShellWord(in.Keys[0]))
+		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with %s",
+			show.AdviserFor(in.Config).Command("check", "--prefix", in.Keys[0]))
 	case named:
 	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
 		in.Within = 0
@@ -45,6 +44,8 @@ func doCheck(c *Call) error {
 		case err != nil, found.Jobs > 0, found.Troubled > 0:
 		case cfg.Prefix != "":
 			c.UI.Warn("nothing was checked: no job with the key prefix %q was found in %s", cfg.Prefix, from.Name())
+		case cfg.BackendsFlagged:
+			c.UI.Warn("nothing was checked: no job has run on %s; check that your jobs use this store", from.Name())
 		default:
 			c.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
 		}
@@ -55,7 +56,7 @@ func doCheck(c *Call) error {
 		}
 
 		if len(found.SilentHosts) > 0 { // the other hosts do their work, so no job needs a look
-			c.UI.Warn("%s", goneSilent(found.SilentHosts))
+			c.UI.Warn("%s", goneSilent(c, found.SilentHosts))
 		}
 
 		return found.Troubled == 0, err

@@ -1,6 +1,7 @@
 package verbs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 // clash is a new key that the store knows with another description.
@@ -70,7 +72,8 @@ func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
 
 		known := within(c.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, c, st, keys) })
 		if known == nil {
-			c.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see lockrun doctor", st.Shown())
+			c.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
+				st.Shown(), show.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Doctor())
 		}
 
 		for _, key := range keys {

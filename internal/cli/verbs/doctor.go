@@ -61,6 +61,12 @@ func examine(_ context.Context, c *Call, set *storeset.Set) error {
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
 		verdict = No
 	}
+	if !c.Cfg.JSON {
+		for i := range checks {
+			checks[i].Remedy = show.AdviserFor(c.Cfg).InRemedy(checks[i].Remedy)
+		}
+	}
+
 	p := c.page()
 	show.Findings(p, checks)
 	return c.printed(p.Flush(), verdict)

@@ -32,7 +32,9 @@ var doneRow = &config.Verb{
 
 func checkDone(in *config.Input) {
 	if in.RunID == "" {
-		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by lockrun check or lockrun history")
+		advise := show.AdviserFor(in.Config)
+		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
+			advise.Command("check"), advise.Command("history"))
 	}
 }
 

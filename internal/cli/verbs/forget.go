@@ -58,10 +58,10 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 	case found && err != nil:
 		return err
 	case !found && id != "":
-		c.UI.Err("nothing to forget: run %q of %q is not marked as done; lockrun history shows the run ids", id, key)
+		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.command("history"))
 		return No
 	case !found:
-		c.UI.Err("nothing to forget: there is no key %q; lockrun status lists the keys", key)
+		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.command("status"))
 		return No
 	case id != "":
 		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)

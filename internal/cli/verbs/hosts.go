@@ -36,12 +36,13 @@ func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
 		return c.printed(unwritten, nil)
 	}
 
-	c.UI.Notice("%s", goneSilent(silent))
+	c.UI.Notice("%s", goneSilent(c, silent))
 	return c.printed(unwritten, No)
 }
 
-func goneSilent(hosts []string) string {
-	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, so check that cron is running there, or retire a host with lockrun forget --host NAME", someKeys(hosts))
+func goneSilent(c *Call, hosts []string) string {
+	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, "+
+		"so check that cron is running there, or retire a host with %s", someKeys(hosts), c.command("forget", "--host", "NAME"))
 }
 
 // checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
@@ -50,7 +51,7 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 	case !in.Flagged("host"):
 		return false
 	case in.Host == "":
-		in.Reject("--host is empty; pass a name listed by lockrun hosts")
+		in.Reject("--host is empty; pass a name listed by %s", show.AdviserFor(in.Config).Command("hosts"))
 	case len(in.Keys) > 0 || in.All || in.Prefix != "" || in.RunID != "":
 		in.Reject("--host applies to all jobs on a host, so it cannot be combined with a key, --all, --prefix or --run-id; remove either --host or those arguments")
 	}
@@ -70,7 +71,7 @@ func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	warnIfShortened()
 
 	if seen {
-		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, resumeHostLine(host)))
+		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, c.command("resume", "--host", host)))
 	} else if err := doubtHost(ctx, c, set); err != nil {
 		return err
 	}
@@ -90,7 +91,7 @@ func resumeHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	}
 	if !ended {
-		c.UI.Err("nothing to resume: host %q is not drained; see lockrun hosts", c.Cfg.Host)
+		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.command("hosts"))
 		return No
 	}
 
@@ -106,7 +107,7 @@ func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
-		c.UI.Err("nothing to forget: host %q is not listed for any job; see lockrun hosts", c.Cfg.Host)
+		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.command("hosts"))
 		return No
 	}
 	c.recordAct(ctx, set, backends.Forgotten)

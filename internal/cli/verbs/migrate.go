@@ -123,8 +123,8 @@ func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOpt
 	n, err := lease.Migrate(ctx, full.Public(into), o)
 	for _, tick := range n.Ahead {
 		c.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
-			"to let it run on schedule, use lockrun forget with --run-id",
-			tick.RunID, tick.Key, tick.At.Format(time.RFC3339))
+			"to let it run on schedule, run %s",
+			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), c.command("forget", "--run-id", tick.RunID, "--", tick.Key))
 	}
 
 	switch held := errors.As(err, new(*backends.HeldError)); {

@@ -19,24 +19,23 @@ func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		"To undo the drain: %s"
 
 	host := c.Cfg.Host
+	undo := c.command("resume", "--host", host)
 	near, err := hostLike(ctx, set, host)
 
 	switch {
 	case err != nil && c.Cfg.Wait > 0:
 		return err
 	case near == "":
-		c.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; lockrun hosts lists the known names",
-			host, pauseEnd(c, resumeHostLine(host)), set.Name())
+		c.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; %s lists the known names",
+			host, pauseEnd(c, undo), set.Name(), c.command("hosts"))
 	case c.Cfg.Wait == 0:
-		c.UI.Warn(mistyped, set.Name(), host, near, resumeHostLine(host))
+		c.UI.Warn(mistyped, set.Name(), host, near, undo)
 	default:
-		c.UI.Err(mistyped, set.Name(), host, near, resumeHostLine(host))
+		c.UI.Err(mistyped, set.Name(), host, near, undo)
 		return No
 	}
 	return nil
 }
-
-func resumeHostLine(host string) string { return "lockrun resume --host " + ui.ShellWord(host) }
 
 // hostLike returns the holder that a name which no holder has is probably meant for, or "".
 func hostLike(ctx context.Context, set *storeset.Set, name string) (string, error) {

@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -32,8 +33,8 @@ func checkPause(in *config.Input) {
 	checkSelection(in)
 
 	if in.Flagged("holder") && len(in.Keys) == 0 && in.Host == "" {
-		in.Caution("this pauses the jobs on every host, because --holder only records who set the pause; to drain one host: lockrun pause --host %s",
-			ui.ShellWord(in.Holder))
+		in.Caution("this pauses the jobs on every host, because --holder only records who set the pause; to drain one host: %s",
+			show.AdviserFor(in.Config).Command("pause", "--host", in.Holder))
 	}
 }
 
@@ -83,7 +84,8 @@ func (c *Call) waitingFor(keys []string) { c.UI.Notice("waiting for %s to end", 
 // stillRunning ends pause --wait.
 func (c *Call) stillRunning(running []string, err error) error {
 	if err == nil && len(running) > 0 {
-		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use lockrun stop", ui.Duration(c.Cfg.Wait), someKeys(running))
+		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
+			ui.Duration(c.Cfg.Wait), someKeys(running), c.command("stop", "KEY"))
 		return No
 	}
 	return err
@@ -100,9 +102,9 @@ func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
 
 // reportPausedKeys needs no terminal, since the log of a maintenance script should show what it has stopped.
 func reportPausedKeys(c *Call, set *storeset.Set, paused storeset.Paused) {
-	until := pauseEnd(c, resumeCommand(backends.PrefixScope(c.Cfg.Prefix)))
+	until := pauseEnd(c, resumeCommand(c, backends.PrefixScope(c.Cfg.Prefix)))
 	if !paused.Known {
-		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see lockrun status", selection(c), until, set.Name())
+		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(c), until, set.Name(), c.command("status"))
 		return
 	}
 

@@ -8,7 +8,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var resumeRow = &config.Verb{
@@ -57,7 +56,7 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	switch {
 	case len(resumed.Scopes) > 0:
-		c.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(resumed.Scopes))
+		c.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(c, resumed.Scopes))
 	case len(resumed.Left) > 0:
 		c.UI.Announce("still paused individually: %s", someKeys(resumed.Left))
 	}
@@ -69,30 +68,31 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 
 	switch {
 	case named && len(resumed.Scopes) > 0:
-		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(resumed.Scopes))
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(c, resumed.Scopes))
 	case named && len(resumed.Left) > 0:
-		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group, run lockrun resume with the --all or --prefix option that paused it", c.Cfg.Keys[0])
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group, run %s with the --all or --prefix option that paused it",
+			c.Cfg.Keys[0], c.command("resume"))
 	case named:
 		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
-		return "resume needs the same --all or --prefix as the pause command; to end the pauses that were set with other options: " + resumeCommands(resumed.Scopes)
+		return "resume needs the same --all or --prefix as the pause command; to end the pauses that were set with other options: " + resumeCommands(c, resumed.Scopes)
 	}
 	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
 }
 
-func resumeCommands(scopes []backends.PauseScope) string {
+func resumeCommands(c *Call, scopes []backends.PauseScope) string {
 	var commands []string
 	for _, scope := range scopes {
-		commands = append(commands, resumeCommand(scope))
+		commands = append(commands, resumeCommand(c, scope))
 	}
 	return strings.Join(commands, "; ")
 }
 
 // resumeCommand returns the command that ends the pause of a scope of keys.
-func resumeCommand(scope backends.PauseScope) string {
+func resumeCommand(c *Call, scope backends.PauseScope) string {
 	prefix, _ := scope.Prefix()
 	if prefix == "" {
-		return "lockrun resume --all"
+		return c.command("resume", "--all")
 	}
-	return "lockrun resume --prefix " + ui.ShellWord(prefix)
+	return c.command("resume", "--prefix", prefix)
 }

@@ -123,7 +123,7 @@ func findLine(c *Call, key string) (cronLine, installed.Job, error) {
 	case len(places) == 1:
 		return found, job, obstacle
 	case len(places) > 1:
-		return found, job, fmt.Errorf("%s use the same key %q, so lockrun cannot tell which line to retry; give each job its own key, or run one of the lines manually",
+		return found, job, fmt.Errorf("%s use the same key %q, so lockrun cannot determine which line to retry; give each job its own key, or run one of the lines manually",
 			strings.Join(places, " and "), key)
 	case elsewhere != nil:
 		return found, job, elsewhere

@@ -88,5 +88,9 @@ func noteLocalStore(c *Call) {
 		}
 	}
 
-	c.UI.Notice("this store is local to %s; to see a shared store, use --backend", who)
+	remedy := "use --backend"
+	if c.Cfg.BackendsFlagged {
+		remedy = "pass its URL or name instead"
+	}
+	c.UI.Notice("this store is local to %s; to see a shared store, %s", who, remedy)
 }

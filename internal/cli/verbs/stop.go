@@ -46,7 +46,7 @@ func stop(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token != 0:
-		c.UI.Err("nothing to stop: %q is not running with token %d; see lockrun status", key, c.Cfg.Token)
+		c.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, c.Cfg.Token, c.command("status"))
 		return No
 	case notHeld:
 		c.UI.Err("nothing to stop: %q is not running", key)
@@ -78,8 +78,8 @@ func tellFate(c *Call, s storeset.Stopped) bool {
 		c.UI.Notice("stopped %q on %s", job.Key, job.Holder)
 		return true
 	case storeset.Crashed:
-		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see lockrun status)",
-			job.Key, job.Holder, show.WhyCrashed)
+		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see %s)",
+			job.Key, job.Holder, show.WhyCrashed, c.command("status"))
 		return true
 	case storeset.Unstoppable:
 		c.UI.Err("%s", show.AdviserFor(c.Cfg).Unstoppable(job))

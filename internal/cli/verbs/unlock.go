@@ -7,6 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/report/show"
 )
 
 var unlockRow = &config.Verb{
@@ -27,7 +28,7 @@ func checkUnlock(in *config.Input) {
 	case in.Force:
 		in.Token = 0
 	case !in.Given("token"):
-		in.Reject("no token given; add --token N (see lockrun status), or --force to break any lease")
+		in.Reject("no token given; add --token N (see %s), or --force to break any lease", show.AdviserFor(in.Config).Command("status"))
 	}
 }
 
@@ -43,7 +44,7 @@ func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
 		c.UI.Err("nothing to unlock: %q is not held", key)
 		return No
 	case notHeld:
-		c.UI.Err("nothing to unlock: %q has no lease with token %d; see lockrun status", key, c.Cfg.Token)
+		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.command("status"))
 		return No
 	}
 

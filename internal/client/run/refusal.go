@@ -48,7 +48,7 @@ func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	case spent:
 		// Always advise the user to check what the job has done. Even an ordinary failure can leave work half finished, and
 		// the store may no longer have a record of how the attempt ended.
-		return fmt.Sprintf("look at what it has done, before you allow one more with --attempts %d (--rerun would also repeat a success)",
+		return fmt.Sprintf("check what the job has done before you allow another attempt with --attempts %d (--rerun would also repeat a success)",
 			refusal.Attempts+1)
 	case r.Series != nil:
 		return "to run it again, add --standby 0 --run-id " + r.Request.RunID

@@ -50,7 +50,7 @@ func Find(cmd string, env []string) (string, error) {
 		return "", denied
 	}
 
-	remedy := cmp.Or(shellRemedy(cmd), "write its whole path, or add its folder to PATH")
+	remedy := cmp.Or(shellRemedy(cmd), "use its full path, or add its directory to PATH")
 	return "", &StartError{Path: cmd, Code: 127, Err: errors.New("not found in PATH"), Remedy: remedy}
 }
 
@@ -68,7 +68,7 @@ func shellRemedy(cmd string) string {
 	name, _, assigns := strings.Cut(cmd, "=")
 	switch {
 	case slices.Contains(shellWords, cmd):
-		return "only a shell knows this word: " + useShell
+		return "this is a shell keyword or builtin: " + useShell
 	case strings.ContainsAny(cmd, " \t\n|&;<>(){}$`*") || strings.HasPrefix(cmd, "~"):
 		return "if this is a shell line, " + useShell
 	case assigns && !strings.Contains(name, "/"):

@@ -28,9 +28,9 @@ func TestCannotBeExecuted(t *testing.T) {
 	}{
 		"missing":       {filepath.Join(dir, "no"), 127, true, "no such file or directory; correct its path"},
 		"under a file":  {file + "/x", 127, true, "not a directory"},
-		"not in PATH":   {"no-such-command-anywhere", 127, true, "not found in PATH; write its whole path"},
-		"builtin":       {"ulimit", 127, true, "only a shell knows this word: use -c"},
-		"dot":           {".", 127, true, "only a shell knows this word"},
+		"not in PATH":   {"no-such-command-anywhere", 127, true, "not found in PATH; use its full path"},
+		"builtin":       {"ulimit", 127, true, "this is a shell keyword or builtin: use -c"},
+		"dot":           {".", 127, true, "this is a shell keyword or builtin"},
 		"variable":      {"MODE=full", 127, true, "-- env MODE=VALUE"},
 		"path variable": {"PATH=/opt/bin", 127, true, "-- env PATH=VALUE"},
 		"pipeline":      {"a | b", 127, true, "sh -c 'LINE'"},

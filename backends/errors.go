@@ -28,30 +28,58 @@ var ErrLogin = errors.New("authentication failed")
 // key, so it must not be treated as an outage.
 var ErrLocal = errors.New("this host is not configured correctly for the store")
 
-// HeldError means that somebody else definitely has the lease, or that the key is paused, and says who.
+// HeldError reports that the store refused a lease, usually because another run holds the key or an
+// operator has paused it. Unlike an outage, a refusal is definite: the lease was not granted.
+//
+// Check Final to decide whether to retry, and Attempts to detect a run id whose work may be
+// incomplete. All times are on the store's clock.
 type HeldError struct {
-	Key         string
-	Holder      string // who holds the slot that will be free first, or runs the same run id, or who paused the key
-	Host        string
-	PID         int
-	Token       int64     // 0 for a pause
-	Since       time.Time // the store's clock
-	Until       time.Time // zero: until resumed
-	Left        time.Duration
-	Paused      bool
-	Reason      string // MinimumHold, SameRun, Waiting, NotLoose, why it is Final, or the operator's words
-	Final       bool   // waiting is useless: a standby's run id has failed, it has no attempt left, or a newer run replaces this one
-	Place       int    // that the request has in the queue, or gets by waiting, from 1; 0 if it does not wait
-	Unstoppable bool   // the holder cannot be asked to stop, so Request.Replace only waits
+	Key string
 
-	Slow      bool // the holder has been running for much longer than usual
-	MayObey   bool // with Unstoppable: that is a guess, because an older release has dropped what the holder said
-	SameRun   bool // the holder has or had the run id that was asked for, so that it is a standby's business
-	Transient bool // it ends soon, perhaps without anybody running; so ask again, even without a wait
+	// Holder names the run that blocks the request, or the operator who paused the key. If the key
+	// has several slots, that run is the one with the requested run id, or else the one whose slot
+	// will be free first.
+	Holder string
+	Host   string // the holder's host name
+	PID    int    // the holder's process ID
+	Token  int64  // the holder's fencing token, or 0 for a pause
 
-	Attempts int // that the run id has had, if they are why it is Final; Request.Rerun gets past such a refusal
+	Since  time.Time     // when the lease or pause began
+	Until  time.Time     // when it ends unless it is renewed; zero for a pause without a time limit
+	Left   time.Duration // the time remaining until Until
+	Paused bool          // the key is paused instead of held
 
-	Drained bool // with Paused and Final: the host that asks is paused, not the key. Such a refusal leaves no record
+	// Reason is empty, a constant such as [MinimumHold], [SameRun] or [Waiting], the operator's
+	// reason for a pause, or an explanation of a Final refusal.
+	Reason string
+
+	// Final is true if waiting cannot help: the run id has no attempt left, a standby's run id has
+	// failed, or a newer run has replaced this one.
+	Final bool
+
+	// Place is the position, starting at 1, that the request has in the queue or would get by
+	// waiting. It is 0 if the request does not wait.
+	Place int
+
+	// Unstoppable is true if the holder ignores stop requests, so [Request.Replace] can only wait.
+	Unstoppable bool
+
+	Slow    bool // the holder has been running for much longer than usual
+	MayObey bool // Unstoppable is uncertain, because an older release has rewritten the lease
+	SameRun bool // the holder has or had the requested run id
+
+	// Transient is true if the obstacle will disappear soon, possibly without any run starting. The
+	// caller should retry even if it does not otherwise wait.
+	Transient bool
+
+	// Attempts is the number of times that the run id has been started, if that is why the refusal
+	// is Final, and otherwise 0. [Request.Rerun] overrides such a refusal.
+	Attempts int
+
+	// Drained is true if the requesting host is paused instead of the key. Paused and Final are then
+	// also true, and the refusal is not recorded in the history.
+	Drained bool
+
 	//lint:ignore U1000 package cause reaches it through a promoted method
 	hiddenCause
 }

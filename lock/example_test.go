@@ -163,13 +163,19 @@ func payOnce(ctx context.Context, client *lock.Client, order string, pay func(co
 		return "no order number"
 	}
 
-	err := client.Run(ctx, "payments", pay, lock.RunID(order), lock.Attempts(1), lock.Wait(time.Minute))
+	started := false
+	start := func(ctx context.Context) error {
+		started = true
+		return pay(ctx)
+	}
+
+	err := client.Run(ctx, "payments", start, lock.RunID(order), lock.Attempts(1), lock.Wait(time.Minute))
 	held, isHeld := errors.AsType[*backends.HeldError](err)
 
 	switch {
 	case err == nil, lock.Skipped(err) && errors.Is(err, lock.ErrDone):
 		return "paid"
-	case lock.Skipped(err) && isHeld && held.Attempts > 0:
+	case started, lock.Skipped(err) && isHeld && held.Attempts > 0:
 		return "may be half done: call a person"
 	default:
 		return "try again: " + err.Error()
@@ -191,6 +197,6 @@ func Example_testing() {
 	}
 
 	// Output:
-	// try again: the bank did not answer
+	// may be half done: call a person
 	// may be half done: call a person
 }

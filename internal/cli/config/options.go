@@ -75,7 +75,7 @@ var Options = []Option{
 		Help: "time limit for the command, including all retries"},
 	{Name: "grace", at: func(c *Config) any { return &c.Grace }, scope: ofRun, Arg: "D", Def: "10s, at most TTL/6",
 		Help: "time between SIGTERM and SIGKILL when lockrun stops the command. " +
-			"A SIGTERM that you send is only forwarded, with no SIGKILL"},
+			"If a SIGTERM that you send ends the command, its other processes first get this long to clean up"},
 	{Name: "retries", at: func(c *Config) any { return &c.Retries }, scope: ofRun, Arg: "N", Def: "0",
 		Help: "retry a failed command up to N times without releasing the lock"},
 	{Name: "retry-delay", at: func(c *Config) any { return &c.RetryDelay }, scope: ofRun, zero: true, Arg: "D", Def: "1s",

@@ -111,7 +111,7 @@ func (e *Exam) checkPod(grace time.Duration) {
 	if !pod.Inside(e.Env) {
 		return
 	}
-	need := grace.Round(time.Second) + 2*time.Second
+	need := 2*grace.Round(time.Second) + 2*time.Second // one grace period for cleanup, and one before SIGKILL
 	if e.Cfg.Watched() {
 		need += e.Cfg.HookTimeout
 	}

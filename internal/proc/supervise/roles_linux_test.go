@@ -47,6 +47,7 @@ type plan struct {
 	Term, Kill time.Duration // new SIGTERM and SIGKILL deadlines, relative to when "cue" is written
 	Freeze     bool          // stop lockrun with SIGSTOP, so that only the guard can enforce the deadline
 	Stall      bool          // block Wait just after it reads the clock, until the file "thaw" contains a line
+	During     bool          // apply Freeze while Wait runs, instead of before it starts
 }
 
 func (p plan) json() string { return string(must(json.Marshal(p))) }
@@ -105,7 +106,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	defer t.Close()
 	switch {
-	case p.Freeze || p.Stall || p.Timeout > 0: // these settings must be applied before Wait starts
+	case (p.Freeze && !p.During) || p.Stall || p.Timeout > 0: // these settings must be applied before Wait starts
 		p.onCue(t)
 	case p.Stop || p.Kill > 0:
 		go p.onCue(t)

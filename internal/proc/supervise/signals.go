@@ -171,7 +171,8 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 }
 
 // forward sends sig to the command's process group once. The command is free to ignore the signal.
-// If the command exits after a termination signal, isFinished terminates any remaining descendants.
+// If the command exits after a termination signal, isFinished terminates any remaining descendants,
+// after the delay that waitsForCleanup describes.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	t.signalGroup(sig)
 	if !isTermination(sig) {
@@ -187,7 +188,7 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	if t.cause == CauseNone {
 		t.cause = CauseSignal
 	}
-	if t.ended {
-		t.stop(now)
+	if sig == unix.SIGTERM && !t.cleaningUp { // repeated signals must not postpone SIGKILL
+		t.cleanupUntil = now + t.job.Grace
 	}
 }

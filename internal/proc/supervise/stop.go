@@ -47,7 +47,7 @@ func (t *Tree) due(now, term time.Duration) Cause {
 // needsStop reports whether the job still has processes that must be terminated. There may be none
 // even after the deadline for SIGTERM, because the job can exit while lockrun is frozen.
 func (t *Tree) needsStop() bool {
-	if !t.ended || t.stopping {
+	if !t.ended || t.stopping || t.cleaningUp {
 		return true
 	}
 	return t.job.Descendants != Leave && t.countLeft() > 0
@@ -116,6 +116,10 @@ func (t *Tree) isFinished(now time.Duration) bool {
 		if t.waitsForFilters(now) {
 			return false
 		}
+		if t.waitsForCleanup(now) {
+			t.beginCleanup()
+			return false
+		}
 		if t.stopsDescendants() {
 			t.stop(now)
 		}
@@ -136,13 +140,35 @@ func (t *Tree) isFinished(now time.Duration) bool {
 // failed command that will be retried. One of them may be an output filter such as tee that is
 // still writing the command's final error messages to the log.
 func (t *Tree) waitsForFilters(now time.Duration) bool {
-	term, _ := t.deadline.get()
-
 	failedByItself := t.status.Exited() && t.status != 0 && !reportsKill(t.status)
-	undisturbed := t.cause == CauseNone && t.due(now, term) == CauseNone && !t.stopping
+	undisturbed := t.cause == CauseNone && !t.mustStop(now)
 	onlyForRetry := t.job.Retried && t.job.Descendants == Leave
 
 	return failedByItself && undisturbed && onlyForRetry && !t.groupEnded && now < t.endedAt+filterTime
+}
+
+// waitsForCleanup reports whether to delay terminating the processes that have outlived a cancelled
+// command. Those in its process group have already received the forwarded SIGTERM, and many programs
+// skip their cleanup if they receive another.
+//
+// The second SIGTERM is postponed rather than dropped, because a process that started after the
+// first one would otherwise receive only SIGKILL. There is no such delay after SIGINT, because a
+// shell's background processes ignore that signal and would hold up every Ctrl-C.
+func (t *Tree) waitsForCleanup(now time.Duration) bool {
+	return now < t.cleanupUntil && !t.groupEnded && !t.mustStop(now)
+}
+
+func (t *Tree) beginCleanup() {
+	if !t.cleaningUp {
+		t.cleaningUp = true
+		t.signalGroup(unix.SIGCONT) // a stopped process cannot handle SIGTERM
+	}
+}
+
+// mustStop reports whether lockrun is stopping the job or has a reason to.
+func (t *Tree) mustStop(now time.Duration) bool {
+	term, _ := t.deadline.get()
+	return t.stopping || t.due(now, term) != CauseNone
 }
 
 // stopsDescendants reports whether the processes that have outlived the command must be stopped.

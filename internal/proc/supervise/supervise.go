@@ -42,7 +42,7 @@ type Job struct {
 	Env  []string // complete environment, including LOCKRUN_OWNER, which identifies the job's processes
 
 	Owner       string        // the value of LOCKRUN_OWNER: unique to this run; "" if there is none
-	Grace       time.Duration // delay between SIGTERM and SIGKILL
+	Grace       time.Duration // delay between SIGTERM and SIGKILL, and time for cleanup after a forwarded SIGTERM
 	Timeout     time.Duration // maximum running time, including system suspend; 0 means no limit
 	Descendants Policy        // what happens to processes that outlive the command
 	Retried     bool          // a failed command will be retried, so background processes may be left running only after a success

@@ -69,6 +69,9 @@ type Tree struct {
 	groupEnded      bool             // the command's process group was found to be empty
 	groupIDReusable bool             // the guard has been notified that the process group ID may be reused
 
+	cleanupUntil time.Duration // end of the grace period after a forwarded SIGTERM, or 0
+	cleaningUp   bool          // the command has exited, and lockrun has begun to wait for its group
+
 	cause     Cause
 	signal    syscall.Signal // first termination signal that was forwarded
 	stopping  bool
@@ -143,6 +146,10 @@ func (t *Tree) sleep() syscall.Signal {
 
 	if t.ended && t.job.Retried && !t.stopping && t.job.Descendants == Leave { // poll while output filters finish; see waitsForFilters
 		until = min(until, now+groupPoll)
+	}
+
+	if t.cleaningUp && !t.stopping {
+		until = min(until, t.cleanupUntil)
 	}
 
 	term, kill := t.deadline.get()

@@ -38,7 +38,7 @@ func deletedJobPod(t *trial) {
 	first := t.nextJob()
 
 	await("the pod is running", func() bool { return n.pod(first.Host).is("Ready") })
-	wantText(n.kubectl("exec", first.Host, "--", "lockrun", "doctor", "--key", first.Key).output, "needs up to 32s")
+	wantText(n.kubectl("exec", first.Host, "--", "lockrun", "doctor", "--key", first.Key).output, "needs up to 1m2s")
 
 	n.kubectl("delete", "pod", "--wait=false", first.Host).must()
 	first.awaitShutdown()

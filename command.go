@@ -91,7 +91,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	}
 	if c.Cfg.Retries > 0 {
 		c.input = input.NewCheckpoint(c.In)
-		defer c.input.Close()
+		defer c.closeInput()
 	}
 
 	var last try
@@ -121,6 +121,12 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 			return
 		}
 		tree.Close() // or the next try would count this guard as a process of the job
+	}
+}
+
+func (c *command) closeInput() {
+	if err := c.input.Close(); err != nil {
+		c.UI.Warn("%v", err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package input
 
 import (
-	"errors"
 	"io"
 	"math"
 	"os"
@@ -18,6 +17,7 @@ import (
 type file struct {
 	fds   []int // descriptors that share one open file description, as after 3<&0
 	start int64 // offset before the first try
+	size  int64 // size before the first try
 
 	original *os.File // duplicate of the inherited descriptor, which preserves any flock; nil until fds are replaced
 	feed     *feed    // non-nil while the input is replayed through a pipe
@@ -38,17 +38,38 @@ func (f *file) replay() error {
 		f.original = os.NewFile(uintptr(fd), "input")
 	}
 
-	f.stopFeed()
+	if f.feed != nil {
+		f.feed.stop()
+		f.feed = nil
+	}
+
 	replacement, err := reopen(f.original, f.start)
 	if err != nil {
-		replacement, f.feed, err = startFeed(io.NewSectionReader(f.original, f.start, math.MaxInt64-f.start))
-	}
-	if err != nil {
-		return err
+		return f.replayThroughPipe()
 	}
 	defer replacement.Close()
 
 	return f.redirect(replacement)
+}
+
+// replayThroughPipe feeds the part that the first try used separately from the rest. A program such
+// as head(1) reads ahead and then seeks back, which a pipe does not allow, so it would otherwise
+// consume input that is meant for the caller.
+func (f *file) replayThroughPipe() error {
+	used, err := f.original.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	used = max(used, f.start)
+
+	f.feed, err = startFeed(
+		io.NewSectionReader(f.original, f.start, used-f.start),
+		io.NewSectionReader(f.original, used, math.MaxInt64-used),
+	)
+	if err != nil {
+		return err
+	}
+	return f.redirect(f.feed.r)
 }
 
 func (f *file) redirect(to *os.File) error {
@@ -60,61 +81,45 @@ func (f *file) redirect(to *os.File) error {
 	return nil
 }
 
-// stopFeed stops copying the file into the command's input pipe. Call it before closing the pipe's
-// read end, or lockrun would receive SIGPIPE.
-func (f *file) stopFeed() {
-	if f.feed != nil {
-		f.feed.pipe.Close()
-		f.feed = nil
-	}
-}
-
 // restore undoes f.replay, so that the command's input descriptors refer to the file that lockrun
-// inherited.
-func (f *file) restore() {
-	f.stopFeed()
-	if f.original != nil {
-		f.skipConsumed()
-		_ = f.redirect(f.original) // ignore the error, because the command will not run again
-		f.original.Close()
+// inherited. It advances the inherited descriptor past the input that the last retry read, which the
+// caller would otherwise read again, and reports false if that position is unknown.
+func (f *file) restore() (advanced bool) {
+	if f.original == nil {
+		return true
 	}
+	defer f.original.Close()
+
+	advanced = f.skipConsumed()
+	_ = f.redirect(f.original) // ignore the error, because the command will not run again
+	return advanced
 }
 
-// skipConsumed advances the inherited descriptor to where the command stopped reading. A retried command reads from a
-// reopened file with its own offset, so the parent process would otherwise read the same input again.
-func (f *file) skipConsumed() {
-	consumed, err := unix.Seek(f.fds[0], 0, io.SeekCurrent)
-	if err != nil || consumed <= f.start { // a pipe has no offset
-		return
+func (f *file) skipConsumed() (advanced bool) {
+	consumed, exact := f.position()
+	shared, err := f.original.Seek(0, io.SeekCurrent)
+	if err != nil || consumed <= max(f.start, shared) {
+		return true
 	}
 
 	// The inherited descriptor shares its file offset with other processes. Advance it with a
 	// relative seek, because an absolute seek could move it backwards if one of them has just read
 	// further.
-	if shared, err := f.original.Seek(0, io.SeekCurrent); err == nil && shared < consumed {
+	if exact {
 		_, _ = f.original.Seek(consumed-shared, io.SeekCurrent)
 	}
+	return exact
 }
 
-// feed copies a file into a pipe in the background.
-type feed struct {
-	pipe   *os.File   // write end
-	failed chan error // receives a read error before the command sees end-of-file
-}
-
-func startFeed(source io.Reader) (readEnd *os.File, _ *feed, _ error) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
+// position ends any feed, and returns the offset up to which the last retry read. The offset is not
+// exact if the retry read only part of a pipe: a program cannot return buffered input to a pipe, so
+// it may have used less.
+func (f *file) position() (offset int64, exact bool) {
+	if f.feed == nil {
+		offset, _ = unix.Seek(f.fds[0], 0, io.SeekCurrent)
+		return offset, true
 	}
 
-	f := &feed{pipe: w, failed: make(chan error, 1)}
-	go func() {
-		defer w.Close()
-
-		if _, err := io.Copy(w, source); err != nil && !errors.Is(err, os.ErrClosed) {
-			f.failed <- err
-		}
-	}()
-	return r, f, nil
+	offset = f.start + f.feed.stop()
+	return offset, offset >= f.size
 }

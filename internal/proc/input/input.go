@@ -53,13 +53,13 @@ func (c *Checkpoint) add(fd int) {
 
 	switch stat.Mode & unix.S_IFMT {
 	case unix.S_IFREG, unix.S_IFBLK:
-		c.addFile(fd)
+		c.addFile(fd, stat.Size)
 	case unix.S_IFIFO, unix.S_IFSOCK:
 		c.pending[fd] = pendingIn(fd)
 	}
 }
 
-func (c *Checkpoint) addFile(fd int) {
+func (c *Checkpoint) addFile(fd int, size int64) {
 	for _, f := range c.files {
 		if shareOffset(f.fds[0], fd) {
 			f.fds = append(f.fds, fd)
@@ -68,7 +68,7 @@ func (c *Checkpoint) addFile(fd int) {
 	}
 
 	if offset, err := unix.Seek(fd, 0, io.SeekCurrent); err == nil {
-		c.files = append(c.files, &file{fds: []int{fd}, start: offset})
+		c.files = append(c.files, &file{fds: []int{fd}, start: offset, size: size})
 	}
 }
 
@@ -128,12 +128,17 @@ func replayError(f *file, err error) error {
 	return fmt.Errorf("cannot read the file on %s again: %w", nameOf(f.fds[0]), ui.Cause(err))
 }
 
-// Close restores the inherited descriptors and stops watching the pipes.
-func (c Checkpoint) Close() {
+// Close restores the inherited descriptors and stops watching the pipes. It returns an error if the
+// caller may read input that the last retry has already consumed.
+func (c Checkpoint) Close() (err error) {
 	for _, f := range c.files {
-		f.restore()
+		if !f.restore() {
+			err = fmt.Errorf("the retry read part of the file on %s through a pipe, because the file is locked or cannot be reopened; "+
+				"the calling script may read that part again", nameOf(f.fds[0]))
+		}
 	}
 	c.reads.close()
+	return err
 }
 
 func pendingIn(fd int) int {

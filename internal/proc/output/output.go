@@ -138,10 +138,11 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 	// `job 2>>job.log` when lockrun's stderr is also job.log.
 	//
 	// In that example, the inherited stderr receives only the shell's own errors. Capture those errors
-	// through a pipe, because in job.log they could not be told apart from the other lines.
+	// through a pipe, because in job.log they could not be told apart from the other lines. Failing to
+	// forward them does not fail the run, because the command sees its own write errors on job.log.
 	reopened := t.isLog(to[0])
 	if reopened && !t.Follow && s == stderrStream {
-		return t.captureThroughPipe(place, s, u)
+		return t.captureThroughPipe(place, s, ignoreError, u)
 	}
 
 	if f := openForReadBack(place, s, to); f != nil {
@@ -156,11 +157,11 @@ func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error
 		t.files = append(t.files, f)
 		return to[0], nil
 	}
-	return t.captureThroughPipe(place, s, u)
+	return t.captureThroughPipe(place, s, t.kept.fail, u)
 }
 
-func (t *Tail) captureThroughPipe(place outlet, s stream, u *ui.Printer) (*os.File, error) {
-	p, err := startPipe(place, s, t.kept, u.Warn)
+func (t *Tail) captureThroughPipe(place outlet, s stream, fail func(error), u *ui.Printer) (*os.File, error) {
+	p, err := startPipe(place, s, t.kept, fail, u.Warn)
 	if err != nil {
 		return nil, err
 	}

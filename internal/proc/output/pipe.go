@@ -22,6 +22,7 @@ type pipe struct {
 	to     outlet
 	stream stream
 	keep   *buffer
+	fail   func(error) // receives each error from writing to `to`
 
 	asleep, wake *os.File      // self-pipe: closing wake interrupts the goroutine's poll
 	written      chan struct{} // closed when all of the command's output has been forwarded
@@ -35,13 +36,15 @@ type pipe struct {
 // warner prints a warning, and does not block.
 type warner func(format string, a ...any)
 
+func ignoreError(error) {}
+
 // Relay creates a pipe whose data is forwarded to the given file, and returns the write end. It is
 // for a command that must not inherit the file directly.
 //
 // Call finish after the command exits, to wait until its output has been forwarded. finish does not
 // wait for background processes, whose output continues to be forwarded.
 func Relay(to *os.File) (w *os.File, finish func(), _ error) {
-	p, err := startPipe(outletOf(ui.FdOf(to)), stdoutStream, new(buffer), func(string, ...any) {})
+	p, err := startPipe(outletOf(ui.FdOf(to)), stdoutStream, new(buffer), ignoreError, func(string, ...any) {})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,8 +56,8 @@ func Relay(to *os.File) (w *os.File, finish func(), _ error) {
 	}, nil
 }
 
-func startPipe(to outlet, s stream, keep *buffer, warn warner) (_ *pipe, err error) {
-	p := &pipe{to: to, stream: s, keep: keep, written: make(chan struct{}), done: make(chan struct{})}
+func startPipe(to outlet, s stream, keep *buffer, fail func(error), warn warner) (_ *pipe, err error) {
+	p := &pipe{to: to, stream: s, keep: keep, fail: fail, written: make(chan struct{}), done: make(chan struct{})}
 
 	if p.r, p.w, err = os.Pipe(); err != nil {
 		return nil, err
@@ -100,7 +103,7 @@ func (p *pipe) copy() (hasReader bool) {
 
 		hasReader, err := p.to.write(text)
 		if err != nil {
-			p.keep.fail(err)
+			p.fail(err)
 		}
 
 		if !hasReader || !more {

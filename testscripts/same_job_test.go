@@ -75,6 +75,7 @@ func TestSameJob(t *testing.T) {
 	t.Cleanup(server.Close)
 
 	t.Run("the caller", compareCallers)
+	t.Run("cancelled", compareCancellations)
 
 	for n, j := range realJobs {
 		t.Run(j.name, func(t *testing.T) {

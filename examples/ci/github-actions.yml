@@ -24,6 +24,8 @@ jobs:
       - name: Deploy, one at a time
         # Replace OWNER with the GitHub account that hosts your copy of lockrun.
         uses: OWNER/lockrun@v1
+        env:
+          LOCKRUN_GRACE: 2m # time to clean up after the timeout or a lost lock
         with:
           key: deploy-production
           backend: ${{ secrets.LOCKRUN_BACKEND }} # rediss://:PASSWORD@redis.example:6379

@@ -3,6 +3,8 @@
 #
 # A job succeeds only if it has deployed its commit. To roll back, run a pipeline with the variable ROLLBACK. Do not use the
 # commit as a run id, because lockrun would then skip a rollback as already done.
+#
+# After a cancellation, the programs that ./deploy started have --grace to clean up, and the lock is held until they exit.
 deploy:
   stage: deploy
   timeout: 1h
@@ -11,6 +13,6 @@ deploy:
   script:
     - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
     - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue
-    - lockrun --key deploy-production --wait 20m --ttl 10m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
+    - lockrun --key deploy-production --wait 20m --ttl 10m --grace 2m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH

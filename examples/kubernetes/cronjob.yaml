@@ -34,8 +34,8 @@ spec:
         spec:
           serviceAccountName: order-reconcile
           restartPolicy: Never
-          # Allow for the job's shutdown time plus --grace and --hook-timeout. lockrun doctor --key KEY prints how long the
-          # last two take.
+          # Allow for the job's shutdown time plus twice --grace and --hook-timeout. lockrun doctor --key KEY prints the
+          # time that lockrun adds.
           terminationGracePeriodSeconds: 90
           containers:
             - name: order-reconcile

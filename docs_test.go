@@ -161,11 +161,11 @@ func TestReadmeListsExitCodes(t *testing.T) {
 	}
 }
 
-// TestReadmeStartsWithACommand keeps a whole crontab line and the first thing to try on the first screen.
+// TestReadmeStartsWithACommand keeps the simplest command line and the first things to try on the first screen.
 func TestReadmeStartsWithACommand(t *testing.T) {
 	text := readFile("README.md")
 
-	for start, most := range map[string]int{"\n```crontab\n": 40, "\ngo run . ": 100} {
+	for start, most := range map[string]int{"\nlockrun --key ": 20, "`-b URL`": 80, "\n```shell\ngo run . ": 110, "\nmake test": 140} {
 		before, _, found := strings.Cut(text, start)
 		if n := len(strings.Fields(before)); !found || n > most {
 			t.Errorf("README.md has %q after %d words", start, n)

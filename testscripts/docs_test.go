@@ -120,7 +120,7 @@ func (d *document) run() {
 		}
 
 		switch block := block[2]; {
-		case kind == "shell":
+		case kind == "shell", kind == "text command":
 			d.shell(block)
 		case strings.HasPrefix(kind, "shell exits="):
 			d.exits(block, strings.Split(strings.TrimPrefix(kind, "shell exits="), ","))
@@ -278,7 +278,6 @@ func (d *document) readme() {
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
 	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
 
-	d.config(strings.Replace(d.block("toml"), "redis://redis.example:6379", redis+"?prefix=line:", 1))
 	d.on("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
 
 	if said := d.shell("crontab -l | lockrun crontab --check"); said != "" {
@@ -294,6 +293,10 @@ func (d *document) tutorial() {
 
 func (d *document) failures() {
 	d.withProd()
+	d.scenes = map[string]func(){"crash": func() {
+		d.shell(`lockrun acquire -b prod --key report --run-id 2026-12 --holder web-2 --ttl 1s
+			while lockrun status -b prod report; do sleep 0.1; done`)
+	}}
 	d.run()
 }
 

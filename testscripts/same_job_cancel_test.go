@@ -70,11 +70,11 @@ func TestCancelledDeployment(t *testing.T) {
 	for _, file := range []string{"README.md", "docs/ci.md", "examples/ci/gitlab-ci.yml"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
-			found := regexp.MustCompile(`lockrun (?:-b prod )?--key (order-reconcile|deploy-production) .*(-- \./\S+|-c '.*')`).FindStringSubmatch(readRepo(t, file))
+			found := regexp.MustCompile(`lockrun --key (order-reconcile|deploy-production) .*(-- \./\S+|-c '.*')`).FindStringSubmatch(readRepo(t, file))
 			if found == nil {
 				t.Fatal("the command line is missing")
 			}
-			line, key := strings.Replace(found[0], "-b prod ", "", 1), found[1]
+			line, key := found[0], found[1]
 
 			h := example(t)
 			h.program("newest.sh", "true")

@@ -40,6 +40,11 @@ func (l *lockout) tried(err error, now time.Duration) {
 	}
 }
 
+// holderLoginTime is how long after a run's first rejection the holder may need to log in and
+// report its result. It exceeds errorTime because the holder may have been rejected slightly later.
+// The margin must stay below ReportTime, or it would also exclude a run that logs in on schedule.
+const holderLoginTime = errorTime + ReportTime - time.Second
+
 // mayFinishSettling reports whether the run may complete its settling period past its time limit.
 //
 // The holder was probably locked out too, and may have finished its job. It can wait errorTime
@@ -49,7 +54,7 @@ func (l *lockout) tried(err error, now time.Duration) {
 // Any failure after the login ends the exception, so the run gains at most one period.
 func (m *moment) mayFinishSettling() bool {
 	settledAt := m.Store.firstUp + m.reportTime()
-	return m.Store.lockout.state == loggedIn && settledAt >= m.Store.lockout.since+errorTime
+	return m.Store.lockout.state == loggedIn && settledAt >= m.Store.lockout.since+holderLoginTime
 }
 
 // unsettledError returns the error of a run that has no time to complete its settling period.

@@ -50,8 +50,8 @@
 //	any other run                    no wait
 //
 // A run whose password is accepted again may complete one settling period (see settling.go) past
-// its limit, if that period ends at least two minutes after the first rejection and no request
-// fails after the login.
+// its limit, if that period ends at least holderLoginTime after the first rejection and no
+// request fails after the login.
 //
 // # Request timeouts
 //

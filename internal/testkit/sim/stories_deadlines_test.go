@@ -55,6 +55,13 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Outage{At: 4 * s, For: 70 * s, Says: Login},
 			}}},
 
+		{"a run past its limit allows for a holder that was rejected a second later", "succeeded unavailable",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 112 * s, Job: 5 * s},
+				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 112 * s},
+				Outage{At: 4 * s, For: 100 * s, Says: Login},
+			}}},
+
 		{"a silent store is back shortly before a waiting run gives up", "succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 28500 * ms, Silent: true},

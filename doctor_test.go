@@ -100,6 +100,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a timeout without", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
 		{"risky options", jobStore(t, time.Hour), nil, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
 			[]string{"ok job schedule the next tick is ", "advice job on-lost ", "advice job on-unavailable the command runs without a lock"}, nil},
+		{"ticks that overlap and wait", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly --wait 5m", 0, []string{"delays the next run"}, []string{"use --wait"}},
 		{"ticks that overlap", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can outlast the schedule's interval"}, nil},
 		{"skipping", jobStore(t), nil, "", "--on-unavailable skip", 0, []string{"the run is skipped if the store is down; monitor"}, nil},
 		{"three stores", jobStore(t), nil, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,

@@ -191,7 +191,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 		return ""
 	}
 	return "supercronic does not stop --standby runs when it shuts down, so this job could start during the shutdown; " +
-		"run lockrun pause --host NAME before you stop supercronic"
+		"before you stop supercronic, run lockrun pause --host NAME with this job's --backend"
 }
 
 func passwordInLine(p *plan, _ *others) string {

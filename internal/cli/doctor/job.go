@@ -37,8 +37,12 @@ func (e *Exam) checkJob() {
 	if s, err := schedule.Parse(e.Cfg.Schedule); err == nil {
 		next := s.After(time.Now())
 		gap := s.After(next).Sub(next)
+		advice := "a run can outlast the schedule's interval, which causes the next run to be skipped; run the job less often, or use --wait"
+		if e.Cfg.Wait != 0 {
+			advice = "a run can outlast the schedule's interval, which delays the next run or causes it to be skipped; run the job less often"
+		}
 		e.pass("job", "schedule", fmt.Sprintf("the next tick is %s, and another follows %s later", next.Format(time.RFC3339), ui.Duration(gap)),
-			when(longest > gap, "a run can outlast the schedule's interval, which causes the next run to be skipped; run the job less often, or use --wait"))
+			when(longest > gap, advice))
 	}
 	e.checkRisks()
 }

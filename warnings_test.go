@@ -196,8 +196,8 @@ func TestASkipForALeaseThatIsOnlyRememberedWarns(t *testing.T) {
 	store, _ := inMemory()
 
 	for kind, says := range map[cause.Kind][]string{cause.Remembered: {"nothing ran: the store lost data while ann held"}, cause.Job: nil} {
-		refusal := cause.With(&backends.HeldError{Key: "k", Holder: "ann"}, cause.Cause{Kind: kind})
-		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(refusal)}}
+		held := cause.With(&backends.HeldError{Key: "k", Holder: "ann"}, cause.Cause{Kind: kind})
+		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 
 		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, says...)
 	}

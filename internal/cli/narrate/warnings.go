@@ -58,8 +58,8 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 
 // droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
 // A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
-func (n *Narrator) droppedByHold(refusal *backends.HeldError) bool {
-	byHold := cause.Of(refusal) == cause.Cause{Kind: cause.MinimumHold} && !refusal.SameRun
+func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
+	byHold := cause.Of(held) == cause.Cause{Kind: cause.MinimumHold} && !held.SameRun
 	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
 
 	return byHold && meantForEachTick && n.run.Series == nil

@@ -104,8 +104,8 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 //
 // The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
 func refusalFor(r full.Request, err error) error {
-	if refusal, held := errors.AsType[*backends.HeldError](err); held && r.RunID != "" {
-		refusal.Transient = refusal.Transient || cause.Of(refusal).Kind == cause.Waiter
+	if held, ok := errors.AsType[*backends.HeldError](err); ok && r.RunID != "" {
+		held.Transient = held.Transient || cause.Of(held).Kind == cause.Waiter
 	}
 	return err
 }

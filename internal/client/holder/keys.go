@@ -142,9 +142,9 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 
 	for _, err := range answers[1:] {
-		refusal, _ := errors.AsType[*backends.HeldError](err)
-		if waiting.KindOf(err) == waiting.Taken && cause.Of(refusal).For == r.Key {
-			refusal.Transient = true
+		held, _ := errors.AsType[*backends.HeldError](err)
+		if waiting.KindOf(err) == waiting.Taken && cause.Of(held).For == r.Key {
+			held.Transient = true
 		}
 	}
 }

@@ -92,18 +92,18 @@ const (
 
 // KindOf classifies the error that a request returned.
 func KindOf(err error) Kind {
-	refusal, held := errors.AsType[*backends.HeldError](err)
+	held, ok := errors.AsType[*backends.HeldError](err)
 
 	switch {
 	case err == nil:
 		return Granted
 	case !backends.Positive(err):
 		return Unanswered
-	case !held || refusal.Final:
+	case !ok || held.Final:
 		return Final
-	case cause.Of(refusal).Kind == cause.Doubt:
+	case cause.Of(held).Kind == cause.Doubt:
 		return Settling
-	case refusal.Transient:
+	case held.Transient:
 		return Transient
 	}
 	return Taken

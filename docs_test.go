@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/report/show"

@@ -4,9 +4,9 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/verbs"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // lockrun's own exit codes. They follow sysexits.h, timeout(1) and the shell where possible. The command's code is passed on

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/proc/guard"

@@ -10,12 +10,12 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/report/show"

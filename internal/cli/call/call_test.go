@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // Without -b, the suggested command would initialize the local store instead.

@@ -1,6 +1,6 @@
 package crontab
 
-import "github.com/lockrun/lockrun/internal/cli/config"
+import "github.com/lockrun/lockrun/internal/config"
 
 // SetVerbs gives the tests lockrun's table, which they cannot import, and the options of lockrun crontab -b prod.
 func SetVerbs(all config.Verbs) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // mark is what the comments "# lockrun: ..." say about a job.

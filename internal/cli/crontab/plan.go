@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // shortWait lets a run wait for the last one, if that ends a moment late. It is shorter than any interval of cron, and

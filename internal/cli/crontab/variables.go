@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 var assignment = pattern(`^("[^"=]*"|'[^'=]*'|[^ \t=]+)[ \t]*=[ \t]*(.*)$`)

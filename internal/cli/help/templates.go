@@ -6,7 +6,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 //go:embed templates

@@ -3,7 +3,7 @@ package narrate
 import (
 	"fmt"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // repeatWarning is for a line that has only a lock, and that a late host has just started again. A run that may wait is meant to

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 )

@@ -13,9 +13,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
 	"github.com/lockrun/lockrun/internal/report/show"
 )

@@ -8,9 +8,9 @@ import (
 	"syscall"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/report/show"

@@ -3,8 +3,8 @@ package verbs
 import (
 	"context"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/show"
 )
 

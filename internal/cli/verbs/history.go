@@ -1,7 +1,7 @@
 package verbs
 
 import (
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/show"
 )
 

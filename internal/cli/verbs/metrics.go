@@ -3,7 +3,7 @@ package verbs
 import (
 	"context"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/web"
 )
 

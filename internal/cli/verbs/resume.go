@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 var resumeRow = &config.Verb{

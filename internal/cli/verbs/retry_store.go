@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 var errOtherStore = errors.New("uses a different store")

@@ -5,7 +5,7 @@
 // a [Verdict].
 package verbs
 
-import "github.com/lockrun/lockrun/internal/cli/config"
+import "github.com/lockrun/lockrun/internal/config"
 
 // commands lists all commands in the order of the manual page. Those without a function take a lease.
 var commands = []struct {

@@ -3,7 +3,7 @@ package verbs
 import (
 	"fmt"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 var versionRow = &config.Verb{

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // pingURL adds a run id if runs may overlap, so that Healthchecks can tell which start an end belongs to. It takes only a

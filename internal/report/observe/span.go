@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // Span is a run's part of a trace. It is nil without --trace, and its methods then do nothing.

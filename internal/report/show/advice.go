@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/ui"
 )

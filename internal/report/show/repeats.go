@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // At each tick, all hosts but one are told that it is done. The table hides those rows, unless --outcome asks for them.

@@ -10,7 +10,7 @@ import (
 // store, hooks and pings.
 const NoSystemFile = "/nonexistent/lockrun/config.toml"
 
-const linkFlags = "-s -w -X github.com/lockrun/lockrun/internal/cli/config.SystemFile=" + NoSystemFile
+const linkFlags = "-s -w -X github.com/lockrun/lockrun/internal/config.SystemFile=" + NoSystemFile
 
 // Build builds the lockrun in the folder source. overlay is "", or names files to replace; see go help build.
 //

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // withoutEffect are the options that do not change who runs a job. No drawn job is long enough for a --timeout.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/cli/config"
 	"github.com/lockrun/lockrun/internal/cli/verbs"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 func TestMain(m *testing.M) {
